@@ -1,4 +1,4 @@
-import { defineConfig } from "oxlint";
+import { defineConfig, type OxlintConfig } from "oxlint";
 import { MODULES } from "./tools/lint/import-table.ts";
 import { STRICT, STRICT_WITH_TYPES } from "./tools/lint/strict.ts";
 
@@ -16,7 +16,7 @@ const CLOCK_AND_IO = [
   "Date",
 ].map((name) => ({ name, message: "A pure module takes time, randomness and I/O as inputs." }));
 
-export default defineConfig({
+const config: OxlintConfig = defineConfig({
   ignorePatterns: ["test/compat/released/[0-9]*/**"],
   plugins: ["typescript"],
   jsPlugins: ["./tools/lint/plugin.ts"],
@@ -63,3 +63,5 @@ export default defineConfig({
     },
   ],
 });
+
+export default config;

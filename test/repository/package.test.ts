@@ -143,7 +143,17 @@ describe.runIf(RUNS_SLOW)("outside the checkout", () => {
 
   test("the package works when installed from an archive", async () => {
     run(".", "npm", "run", "--prefix", ROOT, "build:types");
-    const archive = run(".", "npm", "pack", "--silent", "--ignore-scripts", ROOT).trim();
+    // npm 10 ignores `--ignore-scripts` here, and a build would replace the files that other tests are running.
+    const archive = run(
+      ".",
+      "env",
+      "CONCORD_PREPARING=yes",
+      "npm",
+      "pack",
+      "--silent",
+      "--ignore-scripts",
+      ROOT,
+    ).trim();
     install("from-archive", join(directory, archive));
     await expectWorks("from-archive");
   });

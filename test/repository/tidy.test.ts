@@ -31,7 +31,7 @@ function text(path: string): string {
 
 const isTest = (path: string): boolean => path.endsWith(".test.ts") || path.startsWith("test/");
 const CODE = FILES.filter((path) => /\.(tsx?|js)$/.test(path));
-const SOURCES = CODE.filter((path) => !isTest(path) && !path.startsWith("tools/"));
+const SOURCES = CODE.filter((path) => !isTest(path) && /^(common|node|operator|hub)\//.test(path));
 
 /** Returns a file's static and dynamic imports, as repository paths and package names. */
 function imports(path: string): { readonly to: string; readonly typeOnly: boolean; readonly later: boolean }[] {

@@ -8,7 +8,7 @@ import {
   type WatchRequest,
 } from "./types.ts";
 import { ACQUIRE_KIND, isAcquireRequest, readAcquire, writeAcquire } from "./acquire.ts";
-import { WireError, WireReader, WireWriter } from "./fields.ts";
+import { WireError, WireReader, type WireWriter } from "./fields.ts";
 import { OPERATION_KIND, readOperation, TXN_PARTS_MAX, writeOperation, type OtherField } from "./operations.ts";
 import { DATA_KIND, isDataRequest, readDataRequest, writeDataRequest } from "./query-requests.ts";
 

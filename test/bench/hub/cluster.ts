@@ -222,7 +222,7 @@ class Cluster implements AsyncDisposable {
     await inFlight(4, (txn) => txn * ROWS_IN_TXN < people, write);
     assert.ok((await store.count({ prefix: PEOPLE_PREFIX })) > people);
     // A member is busy for a while after a bulk write, which would count as the cost of the next messages.
-    const busy = (): number => sum(this.deployment.members.map(({ pid }) => cpuSecondsOf(pid!)));
+    const busy = (): number => sum(this.deployment.members.map(({ pid }) => cpuSecondsOf(pid)));
     for (let before = -Infinity; busy() - before > IDLE_CORES * IDLE_CHECK_SECONDS;) {
       before = busy();
       await delay(1000 * IDLE_CHECK_SECONDS);

@@ -6,7 +6,7 @@ import { Command } from "commander";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { kafkaOptions } from "../../../hub/cli/kafka-options.ts";
 import { kafkaOpener } from "../../../hub/journal/kafka-settings.ts";
-import { SILENT_LOGGER } from "../../../common/observability/log.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { hasKafka, KAFKA_USERS, KafkaCluster } from "../../support/kafka.ts";
 
