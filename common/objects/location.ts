@@ -25,8 +25,6 @@ export interface Guard {
    * @param read - rejects if the data cannot be read
    */
   check(read: BackupLocation["read"]): Promise<void>;
-  /** Called when a write proceeds although the storage offers no way to find out whether the name is taken. */
-  skipped?(): void;
 }
 
 /** Anything that can be read like a backup. */

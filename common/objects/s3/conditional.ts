@@ -90,7 +90,6 @@ export class GuardedObject {
         const isUnchanged = checked.condition.IfMatch === IfMatch;
         const isSpurious = IfMatch === undefined ? error.isNoSuchKey : error.status === 412;
         if (!isUnchanged || !(isUnsupported || isSpurious)) continue;
-        if (isUnsupported && checked.denial !== undefined) this.#guard.skipped?.();
         return send({});
       }
     }
