@@ -25,9 +25,11 @@ const OPTIONAL = ["bufferutil", "supports-color", "utf-8-validate"];
 test("the executable loads no package that is not installed with it", () => {
   const directory = join(ROOT, "dist/program");
   const code = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
-  // A call right after a backtick is text: ajv has templates for the code that it can export.
+  // A call right after a backtick is text: ajv has templates for the code that it can export. One after a dot is a method.
   const requested = code.flatMap((text) =>
-    [...text.matchAll(/(?:(?<!`)(?:require|import)\(|^import .* from )"([^"./][^"]*)"/gm)].map(([, name = ""]) => name),
+    [...text.matchAll(/(?:(?<![`.])(?:require|import)\(|^import .* from )"([^"./][^"]*)"/gm)].map(
+      ([, name = ""]) => name,
+    ),
   );
   const outside = new Set(requested.filter((name) => !isBuiltin(name) && !OPTIONAL.includes(name)));
   expect([...outside].toSorted()).toEqual(OUTSIDE.toSorted());

@@ -19,8 +19,8 @@ const KEPT: readonly RegExp[] = [
   // Registries read this metadata to connect the package and the image to their source.
   /^package\.json: "(?:url|homepage|bugs)": /,
   /^Dockerfile: org\.opencontainers\.image\.source=/,
-  // This comment describes npx in a checkout, where it finds the local package.
-  /^tools\/build\/prepare\.js: .*\bnpx concord\b/,
+  // These comments describe what npx does.
+  /^(?:hub\/cli\/serve\.ts|tools\/build\/prepare\.js): \/\/ .*\bnpx concord\b/,
 ];
 
 const UNPUBLISHED: readonly RegExp[] = [

@@ -4,26 +4,42 @@ import { defineConfig, type ViteUserConfig } from "vitest/config";
 
 /** These run last. One checks the requests that other tests recorded, and the other needs the cores for its faults. */
 const LAST = ["test/operator/rbac.test.ts", "test/hub/delivery/chaos.test.ts"];
+const MANUAL = ["test/repository/docs-examples.test.ts"];
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
 /** These files run only with `--mode=all`, so that `npm test` stays within six minutes on two cores. */
 const SLOW = [
+  "conformance/client",
+  "conformance/log-damage",
   "hub/cluster/history",
+  "hub/delivery/recovery",
+  "hub/history/import",
   "hub/history/import-samples",
   "hub/history/model",
+  "hub/history/sql-processes",
   "hub/history/storage",
-  "integration/client/cluster",
-  "integration/expensive-requests",
-  "integration/cluster/lease-chaos",
-  "integration/cluster/member-life",
-  "integration/etcd/migrate",
-  "integration/client/odd-arguments",
+  "hub/journal/kafka-security",
+  "integration/access/audit-process",
+  "integration/access/root-token",
+  "integration/backup/encrypted-backups",
   "integration/backup/restored-clients",
   "integration/backup/restored-cluster",
-  "integration/cluster/rolling-restart",
   "integration/backup/shipped-log",
-  "integration/watch-apis",
+  "integration/client/client",
+  "integration/client/cluster",
+  "integration/client/odd-arguments",
+  "integration/cluster/lease-chaos",
+  "integration/cluster/member-life",
+  "integration/cluster/rolling-restart",
   "integration/cluster/watch-chaos",
+  "integration/etcd/http2",
+  "integration/etcd/migrate",
+  "integration/expensive-requests",
+  "integration/watch-apis",
   "model/operator-plan",
+  "repository/chart",
+  "repository/hub-chart",
+  "security/matrix",
+  "security/stalled-responses",
 ].map((name) => `test/${name}.test.ts`);
 const rbacDirectory = join(tmpdir(), `concord-rbac-${process.pid}`);
 process.env["CONCORD_TEST_RBAC"] = rbacDirectory;
@@ -78,7 +94,7 @@ export const SHARED = {
 export const HUB_TESTS = ["hub/**/*.test.ts", "test/hub/**/*.test.ts"];
 
 export default defineConfig(({ mode }) => {
-  const exclude = [...ELSEWHERE, ...(mode === "all" ? [] : SLOW), ...LAST];
+  const exclude = [...ELSEWHERE, ...(mode === "all" ? [] : SLOW), ...MANUAL, ...LAST];
   // With order 0 and a single worker, vitest would run a group after all others.
   const sequence = { groupOrder: 1 };
   const include = ["{common,node,operator,test}/**/*.test.ts"];
@@ -89,6 +105,7 @@ export default defineConfig(({ mode }) => {
       projects: [
         { extends: true, test: { name: "main", include, exclude: [...exclude, ...HUB_TESTS], sequence } },
         { extends: true, test: { name: "hub", include: HUB_TESTS, exclude, sequence } },
+        { extends: true, test: { name: "manual", include: MANUAL, sequence } },
         { extends: true, test: { name: "last", include: LAST, sequence: { groupOrder: 2 } } },
       ],
     },
