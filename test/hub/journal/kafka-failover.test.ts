@@ -74,11 +74,13 @@ describe.runIf(RUNS_SLOW && hasKafka())("three brokers", () => {
     const silent = (await leaderOf("spread", 0))!;
     for (const each of [0, 1, 2]) await journal.append(name(each), Buffer.from("a"), 0);
     silent.pause();
+    onTestFinished(() => silent.resume());
     const order: unknown[] = [];
     const append = async (each: number) =>
       order.push(await journal.append(name(each), Buffer.from("b"), 1).catch(codeOf));
     await Promise.all([0, 1, 2].map(append));
-    await open("meanwhile", 1);
+    // The silent broker may be the active controller. On a busy machine, replacing it takes longer than `open` waits.
+    await vi.waitFor(() => open("meanwhile", 1), 120_000);
     silent.resume();
     await inSync("meanwhile", [0]);
     expect(order).toEqual([1, 1, "CONCORD_OUTCOME_UNKNOWN"]);
