@@ -13,7 +13,7 @@ import type { CostRequest } from "./cost-subject.ts";
 // run in alternating slices of a few milliseconds, so that other work on the machine affects them equally.
 
 /** Move this forward after an improvement, or to accept a higher cost. */
-const BASELINE = "edccd5d2";
+const BASELINE = "ef65be8a";
 /** The clients' share of the time stays the same, so a fifth more in the store shows as somewhat less. */
 const RATIO_MAX = 1.15;
 /** V8 compiles some processes worse than others, so an operation fails only if it is slower in every pair. */
