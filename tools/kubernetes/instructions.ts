@@ -7,6 +7,9 @@ const HUB_PORT = 22480;
 /** This works whether or not the command is linked, and cannot fetch another package as npx could. */
 const CONCORD = "node node/cli/concord.js";
 
+/** Ends a `port-forward` command: it runs in the background, and the shell waits until it listens or has failed. */
+const forwarded = (log: string): string => `>${log} &\n  until [ -s ${log} ] || ! kill -0 $!; do sleep 1; done`;
+
 /** Returns the text that ends an installation. Its indented lines are commands for a POSIX shell in the checkout. */
 export function instructions(context: string, namespace: string, withHub: boolean): string {
   const store = commandLine(kubectl(context, `--namespace=${namespace}`));
@@ -17,7 +20,7 @@ The hub is at https://${HUB.release}.${HUB.namespace}.svc:8480. To send a messag
   hub=$(mktemp -d)
   ${hub} get secret ${HUB.release}-admin-concord -o go-template='{{.data.token | base64decode}}' >$hub/token
   ${hub} get configmap ${HUB.release}-ca -o go-template='{{index .data "ca.crt"}}' >$hub/ca.crt
-  ${hub} port-forward service/${HUB.release} ${HUB_PORT}:8480 &
+  ${hub} port-forward service/${HUB.release} ${HUB_PORT}:8480 ${forwarded("$hub/log")}
   ${CONCORD} hub send sandbox ann Hello --url=https://localhost:${HUB_PORT} --cacert=$hub/ca.crt --token-file=$hub/token
 
 Its console is then at https://localhost:${HUB_PORT}/console/, and accepts the same token.
@@ -29,7 +32,7 @@ The cluster is Ready at https://${DEMO}.${namespace}.svc:2379. To write a key fr
   for file in ca.crt tls.crt tls.key; do
     ${store} get secret ${DEMO}-client-tls -o go-template="{{index .data \\"$file\\" | base64decode}}" >$tls/$file
   done
-  ${store} port-forward service/${DEMO} ${STORE_PORT}:2379 &
+  ${store} port-forward service/${DEMO} ${STORE_PORT}:2379 ${forwarded("$tls/log")}
   ${CONCORD} put greeting hello --endpoints=https://localhost:${STORE_PORT} --cacert=$tls/ca.crt --cert=$tls/tls.crt --key=$tls/tls.key
 ${withHub ? hubText : ""}
 To open the cluster's console: ${CONCORD} console ${DEMO} --context=${quote(context)} --namespace=${namespace}
