@@ -38,7 +38,9 @@ export function kafkaOpener(flags: KafkaFlags, logger: Logger): KafkaOpener | un
   }
   const [tls, sasl] = [tlsOf(flags), saslOf(flags)];
   if (sasl?.mechanism === "PLAIN" && tls === undefined)
-    logger.warn("The Kafka password is sent unencrypted. Add --kafka-tls, or use SCRAM");
+    logger.warn("The Kafka password is sent unencrypted. Add --kafka-tls, or use SCRAM", {
+      event: "kafka.password_unencrypted",
+    });
   return async ({ topic, partitions }) => {
     const { KafkaJournal } = await import("../journal/kafka-journal.ts");
     return KafkaJournal.open({ brokers, topic: kafkaTopic ?? topic, partitions, replicas, tls, sasl, logger });

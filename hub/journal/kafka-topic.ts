@@ -93,7 +93,7 @@ export async function prepareTopic(
   async function change(what: string, done: string, send: () => Promise<unknown>): Promise<never> {
     try {
       await send();
-      logger.info("Changed the Kafka topic", { topic: name, change: what, partitions });
+      logger.info("Changed the Kafka topic", { event: "kafka.topic_changed", topic: name, change: what, partitions });
     } catch (error) {
       const code = kafkaCodeOf(error);
       if (code === undefined || protocolErrors[code]?.canRetry === true) throw error;
@@ -144,6 +144,7 @@ export async function prepareTopic(
       );
     if (copies < REPLICAS)
       logger.warn("The Kafka topic has fewer than 3 replicas, so one failed broker can stop the hub or lose messages", {
+        event: "kafka.few_replicas",
         topic: name,
         replicas: copies,
       });

@@ -114,7 +114,10 @@ function keysOf({ url, env }: PersonIssuer, logger: Logger): ReturnType<typeof c
       try {
         keys = await downloadKeys({ url }, { env, timeoutMs: DOWNLOAD_TIMEOUT_MS });
       } catch (error) {
-        logger.warn("The keys of --person-issuer cannot be downloaded", { reason: (error as Error).message });
+        logger.warn("The keys of --person-issuer cannot be downloaded", {
+          event: "issuer.download_failed",
+          reason: (error as Error).message,
+        });
         // The last known keys stay in use, so an outage of the provider does not lock people out.
         if (keys === undefined) throw new ConcordError("CONCORD_ISSUER_UNREACHABLE");
       }

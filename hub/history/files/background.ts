@@ -19,7 +19,11 @@ export async function runBackgroundJobs(people: People, flusher: Flusher, signal
     while (!signal.aborted) {
       await job().catch((error: unknown) => {
         if (!signal.aborted)
-          logger?.error(`The ${name} failed and will be retried`, { detail: (error as Error).message });
+          logger?.error(`The ${name} failed and will be retried`, {
+            event: "history.job_failed",
+            job: name,
+            detail: (error as Error).message,
+          });
       });
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(ignore);
     }

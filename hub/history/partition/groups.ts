@@ -45,7 +45,10 @@ export class Groups {
     // A member with a damaged file is skipped and misses the change. Waiting for a repair would stop the whole group.
     const skipDamaged = (error: unknown): void => {
       if (!isDamaged(error)) throw error;
-      logger?.error("A group's message was not copied", { detail: (error as Error).message });
+      logger?.error("A group's message was not copied", {
+        event: "group.copy_skipped",
+        detail: (error as Error).message,
+      });
     };
     await group.copying.run(async () => {
       const pending = [...group.tail.copies];
