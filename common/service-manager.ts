@@ -99,7 +99,12 @@ export class ServiceManager implements Disposable {
   #sendByProgram(state: string): void {
     const env = { ...process.env, NOTIFY_SOCKET: this.#socket };
     execFile("systemd-notify", state.split("\n"), { env }, (error) => {
-      if (error !== null) this.#logger.warn("Cannot notify the service manager", { state, reason: error.message });
+      if (error !== null)
+        this.#logger.warn("Cannot notify the service manager", {
+          event: "process.notification_failed",
+          state,
+          reason: error.message,
+        });
     });
   }
 }

@@ -168,7 +168,8 @@ async function diskStorage(
   node: NodeHandle,
 ): Promise<Storage> {
   const directory = await openDataDirectory(dataDir);
-  for (const warning of directory.warnings) logger.warn("The data directory was repaired", { warning });
+  for (const warning of directory.warnings)
+    logger.warn("The data directory was repaired", { event: "disk.directory_repaired", warning });
   const disk = new NodeDisk();
   const logDirectory = join(directory.path, "log");
   const checkpoints = new LevelCheckpoints(directory.path);

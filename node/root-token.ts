@@ -78,7 +78,8 @@ export class RootToken {
       if (!ConcordError.is(error)) throw error;
       if (this.#isClosed) return;
       const { code, message: reason } = error;
-      if (code !== this.#lastFailure) this.#logger.warn("Cannot update the root token file", { code, reason });
+      if (code !== this.#lastFailure)
+        this.#logger.warn("Cannot update the root token file", { event: "auth.root_token_file_failed", code, reason });
       this.#lastFailure = code;
       // Each retry would add a log entry and fail again, so this waits for the next start.
       if (code === "CONCORD_STORAGE_FAILED" || code === "CONCORD_ACCESS_FULL") return;
@@ -94,9 +95,14 @@ export class RootToken {
       await access.change(OWNER, () => putting(token));
       this.#requireOpen();
       this.#file.write(text);
-      this.#logger.warn("Created a new root token, as requested by concord auth recover", { tokenId: token.name });
+      this.#logger.warn("Created a new root token, as requested by concord auth recover", {
+        event: "auth.root_token_recovered",
+        tokenId: token.name,
+      });
     } else {
-      this.#logger.warn("Auth is not on, so concord auth recover did not create a token");
+      this.#logger.warn("Auth is not on, so concord auth recover did not create a token", {
+        event: "auth.recovery_ignored",
+      });
     }
     this.#file.clearRequest();
   }
@@ -112,7 +118,10 @@ export class RootToken {
     this.#requireOpen();
     if (!isGone || this.#file.read() !== text) return true;
     this.#file.remove();
-    this.#logger.info("Removed the root token file, because its token is no longer valid", { file: this.#file.path });
+    this.#logger.info("Removed the root token file, because its token is no longer valid", {
+      event: "auth.root_token_file_removed",
+      file: this.#file.path,
+    });
     return false;
   }
 
@@ -121,10 +130,13 @@ export class RootToken {
     const file = this.#file.path;
     if (hasFile) {
       const next = `concord login --token-file ${shellWord(file)} --endpoints ${shellWord(endpoint)}`;
-      this.#logger.info("Auth is on. The root token is in a file", { file, next });
+      this.#logger.info("Auth is on. The root token is in a file", { event: "auth.root_token_in_file", file, next });
     } else if (authorizer.access.tokensOf(ROOT).some(({ initial }) => initial)) {
       const next = `Look for the file root-token on the member that bootstrapped the cluster. If it is lost, run "concord auth recover"`;
-      this.#logger.info("Auth is on. The root token is not on this member", { next });
+      this.#logger.info("Auth is on. The root token is not on this member", {
+        event: "auth.root_token_elsewhere",
+        next,
+      });
     }
   }
 

@@ -113,6 +113,7 @@ export class NodeServer {
       await this.#trace(node.handle);
       const { clientUrls, metricsUrls } = await this.#server.open();
       this.#logger.info("Listening", {
+        event: "member.listening",
         clientUrls,
         metricsUrls,
         peerUrls: configuration.listenPeerUrls,
@@ -182,7 +183,7 @@ export class NodeServer {
     const { configuration } = this.#source;
     const { services } = this.#server;
     for (const reason of authWarnings(configuration, services.authorizer.mode))
-      this.#logger.warn("Configuration warning", { reason });
+      this.#logger.warn("Configuration warning", { event: "configuration.warning", reason });
     await this.#rootToken.open(services, localEndpoint(configuration));
   }
 

@@ -289,7 +289,7 @@ export class AccessReconciler {
    */
   #unexpected(error: unknown, signal: AbortSignal): Outcome {
     if (signal.aborted || error instanceof NotLeaderError) throw error;
-    this.#parts.log.warn({ err: error }, "User or tenant request failed");
+    this.#parts.log.warn({ event: "reconcile.access_request_failed", err: error }, "User or tenant request failed");
     return FAILED;
   }
 }

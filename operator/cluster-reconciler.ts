@@ -57,7 +57,11 @@ export class ClusterReconciler {
     if (cluster === undefined) return this.#withoutCluster(key, signal);
     const { observer, expectations, log } = this.#parts;
     const waiting = expectations.pending(key);
-    if (waiting.length > 0) log.debug({ key, waiting }, "Waiting for caches to reflect the last action");
+    if (waiting.length > 0)
+      log.debug(
+        { event: "reconcile.waiting_for_caches", key, waiting },
+        "Waiting for caches to reflect the last action",
+      );
     const observed = await observer.observe(cluster, signal);
     const next = plan(observed, this.#now());
     this.#report(observed, next);
@@ -68,7 +72,7 @@ export class ClusterReconciler {
       if (isNamespaceTerminating(error)) return {};
       if (!shouldRequeue(error)) throw error;
       log.info(
-        { key, reason: error instanceof Error ? error.message : String(error) },
+        { event: "reconcile.plan_interrupted", key, reason: error instanceof Error ? error.message : String(error) },
         "Plan was not completed, requeueing",
       );
       return { requeueAfterMs: REQUEUE_MS };
@@ -110,8 +114,8 @@ export class ClusterReconciler {
     const { metrics, events, log } = this.#parts;
     const acting = { action: action.type, ...describe(action) };
     const fields = { key: context.clusterKey, ...acting };
-    if (isDecisive(action)) log.info(fields, "Executing action");
-    else log.debug(fields, "Executing action");
+    if (isDecisive(action)) log.info({ event: "reconcile.action_started", ...fields }, "Executing action");
+    else log.debug({ event: "reconcile.action_started", ...fields }, "Executing action");
     try {
       await traced(
         CHANNELS.action,

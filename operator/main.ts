@@ -47,7 +47,7 @@ export async function runOperator(argv: readonly string[], env: NodeJS.ProcessEn
   const log = createLogger(flags.logLevel);
   const stop = new AbortController();
   const onSignal = (signal: NodeJS.Signals): void => {
-    log.info({ signal }, "Stopping");
+    log.info({ event: "process.stopping", signal }, "Stopping");
     stop.abort();
   };
   // A signal may arrive twice, from a terminal and from a parent process, and must not prevent releasing the lease.
@@ -57,11 +57,11 @@ export async function runOperator(argv: readonly string[], env: NodeJS.ProcessEn
   const connection = Connection.fromDefault();
   try {
     const outcome = await start(connection, log, flags, env, stop.signal);
-    log.info({ outcome }, "Stopped");
+    log.info({ event: "operator.stopped", outcome }, "Stopped");
     return outcome === "stopped" ? 0 : EXIT_FAILED;
   } catch (error) {
     if (stop.signal.aborted) return 0;
-    log.error({ err: error }, "Operator failed");
+    log.error({ event: "operator.failed", err: error }, "Operator failed");
     return error instanceof TerminalError ? EXIT_CONFIGURATION : EXIT_FAILED;
   } finally {
     process.off("SIGTERM", onSignal);
@@ -90,7 +90,13 @@ async function start(
   // The pod name is for readability. The UUID makes each process a distinct candidate, even after a container restart.
   const identity = `${podName}_${randomUUID()}`;
   log.info(
-    { image, assignsUserIds: settings.assignsUserIds, namespaces: flags.watchNamespaces ?? "all", identity },
+    {
+      event: "operator.starting",
+      image,
+      assignsUserIds: settings.assignsUserIds,
+      namespaces: flags.watchNamespaces ?? "all",
+      identity,
+    },
     "Starting",
   );
   const operator = new Operator(connection, log, {

@@ -11,7 +11,10 @@ import { traceVariables } from "./trace-variables.ts";
 // These tests cover the standard OpenTelemetry environment variables, which the SDK reads.
 
 const warnings: unknown[] = [];
-const logger = { ...SILENT_LOGGER, warn: (_: string, fields = {}) => void warnings.push(Object.values(fields).join()) };
+const logger = {
+  ...SILENT_LOGGER,
+  warn: (_: string, fields: Readonly<Record<string, unknown>> = {}) => void warnings.push(fields["reason"]),
+};
 
 afterEach(() => {
   vi.unstubAllEnvs();

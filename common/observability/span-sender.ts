@@ -46,7 +46,8 @@ export class SpanSender {
   readonly #sdk: NodeSDK | undefined;
 
   constructor(options: SpanSenderOptions) {
-    const warn = (reason: string): void => options.logger.warn("Tracing configuration warning", { reason });
+    const warn = (reason: string): void =>
+      options.logger.warn("Tracing configuration warning", { event: "tracing.configuration_warning", reason });
     const variables = traceVariables(options.endpoint, process.env);
     for (const reason of variables.warnings) warn(reason);
     // The SDK has one global provider. If members share a process, each gets its tracer before the next starts.
@@ -97,7 +98,8 @@ function startSdk(options: SpanSenderOptions, variables: TraceVariables): NodeSD
   let lastFailure = "";
   setGlobalErrorHandler((error) => {
     const reason = typeof error === "string" ? error : (error.message ?? "");
-    if (!isOtlpOnly && reason !== lastFailure) logger.warn("Cannot export traces", { reason });
+    if (!isOtlpOnly && reason !== lastFailure)
+      logger.warn("Cannot export traces", { event: "tracing.export_failed", reason });
     lastFailure = reason;
   });
   const sdk = new NodeSDK(configuration);
@@ -163,8 +165,14 @@ function exporterOf({ protocol, url }: TraceVariables, logger: SpanSenderOptions
     export: (spans, done) =>
       inner.export(spans, (result) => {
         const fails = result.error !== undefined;
-        if (fails && !failing) logger.warn("Cannot export traces", { endpoint, reason: String(result.error) });
-        if (!fails && failing) logger.info("Trace export has recovered", { endpoint });
+        if (fails && !failing)
+          logger.warn("Cannot export traces", {
+            event: "tracing.export_failed",
+            endpoint,
+            reason: String(result.error),
+          });
+        if (!fails && failing)
+          logger.info("Trace export has recovered", { event: "tracing.export_recovered", endpoint });
         failing = fails;
         done(result);
       }),

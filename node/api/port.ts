@@ -79,7 +79,8 @@ export class Port {
       this.#secure.on("tlsClientError", (error: Error & { readonly code?: string }, socket) => {
         // Clients that do not trust this member simply disconnect, as do load balancer probes.
         const reason = tlsFailure(error, "the client certificate") ?? error.message;
-        if (error.code === "ECONNRESET") logger.debug("TLS handshake failed", { reason });
+        if (error.code === "ECONNRESET")
+          logger.debug("TLS handshake failed", { event: "connection.handshake_failed", reason });
         else this.#rejections.record(socket, reason);
         socket.destroy();
       });
@@ -106,7 +107,7 @@ export class Port {
       this.#server.listen(path === undefined ? { host: bindHost(address.host), port: address.port } : { path }, () => {
         this.#server.off("error", fail);
         this.#server.on("error", (error) => {
-          this.#options.logger.error("Listener failed", { reason: error.message });
+          this.#options.logger.error("Listener failed", { event: "connection.listener_failed", reason: error.message });
         });
         resolve();
       });

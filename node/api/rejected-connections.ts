@@ -67,13 +67,18 @@ export class RejectionLog {
     // This limit keeps clients from flooding the log.
     if (before === undefined && this.#repeats.size >= REMEMBERED_MAX) return;
     this.#repeats.set(key, (before ?? 0) + 1);
-    if (before === undefined) this.#logger.warn("Connection rejected", { remoteAddress, url: this.#url, reason });
+    if (before === undefined)
+      this.#logger.warn("Connection rejected", { event: "connection.rejected", remoteAddress, url: this.#url, reason });
   }
 
   #forget(now: number): void {
     const repeats = [...this.#repeats.values()].reduce((sum, count) => sum + count - 1, 0);
     if (repeats > 0)
-      this.#logger.warn("More connections were rejected for reasons already logged", { url: this.#url, repeats });
+      this.#logger.warn("More connections were rejected for reasons already logged", {
+        event: "connection.rejections_repeated",
+        url: this.#url,
+        repeats,
+      });
     this.#repeats.clear();
     this.#since = now;
   }

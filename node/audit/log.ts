@@ -74,7 +74,11 @@ export class AuditLog {
     await Promise.race([late, Promise.resolve(this.#writing).then(() => this.#writeWhileOver(0))]);
     clearTimeout(this.#timer);
     const lines = this.#queue.splice(0).length;
-    if (lines > 0) this.#logger.warn("The last audit log lines were not written before shutdown", { lines });
+    if (lines > 0)
+      this.#logger.warn("The last audit log lines were not written before shutdown", {
+        event: "audit.lines_lost",
+        lines,
+      });
   }
 
   #enqueue(event: AuditEvent): void {
@@ -116,10 +120,11 @@ export class AuditLog {
         if (this.#queue.length > 0) this.#last = await this.#writeBatch(this.#last);
         this.#reportDrops();
       } while (this.#queue.length > 0 && this.#queuedBytes > bytes);
-      if (this.#isFailing) this.#logger.info("Writing to the audit log has resumed");
+      if (this.#isFailing)
+        this.#logger.info("Writing to the audit log has resumed", { event: "audit.write_recovered" });
       this.#isFailing = false;
     } catch (error) {
-      if (!this.#isFailing) this.#logger.error("Cannot write the audit log", { error });
+      if (!this.#isFailing) this.#logger.error("Cannot write the audit log", { event: "audit.write_failed", error });
       this.#isFailing = true;
     }
   }

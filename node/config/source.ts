@@ -58,7 +58,11 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
     }, DISK_CHECK_MS).unref();
     if (configFile === undefined) return;
     const onUnwatched = (directory: string, reason: string): void =>
-      logger.info("Cannot watch the configuration file's directory; polling instead", { directory, reason });
+      logger.info("Cannot watch the configuration file's directory; polling instead", {
+        event: "configuration.watch_failed",
+        directory,
+        reason,
+      });
     this.#files = new WatchedFiles([configFile.path], () => this.check(), { ...options, onUnwatched });
   }
 
@@ -80,7 +84,11 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
       // The same file is checked repeatedly, so report each error only once.
       if (error.message === this.#rejection?.message) return;
       this.#rejection = error;
-      this.#logger?.error("The new configuration was rejected", { configFile: before?.path, reason: error.message });
+      this.#logger?.error("The new configuration was rejected", {
+        event: "configuration.rejected",
+        configFile: before?.path,
+        reason: error.message,
+      });
       this.emit("rejected", error);
     }
   }
@@ -89,7 +97,10 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
   #applyQuota({ quotaBackendBytes, idempotency }: Configuration): void {
     if (quotaBackendBytes === this.configuration.quotaBackendBytes) return;
     Object.assign(this.configuration, { quotaBackendBytes, idempotency });
-    this.#logger?.info("The quota was adjusted because the disk size changed", { quotaBackendBytes });
+    this.#logger?.info("The quota was adjusted because the disk size changed", {
+      event: "quota.adjusted",
+      quotaBackendBytes,
+    });
     this.emit("changed");
   }
 
@@ -106,6 +117,7 @@ export class ConfigurationSource extends EventEmitter<{ changed: []; rejected: [
     }
     Object.assign(this.configuration, next);
     this.#logger?.info("The configuration was reloaded", {
+      event: "configuration.reloaded",
       configFile: next.configFile?.path,
       hash: next.configFile?.hash,
     });

@@ -53,6 +53,7 @@ export class Delays {
     if (durationMs < SLOW_SYNC_MS || this.#now() - this.#reportedAt < MINUTE_MS) return;
     this.#reportedAt = this.#now();
     this.#logger.warn("The disk is slow, which can delay writes: each one waits for the disks of a majority", {
+      event: "disk.slow",
       code: "slowDisk",
       syncMs: Math.round(durationMs),
     });

@@ -30,7 +30,14 @@ export function logSlowRequests(
       const { door, operation } = request;
       const waited = !hasLeader() || performance.now() - durationMs < ledSince;
       if (waited || WAITING_OPERATIONS.has(operation)) return;
-      logger.warn("Slow request", { door, operation, status, durationMs, ...traceFields(request) });
+      logger.warn("Slow request", {
+        event: "request.slow",
+        door,
+        operation,
+        status,
+        durationMs,
+        ...traceFields(request),
+      });
     }),
   ];
   return () => {

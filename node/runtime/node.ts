@@ -306,7 +306,8 @@ export class ConcordNode implements NodeApi {
       const triedMs = Math.min(TRANSFER_TRY_MS, deadline - environment.now());
       await this.transfer("", { timeoutMs: Math.max(1, triedMs) }).catch((error: unknown) => (reason = error));
     }
-    if (core.role === "leader") logger.warn("Leadership was not transferred", { error: String(reason) });
+    if (core.role === "leader")
+      logger.warn("Leadership was not transferred", { event: "leader.transfer_failed", error: String(reason) });
   }
 
   async ready(options: RequestOptions = {}): Promise<void> {

@@ -33,6 +33,7 @@ export async function keepSelfSigned(options: SelfSignedOptions, logger: TlsLogg
   writeFileSync(privateKeyFile, pair.privateKey, { mode: 0o600 });
   writeFileSync(certificateFile, pair.certificate);
   logger.warn("Generated a self-signed certificate: connections are encrypted, but not authenticated", {
+    event: "tls.self_signed",
     certificateFile,
   });
 }

@@ -75,7 +75,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     this.#warnOfDoubts(this.#loaded);
     const { logger, pollIntervalMs } = this.#options;
     const onUnwatched = (directory: string, reason: string): void =>
-      logger.info("Cannot watch the directory of the TLS files", { directory, reason });
+      logger.info("Cannot watch the directory of the TLS files", { event: "tls.watch_failed", directory, reason });
     this.#watched = new WatchedFiles(
       entries(this.#files).map(([, path]) => path),
       () => void this.check(),
@@ -201,6 +201,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
       this.#rejectedDigest = digest;
       const reason = error instanceof Error ? error : new Error(String(error));
       this.#options.logger.warn("Cannot reload the TLS files; the previous ones remain in use", {
+        event: "tls.reload_failed",
         ...this.#files,
         reason: reason.message,
       });
@@ -216,6 +217,7 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
       );
     this.#loaded = loaded;
     this.#options.logger.info("Reloaded the TLS files", {
+      event: "tls.reloaded",
       certificateFile: this.#files.certificateFile,
       notAfter: loaded.notAfter.toISOString(),
       ...loaded.status,
@@ -228,12 +230,20 @@ export class TlsSource extends EventEmitter<{ changed: []; rejected: [Error] }> 
     const { certificateFile, privateKeyFile, revocationsFile } = this.#files;
     const { logger } = this.#options;
     const now = new Date();
-    if (isReadableByOthers(privateKeyFile)) logger.warn("Private key is readable by other users", { privateKeyFile });
-    if (notAfter <= now) logger.warn("Certificate has expired", { certificateFile, notAfter: notAfter.toISOString() });
-    if (!isTrusted) logger.warn("Certificate is not signed by a trusted CA", { certificateFile });
+    if (isReadableByOthers(privateKeyFile))
+      logger.warn("Private key is readable by other users", { event: "tls.key_exposed", privateKeyFile });
+    if (notAfter <= now)
+      logger.warn("Certificate has expired", {
+        event: "tls.certificate_expired",
+        certificateFile,
+        notAfter: notAfter.toISOString(),
+      });
+    if (!isTrusted)
+      logger.warn("Certificate is not signed by a trusted CA", { event: "tls.certificate_untrusted", certificateFile });
     const nextUpdate = revocations?.nextUpdate;
     if (nextUpdate !== undefined && nextUpdate <= now)
       logger.warn("Certificate revocation list is out of date", {
+        event: "tls.revocations_outdated",
         revocationsFile,
         nextUpdate: nextUpdate.toISOString(),
       });

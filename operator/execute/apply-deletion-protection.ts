@@ -10,6 +10,9 @@ export async function applyDeletionProtection(client: RestClient, log: Logger, s
       await client.apply(object as unknown as KubernetesObject, { signal });
     }
   } catch (error) {
-    log.error({ err: error }, "spec.deletionProtection is not enforced: apply crds/deletion-protection.yaml");
+    log.error(
+      { event: "reconcile.deletion_unprotected", err: error },
+      "spec.deletionProtection is not enforced: apply crds/deletion-protection.yaml",
+    );
   }
 }

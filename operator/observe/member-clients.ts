@@ -83,7 +83,10 @@ export class MemberClients {
         if (entry !== undefined) entry.hash = { revision, report };
         return report;
       } catch (error) {
-        this.#log.debug({ pod: pod.metadata.name, err: error }, "Member did not return a hash");
+        this.#log.debug(
+          { event: "reconcile.member_hash_missing", pod: pod.metadata.name, err: error },
+          "Member did not return a hash",
+        );
         return ConcordError.is(error) && error.code === "CONCORD_COMPACTED"
           ? { type: "compacted", memberId }
           : undefined;
@@ -171,7 +174,10 @@ export class MemberClients {
         entry.report = { value, atMs: startedMs };
         return { ...value, ageMs: Math.round(performance.now() - startedMs) };
       } catch (error) {
-        this.#log.debug({ pod: pod.metadata.name, err: error }, "Member did not respond");
+        this.#log.debug(
+          { event: "reconcile.member_unreachable", pod: pod.metadata.name, err: error },
+          "Member did not respond",
+        );
         return undefined;
       }
     });

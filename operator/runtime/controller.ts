@@ -111,10 +111,10 @@ export class Controller {
     if (error instanceof TerminalError) {
       this.#metrics.terminalErrors.inc({ controller });
       this.queue.forget(key);
-      this.#log.error({ key, err: error }, "Reconcile failed with a terminal error");
+      this.#log.error({ event: "reconcile.abandoned", key, err: error }, "Reconcile failed with a terminal error");
       return;
     }
     const waitMs = this.queue.addRateLimited(key);
-    this.#log.warn({ key, err: error, retryInMs: Math.round(waitMs) }, "Reconcile failed");
+    this.#log.warn({ event: "reconcile.failed", key, err: error, retryInMs: Math.round(waitMs) }, "Reconcile failed");
   }
 }

@@ -154,7 +154,9 @@ export class EventRecorder {
 
   #spawn(work: Promise<void>): void {
     const guarded: Promise<void> = work
-      .catch((error: unknown) => this.#log.warn({ err: error }, "Could not record an event"))
+      .catch((error: unknown) =>
+        this.#log.warn({ event: "kubernetes.event_not_recorded", err: error }, "Could not record an event"),
+      )
       .finally(() => this.#inFlight.delete(guarded));
     this.#inFlight.add(guarded);
   }

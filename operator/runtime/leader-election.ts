@@ -92,7 +92,7 @@ export class LeaderElector {
     while (!(await this.#try())) {
       await sleep(this.#jittered(), undefined, { signal: this.#abort.signal });
     }
-    this.#log.info({}, "Became leader");
+    this.#log.info({ event: "operator.lease_acquired" }, "Became leader");
     this.#renewing = this.#renew();
   }
 
@@ -104,9 +104,12 @@ export class LeaderElector {
     this.#renewedMs = undefined;
     try {
       if (this.#lease !== undefined) await this.#client.replace(this.#record("", 1, this.#lease));
-      this.#log.info({}, "Released leadership");
+      this.#log.info({ event: "operator.lease_released" }, "Released leadership");
     } catch (error) {
-      this.#log.warn({ err: error }, "Could not release the lease; it will expire");
+      this.#log.warn(
+        { event: "operator.lease_release_failed", err: error },
+        "Could not release the lease; it will expire",
+      );
     }
   }
 
@@ -120,7 +123,7 @@ export class LeaderElector {
       await this.#try();
       if (!this.isLeader) {
         this.#renewedMs = undefined;
-        this.#log.error({}, "Lost leadership");
+        this.#log.error({ event: "operator.lease_lost" }, "Lost leadership");
         this.#lost.resolve(undefined);
         return;
       }
@@ -149,7 +152,7 @@ export class LeaderElector {
       return true;
     } catch (error) {
       if (!this.#abort.signal.aborted && !isConflict(error) && !isAlreadyExists(error)) {
-        this.#log.warn({ err: error }, "Could not acquire or renew the lease");
+        this.#log.warn({ event: "operator.lease_request_failed", err: error }, "Could not acquire or renew the lease");
       }
       return false;
     }

@@ -53,7 +53,7 @@ export class Manager {
       // After a stop, closing the components rejects this promise, and nothing awaits it.
       leading.catch(() => undefined);
       if ((await Promise.race([leading, stopped])) === "stopped") return outcome;
-      log.info({}, "Caches synced, starting controllers");
+      log.info({ event: "operator.started" }, "Caches synced, starting controllers");
       this.#parts.onLeading?.();
       for (const controller of controllers) controller.start();
       const lost = elector?.lost.then(() => "lost" as const);
@@ -77,7 +77,8 @@ export class Manager {
     const late = new Promise<"late">((resolve) => {
       timer = setTimeout(() => resolve("late"), SHUTDOWN_MS_MAX);
     });
-    if ((await Promise.race([closing, late])) === "late") log.warn({}, "Shutdown timed out");
+    if ((await Promise.race([closing, late])) === "late")
+      log.warn({ event: "process.shutdown_timed_out" }, "Shutdown timed out");
     clearTimeout(timer);
   }
 }

@@ -111,7 +111,7 @@ export class Reflector<T extends KubernetesObject> {
     });
     this.#store.replace(items as readonly T[], resourceVersion);
     this.#markSynced();
-    this.#log.debug({ objects: items.length, resourceVersion }, "Listed");
+    this.#log.debug({ event: "kubernetes.listed", objects: items.length, resourceVersion }, "Listed");
   }
 
   /** Releases everything that waits for this kind to sync. */
@@ -159,7 +159,10 @@ export class Reflector<T extends KubernetesObject> {
 
   async #wait(error: unknown): Promise<void> {
     const waitMs = this.#backoff.next();
-    this.#log.warn({ err: error, waitMs: Math.round(waitMs) }, "List or watch failed");
+    this.#log.warn(
+      { event: "kubernetes.watch_failed", err: error, waitMs: Math.round(waitMs) },
+      "List or watch failed",
+    );
     await sleep(waitMs, undefined, { signal: this.#abort.signal }).catch(() => undefined);
   }
 }

@@ -132,7 +132,11 @@ export class Gateway {
 
   #statusOf(error: unknown): GrpcStatus {
     if (!ConcordError.is(error))
-      this.#options.logger.error("Request failed with an internal error", { route: "gateway", error });
+      this.#options.logger.error("Request failed with an internal error", {
+        event: "request.internal_error",
+        route: "gateway",
+        error,
+      });
     return grpcStatus(error);
   }
 

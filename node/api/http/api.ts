@@ -292,7 +292,11 @@ export class HttpApi {
   #fail(exchange: Exchange, route: string, error: unknown): void {
     const isClientGone = exchange.request.errored !== null || exchange.request.socket.destroyed;
     if (!ConcordError.is(error) && !isClientGone) {
-      this.#options.logger.error("Request failed with an internal error", { route, error });
+      this.#options.logger.error("Request failed with an internal error", {
+        event: "request.internal_error",
+        route,
+        error,
+      });
     }
     // The unread rest of the body would be parsed as the next request.
     if (!exchange.request.complete && !exchange.response.headersSent)

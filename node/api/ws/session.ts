@@ -355,7 +355,11 @@ export class Session {
   #pushError(id: number, error: unknown): number {
     if (isAuthRejection(error)) this.#checkCredential();
     if (!ConcordError.is(error))
-      this.#options.logger.error("Request failed with an internal error", { door: "session", error });
+      this.#options.logger.error("Request failed with an internal error", {
+        event: "request.internal_error",
+        door: "session",
+        error,
+      });
     const known = ConcordError.is(error) ? error : new ConcordError("CONCORD_INTERNAL");
     // A store that was never compacted reports −1.
     const number = (value: unknown): number => (typeof value === "number" ? Math.max(0, value) : 0);
@@ -394,11 +398,15 @@ export class Session {
   #onError(error: Error & { code?: string }): void {
     if (error.code === "WS_ERR_UNSUPPORTED_MESSAGE_LENGTH") this.#options.onLimit("frame");
     // The library closes the connection with the code that belongs to the error.
-    this.#options.logger.debug("Session failed", { reason: error.message });
+    this.#options.logger.debug("Session failed", { event: "session.failed", reason: error.message });
   }
 
   readonly #fail = (error: unknown): void => {
-    this.#options.logger.error("Session failed with an internal error", { door: "session", error });
+    this.#options.logger.error("Session failed with an internal error", {
+      event: "session.internal_error",
+      door: "session",
+      error,
+    });
     this.#closeWith(CLOSE.internal, new ConcordError("CONCORD_INTERNAL"));
   };
 

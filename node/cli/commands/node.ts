@@ -80,7 +80,8 @@ async function runNode(source: ConfigurationSource, make: MakeNode, env: Command
     fields: { member: configuration.name },
     context: () => traceFields(currentRequest.getStore()),
   });
-  for (const warning of configuration.warnings) logger.warn("Configuration warning", { reason: warning });
+  for (const warning of configuration.warnings)
+    logger.warn("Configuration warning", { event: "configuration.warning", reason: warning });
   source.on("changed", () => logger.setLevel(configuration.logLevel));
   using manager = new ServiceManager(env, logger);
   const making = make(source, logger);
@@ -110,7 +111,7 @@ async function runUntilSignal(
   using _collector = collectUnderPressure(availableMemory());
   // Scripts that start etcd wait for this exact message.
   void node.ready().then(() => {
-    logger.info("ready to serve client requests", { urls: configuration.advertiseClientUrls });
+    logger.info("ready to serve client requests", { event: "member.ready", urls: configuration.advertiseClientUrls });
     manager.ready("Serving clients");
   });
   const ended = await Promise.race([signal, node.failed]);
@@ -119,9 +120,10 @@ async function runUntilSignal(
     await within(STOP_TIMEOUT_MS, node.stop());
     return reportFatal(configuration, logger, ended);
   }
-  logger.info("Stopping", { signal: ended });
+  logger.info("Stopping", { event: "process.stopping", signal: ended });
   if (ended === "SIGTERM") await Promise.race([node.drain(), interrupted, node.failed]);
-  if (!(await within(STOP_TIMEOUT_MS, node.stop()))) logger.warn("Shutdown timed out; exiting anyway", {});
+  if (!(await within(STOP_TIMEOUT_MS, node.stop())))
+    logger.warn("Shutdown timed out; exiting anyway", { event: "process.shutdown_timed_out" });
   return 0;
 }
 
@@ -134,7 +136,7 @@ function reportFatal(configuration: Configuration, logger: Logger, error: unknow
   const known = ConcordError.is(error) ? error : undefined;
   const message = error instanceof Error ? error.message : String(error);
   const why = known === undefined ? { error } : { code: known.code, reason: message, next: adviceFor(known.code) };
-  logger.error("This member cannot continue", why);
+  logger.error("This member cannot continue", { event: "member.failed", ...why });
   if (configuration.terminationMessagePath !== "") {
     const text = JSON.stringify({
       code: known?.code ?? "CONCORD_INTERNAL",
@@ -143,7 +145,10 @@ function reportFatal(configuration: Configuration, logger: Logger, error: unknow
     try {
       writeFileSync(configuration.terminationMessagePath, `${text}\n`);
     } catch (cause) {
-      logger.warn("Cannot write the termination message", { reason: String(cause) });
+      logger.warn("Cannot write the termination message", {
+        event: "process.termination_message_failed",
+        reason: String(cause),
+      });
     }
   }
   return known === undefined ? EXIT_INTERNAL : exitStatus(known.code);

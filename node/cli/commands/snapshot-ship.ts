@@ -63,13 +63,13 @@ async function ship(prefix: string, flags: ShipFlags, io: CommandIo): Promise<vo
   });
   const shipped = (): Shipped | undefined => shipper.shipped();
   const metrics = await serveMetrics(flags.metricsAddress, shipper);
-  const report = setInterval(() => logger.info("Shipped", { ...shipped() }), REPORT_MS);
+  const report = setInterval(() => logger.info("Shipped", { event: "shipping.progress", ...shipped() }), REPORT_MS);
   const interrupted = io.interrupted();
   interrupted.addEventListener("abort", () => manager.stopping());
   manager.ready("Shipping backups");
   try {
     await shipper.run(interrupted);
-    logger.info("Stopped", { ...shipped() });
+    logger.info("Stopped", { event: "shipping.stopped", ...shipped() });
   } finally {
     clearInterval(report);
     metrics?.close();

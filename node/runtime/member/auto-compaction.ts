@@ -82,8 +82,8 @@ export class AutoCompaction {
     const { machine, logger } = this.#replica;
     if (revision <= Math.max(machine.compactRevision, 1)) return;
     this.#replica.propose({ type: "compact", revision }, TIMEOUT_MS, (result) => {
-      if (result.ok && result.value.ok) logger.info("Compacted history", { revision });
-      else logger.warn("Compaction failed and will be retried", { revision });
+      if (result.ok && result.value.ok) logger.info("Compacted history", { event: "compaction.finished", revision });
+      else logger.warn("Compaction failed and will be retried", { event: "compaction.failed", revision });
     });
   }
 

@@ -18,21 +18,25 @@ export class BootstrapReport {
   /** Reports that the member is waiting to be added to a running cluster. */
   joins(): void {
     const { name, peerUrls, logger } = this.#options;
-    if (this.#isNew("joins")) logger.info("Waiting to be added to the cluster", { name, peerUrls });
+    if (this.#isNew("joins"))
+      logger.info("Waiting to be added to the cluster", { event: "member.waiting_to_be_added", name, peerUrls });
   }
 
   /** @param missing - names of the initial members that do not respond */
   founds(missing: readonly string[]): void {
     const { environment, initialCluster, logger } = this.#options;
     if (this.#isNew("founds"))
-      logger.info("Bootstrapping a cluster with other members", { members: initialCluster.map(({ name }) => name) });
+      logger.info("Bootstrapping a cluster with other members", {
+        event: "bootstrap.started",
+        members: initialCluster.map(({ name }) => name),
+      });
     if (missing.length === 0 || environment.now() < this.#since + GRACE_PERIOD_MS) return;
     if (!this.#isNew(`missing ${missing.join()}`)) return;
     const present = initialCluster.filter(({ name }) => !missing.includes(name));
     const list = present.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join(",");
     logger.warn(
       "The cluster starts once all members of --initial-cluster are running; start the missing ones. To start without them, restart the others with the flag in `withoutThem`, and add the missing ones later",
-      { missing, withoutThem: `--initial-cluster=${list}` },
+      { event: "bootstrap.members_missing", missing, withoutThem: `--initial-cluster=${list}` },
     );
   }
 
@@ -42,13 +46,17 @@ export class BootstrapReport {
     const names = members.map(({ name }) => name).join(", ");
     this.#options.logger.warn(
       `"${peer}" already belongs to cluster ${clusterId} (${names}). Add this member to that cluster, or start all members of --initial-cluster with empty data directories`,
-      {},
+      { event: "bootstrap.peer_in_another_cluster" },
     );
   }
 
   rejected(peer: string, reason: string): void {
     if (this.#isNew(`refused ${peer} ${reason}`))
-      this.#options.logger.warn("A member of --initial-cluster rejected this member", { peer, reason });
+      this.#options.logger.warn("A member of --initial-cluster rejected this member", {
+        event: "bootstrap.rejected_by_peer",
+        peer,
+        reason,
+      });
   }
 
   #isNew(what: string): boolean {

@@ -210,6 +210,7 @@ export class BootstrapDriver {
       this.#busy = false;
       if (!result.ok && !result.error.retryable)
         this.#replica.logger.warn("The bootstrap is blocked until this error is resolved", {
+          event: "bootstrap.blocked",
           error: result.error.message,
         });
       this.#next(result.ok ? 0 : STEP_PERIOD_MS * 4);

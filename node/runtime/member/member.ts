@@ -113,6 +113,7 @@ export class Member {
       this.#options.logger.error(
         "The log is damaged; this member has discarded its id and is waiting to be added again",
         {
+          event: "member.log_damaged",
           segment,
           offset,
           reason,
@@ -200,7 +201,12 @@ export class Member {
       this.#commitBootstrap(clusterId, slot, snapshot, machine, (commitError) => {
         const { founding, revision } = machine;
         if (commitError === undefined)
-          logger.info("Bootstrapped the cluster", { clusterId, size: founding.size, revision });
+          logger.info("Bootstrapped the cluster", {
+            event: "bootstrap.finished",
+            clusterId,
+            size: founding.size,
+            revision,
+          });
         done(commitError);
       });
     });
@@ -282,7 +288,7 @@ export class Member {
       }
       this.#identity = identity;
       this.#adopting = "";
-      this.#options.logger.info("Joined a cluster", { clusterId });
+      this.#options.logger.info("Joined a cluster", { event: "member.joined", clusterId });
       const nothing = { index: 0, term: 0, configuration: { voters: [], learners: [] } };
       this.#startReplica(
         {
@@ -311,7 +317,7 @@ export class Member {
       }
       const { machine } = state;
       const warning = state.machineMissing ? undefined : ignoredList(this.#options.initialCluster, machine);
-      if (warning !== undefined) logger.warn(warning, {});
+      if (warning !== undefined) logger.warn(warning, { event: "bootstrap.initial_cluster_ignored" });
       findTwin(this.memberId, machine, this.transport, this.#options, (twin) => {
         if (twin !== undefined || this.#closed) done(twin ?? new ConcordError("CONCORD_STOPPED"));
         else this.#recoverWith(opened, state, done);

@@ -64,7 +64,11 @@ export class PendingMembers {
       obstacle = `it was member ${formerId}, which has not been removed`;
     if (obstacle !== "") {
       if (this.#reported.get(id) !== obstacle)
-        logger.warn("The process at the address of an added member cannot join", { memberId: id, reason: obstacle });
+        logger.warn("The process at the address of an added member cannot join", {
+          event: "member.cannot_join",
+          memberId: id,
+          reason: obstacle,
+        });
       this.#reported.set(id, obstacle);
       return;
     }
@@ -83,7 +87,8 @@ export class PendingMembers {
     this.#promoting = true;
     membership.request({ type: "promote", id }, REQUEST_TIMEOUT_MS, (result) => {
       this.#promoting = false;
-      if (result.ok) logger.info("A new member has caught up and was promoted to voter", { memberId: id });
+      if (result.ok)
+        logger.info("A new member has caught up and was promoted to voter", { event: "member.promoted", memberId: id });
     });
   }
 }

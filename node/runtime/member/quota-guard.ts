@@ -87,7 +87,7 @@ export class QuotaGuard {
       }
       this.#lackedSpace = false;
       this.#isInherited = this.#catchUp !== "done";
-      logger.info("Space is available again; writes are accepted", { code: "space" });
+      logger.info("Space is available again; writes are accepted", { event: "quota.space_available", code: "space" });
     });
   }
 
@@ -98,6 +98,6 @@ export class QuotaGuard {
     const historyBytes = databaseBytes - liveBytes - recordBytes;
     const use = { name, databaseBytes, historyBytes, quotaBytes: options.machineOptions.quotaBytes };
     const { message, next, command } = spaceAdvice(use, machine.revision);
-    logger.error(message, { code: "noSpace", next, command });
+    logger.error(message, { event: "quota.exceeded", code: "noSpace", next, command });
   }
 }

@@ -89,7 +89,7 @@ export function recoverState(
         done(new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { path: movedTo } }), undefined);
       } else {
         const message = "The checkpoint is damaged; requesting a snapshot from the leader";
-        logger.error(message, { directory: movedTo, reason });
+        logger.error(message, { event: "checkpoint.set_aside", directory: movedTo, reason });
         done(undefined, { machine: new Machine(machineOptions), snapshot: meta, machineMissing: true });
       }
     });

@@ -41,17 +41,30 @@ export class Repair {
 
   #replace(formerId: MemberId, name: string, peerUrls: readonly string[]): void {
     const { membership, logger } = this.#replica;
-    logger.warn("A member discarded its damaged log; removing it and adding it again", { name, formerId });
+    logger.warn("A member discarded its damaged log; removing it and adding it again", {
+      event: "repair.started",
+      name,
+      formerId,
+    });
     this.#busy = true;
     membership.request({ type: "remove", id: formerId }, REQUEST_TIMEOUT_MS, (removed) => {
       if (!removed.ok) {
         this.#busy = false;
-        logger.warn("Cannot remove the member yet", { name, reason: removed.error.message });
+        logger.warn("Cannot remove the member yet", {
+          event: "repair.removal_failed",
+          name,
+          reason: removed.error.message,
+        });
         return;
       }
       membership.request({ type: "addLearner", name, peerUrls }, REQUEST_TIMEOUT_MS, (added) => {
         this.#busy = false;
-        if (!added.ok) logger.warn("Cannot add the member yet", { name, reason: added.error.message });
+        if (!added.ok)
+          logger.warn("Cannot add the member yet", {
+            event: "repair.addition_failed",
+            name,
+            reason: added.error.message,
+          });
       });
     });
   }

@@ -203,7 +203,11 @@ export class Indexes {
         ? `The indexes of all tenants need more than ${bytesMax} bytes, 5% of the quota, and this tenant used the most. `
         : `The indexes need more than ${bytesMax} bytes, 10% of the quota, and this was the largest. `;
       const reason = `${cause}Delete another index, narrow the prefix or raise the quota, then create it again`;
-      this.#host.logger.warn("An index was dropped, so its queries now scan", { index: largest.fullName, reason });
+      this.#host.logger.warn("An index was dropped, so its queries now scan", {
+        event: "index.dropped",
+        index: largest.fullName,
+        reason,
+      });
       this.#replace(largest, { state: "noSpace", reason });
     }
   }

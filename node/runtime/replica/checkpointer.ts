@@ -248,7 +248,7 @@ export class Checkpointer {
   #failed(error: Error): void {
     const { environment, logger } = this.#replica;
     this.#retryAt = environment.now() + RETRY_MS;
-    logger.warn("Checkpoint failed; the log is retained", { error: error.message });
+    logger.warn("Checkpoint failed; the log is retained", { event: "checkpoint.failed", error: error.message });
     if (!this.#log.full) return;
     const message = `There is no disk space for a checkpoint or for more log entries: ${error.message}`;
     this.#replica.fatal(new ConcordError("CONCORD_STORAGE_FAILED", message, { cause: error }));
@@ -272,7 +272,10 @@ export class Checkpointer {
         if (error === undefined) this.#letGo(meta.index);
         this.#damaged = found.type === "damaged";
         if (this.#damaged)
-          this.#replica.logger.error("The checkpoint is damaged and will be rewritten", { reason: error?.message });
+          this.#replica.logger.error("The checkpoint is damaged and will be rewritten", {
+            event: "checkpoint.damaged",
+            reason: error?.message,
+          });
         finish(error);
       }, readBack(pace));
     });

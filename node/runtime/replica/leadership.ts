@@ -49,7 +49,7 @@ export class Leadership {
     else if (this.#clock === undefined && core.termAt(machine.appliedIndex) === term) {
       const { clusterTimeMs, wallTimeMs } = machine;
       this.#clock = new LeaderClock(environment, { clusterTimeMs, wallTimeMs });
-      logger.info("Became the leader", { term, appliedIndex: core.applied });
+      logger.info("Became the leader", { event: "leader.elected", term, appliedIndex: core.applied });
       events.election("office", term);
       this.#notify();
     }
@@ -65,7 +65,7 @@ export class Leadership {
       membership.lost(before.leader);
     }
     if (before.role === "leader") this.#onLost();
-    logger.info("Leader changed", { ...this.#seen });
+    logger.info("Leader changed", { event: "leader.changed", ...this.#seen });
   }
 
   #notify(): void {

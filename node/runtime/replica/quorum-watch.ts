@@ -73,13 +73,23 @@ export class QuorumWatch {
     this.#pauseMs = this.#pauseMs === 0 ? REMINDER_MS : Math.min(2 * this.#pauseMs, REMINDER_MAX_MS);
     this.#reportAt = now + this.#pauseMs;
     const missing = voters.filter(({ answers }) => !answers).map(({ name }) => name);
-    this.#replica.logger.error(noLeader, { code: "noLeader", missing, next: "concord status" });
+    this.#replica.logger.error(noLeader, {
+      event: "leader.missing",
+      code: "noLeader",
+      missing,
+      next: "concord status",
+    });
   }
 
   #led(now: number): void {
     if (this.#leaderlessSince === undefined) return;
     const seconds = Math.round((now - this.#leaderlessSince) / 1000);
-    if (this.#pauseMs > 0) this.#replica.logger.info("The cluster has a leader again", { code: "leader", seconds });
+    if (this.#pauseMs > 0)
+      this.#replica.logger.info("The cluster has a leader again", {
+        event: "leader.recovered",
+        code: "leader",
+        seconds,
+      });
     this.#leaderlessSince = undefined;
     this.#isOverdue = false;
     this.#pauseMs = 0;

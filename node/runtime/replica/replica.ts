@@ -244,7 +244,11 @@ export class Replica {
       if (!this.#forwarding.handle(from, message)) this.step({ type: "message", from, message: message as Message });
     } catch (error) {
       if (!(error instanceof CodecError)) throw error;
-      this.logger.warn("Dropped a message that could not be decoded", { from, error: error.message });
+      this.logger.warn("Dropped a message that could not be decoded", {
+        event: "peer.message_undecodable",
+        from,
+        error: error.message,
+      });
     }
   }
 

@@ -92,7 +92,11 @@ export class SnapshotReceiver {
           decoder: new SnapshotDecoder({ pageBytesMax: machineOptions.pageBytesMax }),
           loader: Machine.loader(machineOptions),
         };
-        this.#replica.logger.info("Receiving a snapshot", { from: chunk.from, index: chunk.meta.index });
+        this.#replica.logger.info("Receiving a snapshot", {
+          event: "snapshot.receiving",
+          from: chunk.from,
+          index: chunk.meta.index,
+        });
         this.#replica.events.snapshot("receiving", chunk.from, chunk.meta.index);
         this.#store(chunk, done);
       });
@@ -167,14 +171,18 @@ export class SnapshotReceiver {
       this.#receiving = undefined;
       this.#replica.step({ type: "snapshotInstalled", transfer: receiving.transfer, meta });
       this.#replica.replaceMachine(machine);
-      this.#replica.logger.info("Installed a snapshot", { index: meta.index, revision: machine.revision });
+      this.#replica.logger.info("Installed a snapshot", {
+        event: "snapshot.installed",
+        index: meta.index,
+        revision: machine.revision,
+      });
       this.#replica.events.snapshot("received", receiving.from, meta.index);
       this.#slots.switchTo(receiving.slot, () => done(undefined));
     });
   }
 
   #fail({ transfer, from }: Chunk, error: Error): void {
-    this.#replica.logger.warn("Snapshot was not installed", { error: error.message });
+    this.#replica.logger.warn("Snapshot was not installed", { event: "snapshot.install_failed", error: error.message });
     this.#replica.events.snapshot("failed", from, 0);
     this.#queue = this.#queue.filter((chunk) => chunk.transfer !== transfer);
     this.#discard(() => {

@@ -89,7 +89,12 @@ export class SnapshotSender {
     });
     const sending = { transfer: request.transfer, meta, frozen, encoder, chunks: [], ended: false, requestedAt: 0 };
     this.#sending.set(request.to, sending);
-    logger.info("Sending a snapshot", { to: request.to, index: meta.index, transfer: request.transfer });
+    logger.info("Sending a snapshot", {
+      event: "snapshot.sending",
+      to: request.to,
+      index: meta.index,
+      transfer: request.transfer,
+    });
     this.#replica.events.snapshot("sending", request.to, meta.index);
     return sending;
   }

@@ -143,8 +143,16 @@ export class KeyRefresh {
       const options = { env, timeoutMs: KEY_REFRESH_LIMITS.downloadMs, signal: stop.signal };
       const keys = keysToStore(await downloadKeys(definition, options), definition.algorithms);
       if (!areSameKeys(keys, definition.keys) && (await this.#store(issuer, { ...definition, keys })))
-        logger.info("Replaced an issuer's keys", { issuer: issuer.name, keyIds: keys.map(({ kid }) => kid) });
-      if (status.error !== undefined) logger.info("Refreshing an issuer's keys works again", { issuer: issuer.name });
+        logger.info("Replaced an issuer's keys", {
+          event: "issuer.keys_replaced",
+          issuer: issuer.name,
+          keyIds: keys.map(({ kid }) => kid),
+        });
+      if (status.error !== undefined)
+        logger.info("Refreshing an issuer's keys works again", {
+          event: "issuer.refresh_recovered",
+          issuer: issuer.name,
+        });
       schedule.status = { refreshedAt: new Date().toISOString(), failures: 0 };
       schedule.dueAt = performance.now() + periodMs;
     } catch (cause) {
@@ -152,6 +160,7 @@ export class KeyRefresh {
       const { message: error } = cause as Error;
       if (error !== status.error)
         logger.warn("Cannot refresh an issuer's keys; its current keys remain valid", {
+          event: "issuer.refresh_failed",
           issuer: issuer.name,
           reason: error,
         });

@@ -127,7 +127,11 @@ export class Dialer {
         this.#events.onDown(connection);
       },
     });
-    this.#context.logger.info("Connected to peer", { peer: this.#peer.name, memberId: this.#peer.id });
+    this.#context.logger.info("Connected to peer", {
+      event: "peer.connected",
+      peer: this.#peer.name,
+      memberId: this.#peer.id,
+    });
     this.#events.onUp(connection);
   }
 
@@ -136,7 +140,12 @@ export class Dialer {
     if (this.#stopped) return;
     if (reason !== this.#lastFailure) {
       this.#lastFailure = reason;
-      this.#context.logger.warn("Peer is not connected", { peer: this.#peer.name, memberId: this.#peer.id, reason });
+      this.#context.logger.warn("Peer is not connected", {
+        event: "peer.disconnected",
+        peer: this.#peer.name,
+        memberId: this.#peer.id,
+        reason,
+      });
     }
     const { reconnectMinMs, reconnectMaxMs } = this.#context.limits;
     this.#pauseMs = Math.min(Math.max(this.#pauseMs * 2, reconnectMinMs), reconnectMaxMs);

@@ -58,7 +58,7 @@ export class Listener {
       this.#address.secure && credentials !== undefined ? this.#createTls(credentials) : this.#createPlain();
     // Later errors (out of file descriptors) concern single connections; the server keeps running.
     this.#server.on("error", (error) =>
-      this.#context.logger.warn("Peer listener failed", { url, error: error.message }),
+      this.#context.logger.warn("Peer listener failed", { event: "peer.listener_failed", url, error: error.message }),
     );
   }
 
@@ -128,7 +128,8 @@ export class Listener {
     });
     server.on("tlsClientError", (error: Error & { readonly code?: string }, socket) => {
       const reason = tlsFailure(error, "the peer's certificate") ?? error.message;
-      if (error.code === "ECONNRESET") this.#context.logger.debug("Peer TLS handshake failed", { reason });
+      if (error.code === "ECONNRESET")
+        this.#context.logger.debug("Peer TLS handshake failed", { event: "peer.handshake_failed", reason });
       else this.#logRejection("", remoteOf(socket), reason);
       socket.destroy();
     });
@@ -254,7 +255,7 @@ export class Listener {
     const known = this.#rejections.get(peer) === reason;
     if (!known && this.#rejections.size >= REJECTIONS_REMEMBERED_MAX) this.#rejections.clear();
     this.#rejections.set(peer, reason);
-    this.#context.logger[known ? "debug" : "info"]("Rejected a peer", { from, remote, reason });
+    this.#context.logger[known ? "debug" : "info"]("Rejected a peer", { event: "peer.rejected", from, remote, reason });
   }
 }
 

@@ -214,7 +214,11 @@ export class TcpTransport implements Transport {
 
   #trySend(to: MemberId, chunks: readonly Uint8Array[], bytes: number): DropReason | undefined {
     if (bytes > this.#limits.frameBytesMax) {
-      this.#options.logger.warn("Dropped a frame that exceeds the size limit", { memberId: to, bytes });
+      this.#options.logger.warn("Dropped a frame that exceeds the size limit", {
+        event: "peer.frame_too_large",
+        memberId: to,
+        bytes,
+      });
       return "tooLarge";
     }
     const connection = this.#connectionTo(to);
