@@ -113,8 +113,8 @@ test.runIf(RUNS_SLOW)(
     await vi.waitFor(() => expect(warnings).toHaveLength(2), { timeout: WAIT_MS });
     const withoutThem = initialCluster(["a", "c"]);
     expect(warnings).toEqual([
-      { missing: ["b"], withoutThem },
-      { missing: ["b"], withoutThem },
+      { event: "bootstrap.members_missing", missing: ["b"], withoutThem },
+      { event: "bootstrap.members_missing", missing: ["b"], withoutThem },
     ]);
     await Promise.all(open.splice(0).map((server) => server.stop()));
     await Promise.all((await Promise.all(["a", "c"].map((name) => run(name, withoutThem)))).map((it) => it.ready()));
