@@ -19,13 +19,13 @@ export class ConcordJournal implements Journal {
   }
 
   async append(partition: string, entry: Uint8Array, at?: number): Promise<number> {
-    const end = this.#endKey(partition);
+    const end = this.endKey(partition);
     for (;;) {
       const number = at ?? (await this.end(partition));
       const { succeeded } = await this.#store.txn(
         {
           if: [number === 0 ? when.missing(end) : when.value(end, String(number))],
-          then: [op.put(this.#entryKey(partition, number), entry), op.put(end, String(number + 1))],
+          then: [op.put(this.entryKey(partition, number), entry), op.put(end, String(number + 1))],
         },
         // Entries are encrypted, so they do not compress.
         { compress: false },
@@ -40,9 +40,9 @@ export class ConcordJournal implements Journal {
   }
 
   async *read(partition: string, from: number, signal: AbortSignal): AsyncGenerator<JournalEntry> {
-    const to = this.#entryKey(partition, Number.MAX_SAFE_INTEGER);
+    const to = this.entryKey(partition, Number.MAX_SAFE_INTEGER);
     for (let next = from; !signal.aborted;) {
-      const selection = { from: this.#entryKey(partition, next), to };
+      const selection = { from: this.entryKey(partition, next), to };
       const { rows, revision } = await this.#store.page(selection, { limit: PAGE_ENTRIES });
       for (const { key, value } of rows) {
         const at = Number(key.slice(-DIGITS));
@@ -58,12 +58,12 @@ export class ConcordJournal implements Journal {
   }
 
   async end(partition: string): Promise<number> {
-    return Number((await this.#store.read(this.#endKey(partition)))?.text() ?? 0);
+    return Number((await this.#store.read(this.endKey(partition)))?.text() ?? 0);
   }
 
   async trim(partition: string, before: number): Promise<void> {
     if (before > 0)
-      await this.#store.delete({ from: this.#entryKey(partition, 0), to: this.#entryKey(partition, before) });
+      await this.#store.delete({ from: this.entryKey(partition, 0), to: this.entryKey(partition, before) });
   }
 
   /** Ends early if compaction overtakes the watch. */
@@ -76,11 +76,11 @@ export class ConcordJournal implements Journal {
     }
   }
 
-  #entryKey(partition: string, at: number): string {
+  entryKey(partition: string, at: number): string {
     return `${this.#prefix}entries/${partition}:${String(at).padStart(DIGITS, "0")}`;
   }
 
-  #endKey(partition: string): string {
+  endKey(partition: string): string {
     return `${this.#prefix}ends/${partition}`;
   }
 }

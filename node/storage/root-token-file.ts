@@ -24,6 +24,11 @@ export class RootTokenFile {
     return this.#disk.exists(this.#request);
   }
 
+  /** Whether the requested token must leave root's other tokens valid. */
+  get isAdditionRequested(): boolean {
+    return this.isRequested && attempt("read", this.#request, () => this.#disk.readFile(this.#request).length > 0);
+  }
+
   /** Empty when there is no file. */
   read(): string {
     if (!this.#disk.exists(this.path)) return "";
@@ -41,8 +46,9 @@ export class RootTokenFile {
     this.#remove(this.path);
   }
 
-  request(): void {
-    attempt("write", this.#request, () => this.#disk.writeFileDurably(this.#request, new Uint8Array(0)));
+  request({ isAddition = false }: { readonly isAddition?: boolean } = {}): void {
+    const content = Buffer.from(isAddition ? "additional\n" : "");
+    attempt("write", this.#request, () => this.#disk.writeFileDurably(this.#request, content));
   }
 
   clearRequest(): void {

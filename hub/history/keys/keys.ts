@@ -2,7 +2,7 @@ import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes } fr
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import type { PutOperation } from "../../../node/contract/operations.ts";
+import type { Compare, PutOperation, TxnOperation } from "../../../node/contract/operations.ts";
 import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
@@ -11,15 +11,32 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 export const ID_BYTES = 16;
 const KEY_BYTES = 32;
 
+/** What a person's key entry records about their history. See `Marking`. */
+export interface Marks {
+  /** The names of files whose loss would leave no gap between the others. */
+  readonly files: readonly string[];
+  /** Pairs of successive change numbers. A number between them belongs to a change that was erased or lost. */
+  readonly gaps: readonly (readonly [number, number])[];
+}
+
 /** The keys of one history. Deleting them makes every copy of its data unreadable. */
 export class PersonKey {
   readonly name: string;
   /** Names the person's folders. It is random, so a history that is started again after an erasure gets a new one. */
   readonly id: string;
   readonly cipher: KeyObject;
+  /** The revision at which the entry was created. */
+  readonly createRevision: number;
+  /** When the history began. It is 0 if release 0.2.0 created the key. */
+  readonly createdMs: number;
+  /** The marks that were last read or saved. */
+  marks: Marks | undefined;
   readonly #hashing: KeyObject;
 
-  constructor({ name, id, secret }: StoredKey) {
+  constructor({ name, id, secret, createdMs = 0, marks }: StoredKey, createRevision = 0) {
+    this.marks = marks;
+    this.createRevision = createRevision;
+    this.createdMs = createdMs;
     const bytes = Buffer.from(secret, "base64");
     this.name = name;
     this.id = id;
@@ -31,12 +48,20 @@ export class PersonKey {
   hash(text: string): string {
     return createHmac("sha256", this.#hashing).update(text).digest().toString("base64url", 0, 15);
   }
+
+  /** Returns the content of the key's entry. */
+  storedWith(marks: Marks): StoredKey {
+    const secret = Buffer.concat([this.cipher.export(), this.#hashing.export()]).toString("base64");
+    return { name: this.name, id: this.id, secret, createdMs: this.createdMs, marks };
+  }
 }
 
 interface StoredKey {
   readonly name: string;
   readonly id: string;
   readonly secret: string;
+  readonly createdMs?: number;
+  readonly marks?: Marks;
 }
 
 /** People's keys in the store. Each is stored under a pseudonym, and is encrypted with the hub's root key. */
@@ -72,7 +97,7 @@ export class Keys {
         "CONCORD_STORAGE_DAMAGED",
         `The key "${row.key}" in the store cannot be decrypted, because it was changed. Restore it from a backup`,
       );
-    return new PersonKey(JSON.parse(json) as StoredKey);
+    return new PersonKey(JSON.parse(json) as StoredKey, row.createRevision);
   }
 
   /** Creates a person's key, or returns the existing one, which an attempt with an unknown outcome may have left. */
@@ -80,10 +105,18 @@ export class Keys {
     const pseudonym = this.pseudonymOf(name);
     const row = this.#prefix + pseudonym;
     const id = randomBytes(ID_BYTES).toString("hex");
-    const stored = { name, id, secret: randomBytes(2 * KEY_BYTES).toString("base64") };
+    const stored = { name, id, secret: randomBytes(2 * KEY_BYTES).toString("base64"), createdMs: Date.now() };
     const value = encrypt(this.#wrapping, pseudonym, JSON.stringify(stored));
-    const { succeeded } = await this.#store.txn({ if: [when.missing(row)], then: [op.put(row, value)] });
-    return succeeded ? new PersonKey(stored) : ((await this.find(pseudonym)) ?? this.create(name));
+    const { succeeded, revision } = await this.#store.txn({ if: [when.missing(row)], then: [op.put(row, value)] });
+    return succeeded ? new PersonKey(stored, revision) : ((await this.find(pseudonym)) ?? this.create(name));
+  }
+
+  /** Returns the write that saves a person's marks. It does nothing if the key has been deleted. */
+  putMarks(pseudonym: string, key: PersonKey, marks: Marks): TxnOperation {
+    const row = this.#prefix + pseudonym;
+    const isSame: Compare = { ...when.missing(row), operand: key.createRevision } as Compare;
+    const value = encrypt(this.#wrapping, pseudonym, JSON.stringify(key.storedWith(marks)));
+    return { type: "txn", compares: [isSame], success: [op.put(row, value)], failure: [] };
   }
 
   /**
