@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type ClientTls, clientTlsFromFiles } from "../node/client/client-tls.ts";
@@ -40,6 +40,8 @@ export interface HubStore {
   readonly rootTokenFile: string | undefined;
   /** Resolves with the reason if an embedded store has to stop. */
   readonly failed: Promise<Error>;
+  /** Measures the room in the store. `freeDiskBytes` is known only for an embedded one. */
+  readonly space: () => Promise<{ quotaBytes: number; usedBytes: number; freeDiskBytes?: number }>;
 }
 
 /** The client leaves a silent member after this time. It must do so well before the hub's lease expires. */
@@ -72,7 +74,11 @@ export async function openStore(
   );
   const { path } = new RootTokenFile(storeDir);
   const rootTokenFile = existsSync(path) ? path : undefined;
-  return { store, address: { endpoints: store.clientUrls }, rootTokenFile, failed: store.failed };
+  const space: HubStore["space"] = async () => {
+    const [{ quotaBytes, databaseBytes }, { bavail, bsize }] = [store.status(), await statfs(storeDir)];
+    return { quotaBytes, usedBytes: databaseBytes, freeDiskBytes: bavail * bsize };
+  };
+  return { store, address: { endpoints: store.clientUrls }, rootTokenFile, failed: store.failed, space };
 }
 
 /** Connects to a cluster, after checking that the hub can work with it. */
@@ -98,7 +104,13 @@ export async function openCluster(
   );
   const timer = warnOfLimits(store, status, logger);
   parts.defer(() => clearTimeout(timer));
-  return { store, address, rootTokenFile: undefined, failed: new Promise(() => undefined) };
+  const space: HubStore["space"] = async () => {
+    const current = tokenFile === undefined ? undefined : readTokenFile(tokenFile);
+    const { health, databaseBytes } = await members.get(StoreStatus, "/api/v1/status", current);
+    const { quotaBytes = 0, historyBytes = 0 } = health?.members.find((each) => each.quotaBytes !== undefined) ?? {};
+    return { quotaBytes, usedBytes: databaseBytes - historyBytes };
+  };
+  return { store, address, rootTokenFile: undefined, failed: new Promise(() => undefined), space };
 }
 
 /**
@@ -166,10 +178,14 @@ function explained(cause: unknown, { tokenFile }: StoreSettings): unknown {
 function warnOfLimits(store: Client, { health, revision }: StoreStatus, logger: Logger): NodeJS.Timeout {
   const { quotaBytes = 0, autoCompaction } = health?.members.find((each) => each.quotaBytes !== undefined) ?? {};
   if (quotaBytes > 0 && quotaBytes < QUOTA_BYTES_MIN)
-    logger.warn("The cluster's quota is small for a journal. Raise --quota-backend-bytes", { quotaBytes });
+    logger.warn("The cluster's quota is small for a journal. Raise --quota-backend-bytes", {
+      event: "store.quota_small",
+      quotaBytes,
+    });
   const warn = (): void =>
     logger.warn(
       "The cluster keeps trimmed journal entries and erased keys for too long. Set --auto-compaction-retention=5m",
+      { event: "store.compaction_late" },
     );
   if (autoCompaction === false) warn();
   const check = async (): Promise<void> => {

@@ -54,8 +54,11 @@ export async function openJournal(
     const records = await copyRecords(old, opened, (puts) => writeAsStarter(parts, puts));
     await saveIdentity(parts, { ...identity, format: FORMAT, partitions, generation: current, kafka: kafka?.id });
     if (isAbandoned)
-      logger?.warn("Abandoned the journal, with any changes that had not been flushed", { journal: kafkaId });
-    else logger?.info("Moved the journal to Kafka", { records, partitions });
+      logger?.warn("Abandoned the journal, with any changes that had not been flushed", {
+        event: "journal.abandoned",
+        journal: kafkaId,
+      });
+    else logger?.info("Moved the journal to Kafka", { event: "journal.moved", records, partitions });
   } else if (kafka?.id !== kafkaId) {
     const cause =
       kafka === undefined
@@ -94,7 +97,8 @@ export async function checkSameJournal(
     );
 }
 
-const prefixOf = (prefix: string, generation: number): string =>
+/** Returns the prefix of the keys of one generation of the journal. */
+export const prefixOf = (prefix: string, generation: number): string =>
   generation === 0 ? prefix : `${prefix}journals/${generation}/`;
 
 /** Throws if other hubs are running, after waiting long enough for the registration of a killed hub to expire. */
