@@ -203,7 +203,10 @@ export class Membership implements Ownership {
   #report(error: unknown): void {
     const detail = (error as Error).message;
     if (detail !== this.#lastProblem && !this.#isClosed)
-      this.#options.logger?.error("The hub cannot coordinate with the other hubs, and keeps trying", { detail });
+      this.#options.logger?.error("The hub cannot coordinate with the other hubs, and keeps trying", {
+        event: "hub.coordination_failed",
+        detail,
+      });
     this.#lastProblem = detail;
   }
 
@@ -221,7 +224,10 @@ export class Membership implements Ownership {
     await this.#registration.end();
     this.#registration = await Registration.open(store, prefix, this.#row);
     this.#lastProblem = undefined;
-    logger?.warn("The hub lost its lease and its partitions, and has registered again", { id: this.#registration.id });
+    logger?.warn("The hub lost its lease and its partitions, and has registered again", {
+      event: "hub.lease_lost",
+      id: this.#registration.id,
+    });
   }
 
   async #lock(number: number): Promise<void> {

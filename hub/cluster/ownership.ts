@@ -1,6 +1,6 @@
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../common/errors.ts";
-import type { Compare, DeleteOperation, PutOperation } from "../../node/contract/operations.ts";
+import type { Compare, Operation } from "../../node/contract/operations.ts";
 
 /** A hub's ownership of one partition, from acquiring the partition until losing it. */
 export interface Claim {
@@ -89,7 +89,7 @@ export const isMoved = (error: unknown): boolean => ConcordError.is(error) && er
 export async function writeAsOwner(
   store: KeyValueStore,
   { conditions }: Claim,
-  operations: readonly (PutOperation | DeleteOperation)[],
+  operations: readonly Operation[],
 ): Promise<void> {
   if (conditions.length + operations.length === 0) return;
   // The entries are small or encrypted, so they do not compress.

@@ -72,7 +72,8 @@ export class Peers {
       (cause: unknown) => {
         peer.failedMs = performance.now();
         const detail = (cause as Error).message;
-        if (!this.unreachable.has(url)) this.#logger?.warn("Another hub is unreachable", { url, detail });
+        if (!this.unreachable.has(url))
+          this.#logger?.warn("Another hub is unreachable", { event: "hub.peer_unreachable", url, detail });
         this.unreachable.add(url);
         const message = `The hub at ${url} is unreachable (${detail}). Try again, or check its --advertise-url`;
         throw new ConcordError("CONCORD_UNHEALTHY", message, { cause, details: { isUnreachable: true } });

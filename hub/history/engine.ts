@@ -19,6 +19,7 @@ import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
 import { Flusher } from "./files/flusher.ts";
 import { Followers } from "./follow/followers.ts";
+import type { Dependents } from "./partition/dependents.ts";
 import { Groups } from "./partition/groups.ts";
 import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "./model/input.ts";
 import type { PersonKey } from "./keys/keys.ts";
@@ -117,6 +118,26 @@ export class Engine implements Backend {
   /** Opens the one durable reader of a partition's changes. Stop it before closing the engine. */
   openFeed(claim: Claim): Promise<Feed> {
     return Feed.open(this.#people, claim);
+  }
+
+  /** 0 if the store was never restored. Otherwise the value grows with each restore. */
+  get restoredAt(): number {
+    return this.#people.services.restores.floor;
+  }
+
+  /** Lets the delivery take part in the removal of people. */
+  attach(dependents: Dependents | undefined): void {
+    this.#people.services.dependents = dependents;
+  }
+
+  /** Runs work for every person who has a history. */
+  forEachPseudonym(work: (pseudonym: string) => Promise<void>): Promise<void> {
+    return this.#people.services.keys.forEachPseudonym(work);
+  }
+
+  /** Like `flush`, for one partition. */
+  flushPartition(number: number): Promise<void> {
+    return this.#owner.flush(number, number);
   }
 
   keyOf(pseudonym: string): Promise<PersonKey | undefined> {

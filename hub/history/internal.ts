@@ -21,9 +21,11 @@ export {
   SENDING_STATUSES,
 } from "./model/schema.ts";
 export { STORAGE_CODES } from "./model/telemetry.ts";
+export { isDamaged } from "./parquet/files.ts";
 export { firstIndex } from "./parquet/layout.ts";
+export type { Dependents, Removed } from "./partition/dependents.ts";
 export type { Person } from "./partition/person.ts";
-export { findByChannelId, findRow, newestRows, rowAt } from "./partition/reads.ts";
+export { blocksIn, findByChannelId, findRow, newestRows, rowAt } from "./partition/reads.ts";
 export type { ForPerson } from "./partition/runner.ts";
 export type { Change } from "./partition/tail.ts";
-export { appendMessages, commitDeletion, idOfKey, keyForWriting } from "./partition/writes.ts";
+export { appendMessages, commitDeletion, commitPatch, idOfKey, keyForWriting } from "./partition/writes.ts";

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
@@ -18,6 +19,7 @@ import { Cleanup } from "./files/cleanup.ts";
 import { Engine } from "./engine.ts";
 import { FORMAT, openIdentity } from "./keys/identity.ts";
 import { Keys } from "./keys/keys.ts";
+import { Restores } from "./keys/restores.ts";
 import { checkSameJournal, openJournal } from "./moving/journal.ts";
 import { checkNotMoved } from "./moving/moved.ts";
 import { ignore } from "../../common/concurrency.ts";
@@ -75,6 +77,8 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   const storage = await openJournal(identity, { ...options, ...starting }, parts);
   const { journal, journalPrefix } = storage;
   const keys = new Keys(store, `${prefix}people/`, root);
+  const holdsStore = options.dataDir !== undefined && isStandalone(store) && existsSync(join(dataDir, "store"));
+  const restores = await Restores.open(store, prefix, holdsStore ? dataDir : undefined, logger);
   const admit = async (): Promise<AsyncDisposable> => {
     await checkSameJournal(storage, prefix);
     await using locked = new AsyncDisposableStack();
@@ -98,6 +102,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     folder,
     env,
     keys,
+    restores,
     journalPrefix,
     isFenced: isShared || options.openKafka !== undefined,
     feeds: new Map(),
@@ -107,7 +112,10 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     broadcast: new Broadcast(),
   });
   void lock?.lost.then(({ message }) => {
-    logger?.error("The history has stopped, because it lost its lock in the store", { detail: message });
+    logger?.error("The history has stopped, because it lost its lock in the store", {
+      event: "history.lock_lost",
+      detail: message,
+    });
     return people.stop();
   });
   return new Engine(people, parts.move());

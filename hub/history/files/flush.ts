@@ -41,7 +41,10 @@ async function despiteDamage(person: Person, work: () => Promise<unknown>): Prom
     return true;
   } catch (error) {
     if (!isDamaged(error)) throw error;
-    person.partition.services.logger?.error("A file is damaged", { detail: (error as Error).message });
+    person.partition.services.logger?.error("A file is damaged", {
+      event: "history.file_damaged",
+      detail: (error as Error).message,
+    });
     return false;
   }
 }
@@ -55,7 +58,7 @@ async function removeLeftovers(person: Person): Promise<boolean> {
   const key = person.existingKey;
   const names = await files.list(key);
   person.partition.checkRunning();
-  const resolved = resolveFiles(names, unconfirmedOf(person));
+  const resolved = resolveFiles(names, unconfirmedOf(person), key.marks?.files);
   const isPiece = (leftover: StoredFile): boolean =>
     leftover.changed > person.filed(leftover.first) && !unconfirmedOf(person).includes(leftover.name);
   adopt(person, resolved.files);

@@ -37,8 +37,8 @@ export class Follower {
     this.#person = person;
     this.#name = name;
     this.#behindUntil = person.tail.changed;
-    // A number from the future belongs to a history that was erased while the follower was away.
-    this.#isErased = after > person.tail.changed;
+    // The follower has changes that an erasure or a restore has removed since, so it must start again.
+    this.#isErased = person.tail.lacks(after);
     this.#delivered = this.#isErased ? 0 : after;
     this.start = after;
     person.followers.add(this);

@@ -146,7 +146,7 @@ export const Message = Type.Object({
   id: name("Unique within the person's history."),
   person: name("The person that the history belongs to."),
   conversation: name("The conversation."),
-  position: count("The number of the change that added the message. Each person counts from 1."),
+  position: count("The number of the change that added the message. Numbers grow, and can have gaps."),
   changed: count("The number of the last change to the message."),
   time: text("When the message was written, in UTC."),
   status: Type.Enum(["open", "complete", "interrupted", "deleted", "received", ...SENDING_STATUSES]),

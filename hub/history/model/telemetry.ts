@@ -85,7 +85,7 @@ export class Measurement implements Tally {
     if (this.#logger === undefined && !OPERATIONS.hasSubscribers) return;
     const event = this.#event();
     OPERATIONS.publish(event);
-    this.#logger?.info("Operation finished", { ...event });
+    this.#logger?.info("Operation finished", { event: "history.operation_finished", ...event });
   }
 
   fail(error: unknown): void {
@@ -94,8 +94,8 @@ export class Measurement implements Tally {
     OPERATIONS.publish(event);
     // Other messages can quote the caller's input, which must stay out of the log.
     if (failure !== undefined && STORAGE_CODES.has(failure.code))
-      this.#logger?.error("Operation failed", { ...event, detail: failure.message });
-    else this.#logger?.warn("Operation failed", { ...event });
+      this.#logger?.error("Operation failed", { event: "history.operation_failed", ...event, detail: failure.message });
+    else this.#logger?.warn("Operation failed", { event: "history.operation_rejected", ...event });
   }
 
   #event(): OperationEvent {
@@ -112,3 +112,6 @@ export const STORAGE_CODES: ReadonlySet<ErrorCode> = new Set([
   "CONCORD_DATA_NEWER",
   "CONCORD_NO_SPACE",
 ]);
+
+export const isStoreFull = (error: unknown): error is ConcordError =>
+  ConcordError.is(error) && (error.code === "CONCORD_NO_SPACE" || error.code === "CONCORD_TENANT_FULL");

@@ -17,7 +17,7 @@ export const isDamaged = (error: unknown): boolean =>
 
 /** Reads and writes people's Parquet files. Files never change, so the caches cannot be stale. */
 export class ParquetFiles {
-  /** The paths of the files whose last read found damage. */
+  /** The paths of the files that were missing, or whose last read found damage. */
   readonly damaged = new Set<string>();
   readonly #folder: Folder;
   readonly #watchdog: Watchdog;
@@ -64,8 +64,12 @@ export class ParquetFiles {
 
   /** Reads the file from storage again, because the cache would hide damage that has happened since. */
   verified(key: PersonKey, file: StoredFile): Promise<ParquetFile> {
-    this.forget(key, file.name);
+    this.#uncache(pathOf(key, file.name));
     return this.content(key, file);
+  }
+
+  reportMissing(key: PersonKey, name: string): void {
+    this.damaged.add(pathOf(key, name));
   }
 
   isKnownDamaged(key: PersonKey, { name }: StoredFile): boolean {
@@ -82,8 +86,13 @@ export class ParquetFiles {
   }
 
   forget(key: PersonKey, name: string): void {
-    this.#summaries.delete(pathOf(key, name));
-    this.#contents.delete(pathOf(key, name));
+    this.#uncache(pathOf(key, name));
+    this.damaged.delete(pathOf(key, name));
+  }
+
+  #uncache(path: string): void {
+    this.#summaries.delete(path);
+    this.#contents.delete(path);
   }
 
   async #checked<Result>(path: string, read: () => Promise<Result>): Promise<Result> {

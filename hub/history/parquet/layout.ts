@@ -36,12 +36,15 @@ const length = ({ first, last }: Range): number => last - first + 1;
  * Returns the files that count, in order and without a gap, and those that an interrupted flush or merge left behind.
  *
  * @param unconfirmed - names that do not count while other files have their range. See `UnconfirmedMerges`.
+ * @param expected - names that count even if they are missing, until newer files have their range. See `Marking`.
  */
 export function resolveFiles(
   names: readonly string[],
   unconfirmed: readonly string[] = [],
+  expected: readonly string[] = [],
 ): { files: StoredFile[]; leftovers: StoredFile[] } {
-  const all = names.flatMap((name) => {
+  const missing = expected.filter((name) => !names.includes(name) && !names.includes(`${name}.lost`));
+  const all = [...names, ...missing].flatMap((name) => {
     const [, first, last, changed, lost] = NAME.exec(name) ?? [];
     const file = { name, first: Number(first), last: Number(last), changed: Number(changed) };
     return first === undefined ? [] : [{ ...file, isLost: lost !== undefined }];
@@ -53,7 +56,8 @@ export function resolveFiles(
   const isNeeded = (file: StoredFile): boolean => isConfirmed(file) || !covers([...others], file);
   const live = all.every(isConfirmed) ? others : counting(all.filter(isNeeded));
   const files = [...live].sort((a, b) => a.first - b.first);
-  return { files: withMissingFiles(files), leftovers: all.filter((file) => !live.has(file) && !file.isLost) };
+  const leftovers = all.filter((file) => !live.has(file) && !file.isLost && !missing.includes(file.name));
+  return { files: withMissingFiles(files), leftovers };
 }
 
 /** Returns whether the files cover the whole range. They must not overlap each other. */

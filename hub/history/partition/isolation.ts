@@ -19,15 +19,18 @@ export class Isolation {
 
   async check(): Promise<void> {
     const { hubs, logger } = this.#people.services;
-    const startedMs = Date.now();
+    const startedMs = performance.now();
     const [journal, others] = await Promise.all([this.#reachesJournal(), hubs.reachesOthers()]);
     this.#failingSinceMs = journal && others ? undefined : (this.#failingSinceMs ?? startedMs);
-    const isIsolated = Date.now() - (this.#failingSinceMs ?? Infinity) >= GRACE_PERIOD_MS;
+    const isIsolated = performance.now() - (this.#failingSinceMs ?? Infinity) >= GRACE_PERIOD_MS;
     if (isIsolated === this.#isIsolated) return;
     this.#isIsolated = isIsolated;
     hubs.ownership.setIsolated(isIsolated);
-    if (!isIsolated) logger?.info("The hub is no longer isolated");
-    else logger?.error(`The hub is isolated from ${journal ? "all other hubs" : "its journal"}. Check its network`);
+    if (!isIsolated) logger?.info("The hub is no longer isolated", { event: "hub.isolation_ended" });
+    else
+      logger?.error(`The hub is isolated from ${journal ? "all other hubs" : "its journal"}. Check its network`, {
+        event: "hub.isolated",
+      });
   }
 
   async #reachesJournal(): Promise<boolean> {

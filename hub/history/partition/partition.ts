@@ -4,6 +4,8 @@ import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts
 import { FENCE, JournalWriter, type Mark, type Receipt, recordsOf } from "../../journal/writer.ts";
 import type { Feed } from "../follow/feed.ts";
 import { ID_BYTES } from "../keys/keys.ts";
+import { isStoreFull } from "../model/telemetry.ts";
+import { Marking } from "./marking.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { Person, type RecoveredRecord } from "./person.ts";
@@ -28,6 +30,7 @@ export class Partition {
   readonly claim: Claim;
   readonly unconfirmedMerges: UnconfirmedMerges;
   readonly writer: JournalWriter;
+  readonly marking = new Marking(this);
   /** The people who need journal entries, roughly from the oldest entry to the newest. */
   readonly retaining = new Set<Person>();
   /** Those among them with changes that no flush has picked up. */
@@ -63,6 +66,7 @@ export class Partition {
     const [start, merges] = await Promise.all([
       startOf(services, claim.number),
       UnconfirmedMerges.open(services, claim),
+      services.hubs.isShared && services.restores.check(),
     ]);
     if (services.isFenced && start >= end)
       throw new ConcordError(
@@ -169,7 +173,7 @@ export class Partition {
    * that record first, the saved position would point to a deleted entry.
    */
   renew(nowMs: number): void {
-    if (!this.services.isFenced || nowMs - this.#renewedMs < RENEWAL_MS) return;
+    if (!this.services.isFenced || Math.abs(nowMs - this.#renewedMs) < RENEWAL_MS) return;
     this.#renewedMs = nowMs;
     this.writer.touch();
   }
@@ -179,7 +183,12 @@ export class Partition {
     return this.#trimming.run(async () => {
       let before = this.writer.durableEnd.at;
       for (const { needs } of this.retaining) before = Math.min(before, needs?.at ?? before);
-      if (before <= this.#trimmed || !this.isRunning) return;
+      if (!this.isRunning) return;
+      // Trimming makes room in a full store, so it cannot wait for the marks there.
+      await this.marking.save().catch((error: unknown) => {
+        if (!isStoreFull(error)) throw error;
+      });
+      if (before <= this.#trimmed) return;
       const feed = await feedPositionOf(this.services, this.claim.number);
       if (feed?.isOpen === true) before = Math.min(before, feed.at);
       if (before <= this.#trimmed) return;
@@ -192,7 +201,11 @@ export class Partition {
   /** Stops because the outcome of a write is not known here. */
   fail(cause: unknown): void {
     const detail = cause instanceof Error ? cause.message : String(cause);
-    this.services.logger?.error("A write to the journal failed", { partition: this.#name, detail });
+    this.services.logger?.error("A write to the journal failed", {
+      event: "history.journal_failed",
+      partition: this.#name,
+      detail,
+    });
     void this.stop(new ConcordError("CONCORD_UNHEALTHY", `The journal failed: ${detail}. Try again`, { cause }));
   }
 

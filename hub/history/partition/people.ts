@@ -103,7 +103,11 @@ export class People {
     const partition = await Partition.open(this.services, slot.claim).catch((cause: unknown) => {
       if (isMoved(cause) || !this.services.isFenced) throw cause;
       const detail = (cause as Error).message;
-      this.services.logger?.error("A partition cannot be opened", { partition: slot.claim.number, detail });
+      this.services.logger?.error("A partition cannot be opened", {
+        event: "history.partition_unavailable",
+        partition: slot.claim.number,
+        detail,
+      });
       // Even if the outcome of the fence is unknown, the requests that waited for it have changed nothing.
       if (!ConcordError.is(cause) || cause.outcome !== "unknown") throw cause;
       throw new ConcordError("CONCORD_UNHEALTHY", `The journal is unavailable: ${detail}. Try again`, { cause });

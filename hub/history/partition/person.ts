@@ -11,6 +11,9 @@ import type { Partition } from "./partition.ts";
 import { messageOf, type Row } from "../model/row.ts";
 import { type Change, type JournalRecord, Tail } from "./tail.ts";
 
+/** Reads keep no more people than this in memory only to save their marks. */
+const UNMARKED_MAX = 1000;
+
 /** A record that was in the journal when its partition was opened. */
 export interface RecoveredRecord {
   readonly personId: string;
@@ -51,6 +54,9 @@ export class Person {
   recovered: RecoveredRecord[] | undefined = [];
   #needsAfterFlush: Person["needs"];
   #snapshotted = 0;
+  #waiting = 0;
+  /** The last number that an erased history of this name may have used. */
+  #floor = 0;
   #durable = Promise.resolve();
   #loading: Promise<void> | undefined;
   #cacheKey: string | undefined;
@@ -67,7 +73,12 @@ export class Person {
 
   /** The number of changes that no flush has picked up yet. */
   get waiting(): number {
-    return this.tail.changed - this.#snapshotted;
+    return this.#waiting;
+  }
+
+  /** The number of the next change. It skips the numbers that may have been used before an erasure or a restore. */
+  get nextChange(): number {
+    return Math.max(this.tail.changed, this.#floor, this.partition.services.restores.floor) + 1;
   }
 
   /** See `MessageSource.cacheKey`. */
@@ -103,6 +114,7 @@ export class Person {
 
   async #load(): Promise<void> {
     const { keys, files, cleanup } = this.partition.services;
+    const { marking } = this.partition;
     const key = await keys.find(this.pseudonym);
     const names = key === undefined ? [] : await files.list(key);
     if (key !== undefined && names.includes(ERASED)) {
@@ -110,18 +122,24 @@ export class Person {
       await keys.delete(this.partition.claim, this.pseudonym, cleanup.erasure(key.id));
       await cleanup.finish(key.id);
     } else if (key !== undefined) {
-      const resolved = resolveFiles(names, this.partition.unconfirmedMerges.namesOf(this.pseudonym, key.id));
+      const unconfirmed = this.partition.unconfirmedMerges.namesOf(this.pseudonym, key.id);
+      const resolved = resolveFiles(names, unconfirmed, key.marks?.files);
       this.files = resolved.files;
+      for (const { name } of resolved.files) if (!names.includes(name)) files.reportMissing(key, name);
       this.hasLeftovers = resolved.files.length !== names.length || resolved.leftovers.length > 0;
       this.tail = this.#replayed(key);
       this.#snapshotted = this.tail.changed;
       this.key = key;
     }
+    if (this.tail.changed === 0) this.#floor = await marking.floorOf(this.pseudonym);
+    // The keys that version 0.2.0 wrote have no marks.
+    else if (this.key?.marks === undefined && marking.unsaved < UNMARKED_MAX) marking.note(this);
     this.recovered = undefined;
   }
 
   #replayed(key: PersonKey): Tail {
-    const tail = new Tail(this.files.reduce((changed, file) => Math.max(changed, file.changed), 0));
+    const filed = this.files.reduce((changed, file) => Math.max(changed, file.changed), 0);
+    const tail = new Tail(filed, key.marks?.gaps);
     // Records with another id belong to a history that was erased.
     for (const { encrypted } of this.recovered?.filter(({ personId }) => personId === key.id) ?? []) {
       const json = decrypt(key.cipher, "journal", encrypted);
@@ -136,15 +154,21 @@ export class Person {
   }
 
   /** Applies a change, hands it to the journal and queues it for the followers. The caller holds `writing`. */
-  commit(change: Change): Row {
-    const { type, message, delta, origin, timeMs, copyTo } = change;
+  commit(given: Change): Row {
+    const { type, message, delta, origin, timeMs, copyTo } = given;
     const { position, changed } = message;
-    invariant(changed === this.tail.changed + 1, "Changes must be numbered consecutively");
+    invariant(
+      changed === this.nextChange || changed === this.tail.changed + 1,
+      "A change must have the person's next number",
+    );
+    const isJump = changed > this.tail.changed + 1;
+    const change = isJump ? { ...given, previous: this.tail.changed } : given;
     // The first change to a message after a flush is recorded whole, so that a replay never needs a file.
     const isBaseRecorded = (this.tail.rows.get(position)?.changed ?? 0) > this.#snapshotted;
-    const isCompact = delta !== undefined && isBaseRecorded;
+    const isCompact = delta !== undefined && isBaseRecorded && !isJump;
     this.#retain(isCompact ? { type: "delta", position, changed, delta, origin, timeMs, copyTo } : change);
     const row = this.tail.apply(change);
+    this.#waiting += 1;
     this.lastChangeMs = timeMs;
     this.partition.changed(this);
     for (const follower of this.followers) follower.notify({ type, row, delta, timeMs });
@@ -161,6 +185,7 @@ export class Person {
   startFlush(): { readonly rows: readonly Row[]; readonly changed: number } {
     this.#needsAfterFlush = undefined;
     this.#snapshotted = this.tail.changed;
+    this.#waiting = 0;
     // Open messages stay in the journal, so that they are interrupted in time even after a restart.
     for (const [position, timeMs] of this.tail.open) this.#retain({ type: "open", position, timeMs });
     return { rows: [...this.tail.rows.values()], changed: this.tail.changed };
@@ -175,6 +200,7 @@ export class Person {
       this.#retain({ type: "updated", message: messageOf(row), origin: row.origin, timeMs, isRepeat: true });
     }
     await this.#durable;
+    this.partition.marking.note(this);
     this.needs = this.#needsAfterFlush;
     this.partition.flushed(this);
   }
@@ -185,8 +211,9 @@ export class Person {
     this.key = this.needs = this.#needsAfterFlush = this.#cacheKey = undefined;
     this.files = [];
     this.hasLeftovers = false;
+    this.#floor = Math.max(this.#floor, this.tail.changed);
     this.tail = new Tail(0);
-    this.#snapshotted = 0;
+    this.#snapshotted = this.#waiting = 0;
     this.partition.flushed(this);
     for (const follower of this.followers) follower.notifyErased();
   }

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Routing } from "../../cluster/hubs.ts";
 import type { Flusher } from "../files/flusher.ts";
+import { isStoreFull } from "../model/telemetry.ts";
 import type { Groups } from "./groups.ts";
 import { closedError, type People } from "./people.ts";
 import type { Person } from "./person.ts";
@@ -123,9 +124,6 @@ export class Runner {
     if (this.#lostWrite !== undefined) throw unknownOutcome(this.#lostWrite);
   }
 }
-
-const isStoreFull = (error: unknown): error is ConcordError =>
-  ConcordError.is(error) && (error.code === "CONCORD_NO_SPACE" || error.code === "CONCORD_TENANT_FULL");
 
 const unknownOutcome = (cause: Error): ConcordError =>
   new ConcordError(

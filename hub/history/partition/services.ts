@@ -8,8 +8,10 @@ import type { Broadcast } from "../follow/broadcast.ts";
 import type { Cleanup } from "../files/cleanup.ts";
 import type { Feed } from "../follow/feed.ts";
 import type { Keys } from "../keys/keys.ts";
+import type { Restores } from "../keys/restores.ts";
 import type { Settings } from "../model/options.ts";
 import type { ParquetFiles } from "../parquet/files.ts";
+import type { Dependents } from "./dependents.ts";
 
 /** The parts that all people of an open history share. */
 export interface Services {
@@ -30,8 +32,11 @@ export interface Services {
   /** The variables for reaching buckets. */
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly keys: Keys;
+  readonly restores: Restores;
   readonly files: ParquetFiles;
   readonly attachments: Attachments;
   readonly cleanup: Cleanup;
   readonly broadcast: Broadcast;
+  /** The delivery sets this while it is open. */
+  dependents?: Dependents | undefined;
 }

@@ -1,6 +1,10 @@
+import type { Marks } from "../keys/keys.ts";
 import type { Delta } from "../model/messages.ts";
 import { channelIdsOf, messageOf, type Row, rowOf } from "../model/row.ts";
 import type { Message, MessageEvent } from "../model/schema.ts";
+
+/** Each restore adds a gap. Only a follower that has been away for this many of them can miss one. */
+const GAPS_MAX = 64;
 
 /** The fields of a journal record besides the state of a message. */
 interface Effects {
@@ -9,6 +13,8 @@ interface Effects {
   readonly copyTo?: readonly string[] | undefined;
   /** The attachments that the message no longer has. */
   readonly released?: readonly string[] | undefined;
+  /** The number of the previous change, if this one does not follow it directly. */
+  readonly previous?: number | undefined;
 }
 
 /** A change to one message. */
@@ -63,9 +69,16 @@ export class Tail {
   copies: PendingCopy[] = [];
   /** Attachments that must be removed unless another message has them. */
   readonly released = new Set<string>();
+  gaps: Marks["gaps"];
 
-  constructor(changed: number) {
+  constructor(changed: number, gaps: Marks["gaps"] = []) {
     this.changed = changed;
+    this.gaps = gaps;
+  }
+
+  /** Returns whether a number cannot be that of one of this history's changes, because of an erasure or a restore. */
+  lacks(changed: number): boolean {
+    return changed > this.changed || this.gaps.some(([before, after]) => before < changed && changed < after);
   }
 
   find(id: string): Row | undefined {
@@ -119,7 +132,9 @@ export class Tail {
     this.#positions.set(row.id, row.position);
   }
 
-  #note({ type, timeMs, copyTo, released = [], delta }: Change, row: Row): void {
+  #note({ type, timeMs, copyTo, released = [], delta, previous }: Change, row: Row): void {
+    if (previous !== undefined && this.gaps.every(([, after]) => after !== row.changed))
+      this.gaps = [...this.gaps, [previous, row.changed] as const].slice(-GAPS_MAX);
     this.changed = Math.max(this.changed, row.changed);
     if (row.status === "open") this.open.set(row.position, timeMs);
     else this.open.delete(row.position);

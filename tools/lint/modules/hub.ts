@@ -23,7 +23,7 @@ const HISTORY: readonly Module[] = [
   },
   {
     folder: "hub/history/keys/",
-    purpose: "People's keys and pseudonyms, and what ties a store to its folder and key file.",
+    purpose: "People's keys and pseudonyms, what ties a store to its folder and key file, and what notices a restore.",
     imports: [...HISTORY_BASE, "hub/cluster/"],
     packages: [ANY],
   },
@@ -48,7 +48,7 @@ const HISTORY: readonly Module[] = [
   },
   {
     folder: "hub/history/files/",
-    purpose: "Flushes, merges, attachments, erasure, retention and backups.",
+    purpose: "Flushes, merges, attachments, erasure and retention.",
     imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/", "partition/")],
     packages: [ANY],
   },
@@ -68,8 +68,16 @@ const HISTORY: readonly Module[] = [
     folder: "hub/history/",
     purpose:
       "`index.ts` is the library `concord-kv/history`, and `internal.ts` the delivery's entrance. `engine.ts` " +
-      "assembles the folders above, and `moving/` moves a history to another store or journal.",
-    imports: [...HISTORY_BASE, "hub/cluster/", "hub/journal/"],
+      "assembles the folders above, `backup/` saves, verifies and restores backups, and `moving/` moves a history " +
+      "to another store or journal.",
+    imports: [
+      ...HISTORY_BASE,
+      "hub/cluster/",
+      "hub/journal/",
+      "node/backup/restore.ts",
+      "node/backup/snapshot-file.ts",
+      "node/storage/data-directory.ts",
+    ],
     packages: [ANY],
   },
 ];
@@ -122,6 +130,12 @@ const DELIVERY: readonly Module[] = [
     folder: "hub/delivery/webhooks/",
     purpose: "The endpoints of applications, and the delivery of events to them.",
     imports: [...DELIVERY_BASE, ...delivery("*", "http/", "registry/", "queue/", "send/failed-messages.ts")],
+    packages: [ANY],
+  },
+  {
+    folder: "hub/delivery/sweep/",
+    purpose: "Searches histories for work that a restore has stranded, and for traces of erased people.",
+    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "accounts/")],
     packages: [ANY],
   },
   {
@@ -197,6 +211,7 @@ export const HUB: readonly Module[] = [
       ...history("open.ts"),
       "hub/api/access/",
       "node/config/values.ts",
+      "node/storage/data-directory.ts",
       "node/storage/root-token-file.ts",
     ],
     packages: ["node:"],

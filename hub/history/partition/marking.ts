@@ -1,0 +1,97 @@
+import { op, when } from "../../../node/client/store/operations.ts";
+import type { Compare, TxnOperation } from "../../../node/contract/operations.ts";
+import { Mutex } from "../../../common/concurrency.ts";
+import { writeAsOwner } from "../../cluster/ownership.ts";
+import type { Marks } from "../keys/keys.ts";
+import type { Partition } from "./partition.ts";
+import type { Person } from "./person.ts";
+
+const BATCH_PEOPLE = 64;
+/** The digits of a pseudonym that select its floor. So many names share each floor that it identifies no one. */
+const FLOOR_DIGITS = 4;
+
+/**
+ * Keeps in the store what a person's files cannot tell about themselves: which of them are the newest, where the numbers
+ * have gaps, and up to which number an erased history of the same name counted.
+ *
+ * Marks are saved in batches before the journal is trimmed. Until then, a replay of the journal restores them.
+ */
+export class Marking {
+  readonly #partition: Partition;
+  /** The people whose marks may have changed. Each is acquired, so that they stay in memory. */
+  readonly #unsaved = new Set<Person>();
+  readonly #saving = new Mutex();
+
+  constructor(partition: Partition) {
+    this.#partition = partition;
+  }
+
+  get unsaved(): number {
+    return this.#unsaved.size;
+  }
+
+  /** Has the next `save` include a person, if their marks have changed. */
+  note(person: Person): void {
+    if (this.#unsaved.has(person) || !this.#partition.isRunning) return;
+    if (JSON.stringify(marksOf(person)) === JSON.stringify(person.key?.marks ?? NO_MARKS)) return;
+    this.#unsaved.add(this.#partition.acquire(person.pseudonym));
+  }
+
+  /** Saves the marks of the people who have been noted so far. */
+  async save(): Promise<void> {
+    const people = [...this.#unsaved];
+    while (people.length > 0) await this.#saving.run(() => this.#save(people.splice(0, BATCH_PEOPLE)));
+  }
+
+  /** Returns the number above which a new history of this pseudonym must start. */
+  async floorOf(pseudonym: string): Promise<number> {
+    return Number((await this.#partition.services.store.read(this.#floorKey(pseudonym)))?.text() ?? 0);
+  }
+
+  /**
+   * Prepares an erasure, so that no copy of the person's key is written after it. Returns the write that raises the
+   * person's floor, which belongs in the transaction that deletes the key.
+   */
+  async retire(person: Person): Promise<TxnOperation> {
+    await this.#saving.run(() => Promise.resolve(this.#drop(person)));
+    const key = this.#floorKey(person.pseudonym);
+    // The padding makes the order of the texts that of the numbers.
+    const floor = String(person.tail.changed).padStart(16, "0");
+    const isHigher: Compare = { ...when.value(key, floor), result: "greater" };
+    return { type: "txn", compares: [isHigher], success: [], failure: [op.put(key, floor)] };
+  }
+
+  async #save(people: readonly Person[]): Promise<void> {
+    const { services, claim } = this.#partition;
+    const batch = people.flatMap((person) =>
+      this.#unsaved.has(person) && person.key !== undefined ? { person, key: person.key, marks: marksOf(person) } : [],
+    );
+    const writes = batch.map(({ person, key, marks }) => services.keys.putMarks(person.pseudonym, key, marks));
+    await writeAsOwner(services.store, claim, writes);
+    for (const { key, marks } of batch) key.marks = marks;
+    for (const person of people) {
+      if (!this.#unsaved.has(person)) continue;
+      this.#drop(person);
+      // Another flush may have finished during the write.
+      this.note(person);
+    }
+  }
+
+  #drop(person: Person): void {
+    if (this.#unsaved.delete(person)) this.#partition.release(person);
+  }
+
+  #floorKey(pseudonym: string): string {
+    return `${this.#partition.services.prefix}floors/${pseudonym.slice(-FLOOR_DIGITS)}`;
+  }
+}
+
+const NO_MARKS: Marks = { files: [], gaps: [] };
+
+/** The last file ends the range of positions, and the one with the highest number shows an older copy of the folder. */
+function marksOf({ files, tail: { gaps } }: Person): Marks {
+  const last = files.at(-1);
+  if (last === undefined) return { files: [], gaps };
+  const newest = files.reduce((found, file) => (file.changed > found.changed ? file : found), last);
+  return { files: [...new Set([last.name, newest.name])], gaps };
+}

@@ -1,0 +1,229 @@
+import { cp, mkdtemp, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import type { Engine } from "../../../hub/history/engine.ts";
+import { floorAfter, markRestored } from "../../../hub/history/keys/restores.ts";
+import type { OpenOptions } from "../../../hub/history/model/options.ts";
+import { openEngine } from "../../../hub/history/open.ts";
+import { Concord } from "../../../node/index.ts";
+import { runCommand } from "../../support/command.ts";
+import { Rig } from "../model/rig.ts";
+
+let root: string;
+const engines: Engine[] = [];
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), "history-numbers-"));
+});
+afterEach(async () => {
+  for (const engine of engines.splice(0)) await engine.close();
+  await rm(root, { recursive: true, force: true });
+});
+
+async function open(name: string, options: OpenOptions = {}) {
+  const engine = await openEngine({ dataDir: join(root, name), partitions: 1, ...options });
+  engines.push(engine);
+  return engine;
+}
+
+/** Adds messages, and returns the number of the last one. */
+async function add(engine: Engine, ...texts: string[]) {
+  const { messages } = await engine.append(
+    "ann",
+    texts.map((text) => ({ text })),
+  );
+  return messages.at(-1)!.changed;
+}
+
+const texts = async (engine: Engine) => (await engine.list("ann")).items.map(({ text }) => text).reverse();
+
+/** Returns what a follower gets until it has the last change. */
+async function resume(engine: Engine, after: number) {
+  const { changed } = await engine.list("ann");
+  const seen: unknown[] = [];
+  for await (const { type, data } of engine.follow("ann", { after })) {
+    seen.push("text" in data ? data.text : type);
+    if (data.changed === changed) return seen;
+  }
+  return seen;
+}
+
+async function pathOf(directory: string, name: string) {
+  const found = await readdir(join(directory, "history"), { recursive: true });
+  return join(
+    directory,
+    "history",
+    found.find((path) => path.endsWith(`/${name}`))!,
+  );
+}
+
+describe("after an erasure", () => {
+  test.each(["in memory", "in the journal", "in a file"])(
+    "an old cursor learns of it, with the jump %s",
+    async (at) => {
+      await using rig = await Rig.open();
+      const old = await add(rig.engine, "old 1", "old 2");
+      await rig.engine.erase("ann");
+      if (at !== "in memory") await rig.restart();
+      expect(await rig.engine.list("ann")).toEqual({ items: [], changed: 0 });
+      const first = await add(rig.engine, "new 1");
+      await add(rig.engine, "new 2", "new 3");
+      if (at === "in the journal") rig.crash();
+      if (at !== "in memory") await rig.restart();
+
+      expect(first).toBe(old + 1);
+      for (const after of [1, old])
+        expect(await resume(rig.engine, after)).toEqual(["person.erased", "new 1", "new 2", "new 3"]);
+      expect(await resume(rig.engine, 0)).toEqual(["new 1", "new 2", "new 3"]);
+      expect(await resume(rig.engine, first)).toEqual(["new 2", "new 3"]);
+    },
+  );
+
+  test("a history that had only an upload does not lower the floor", async () => {
+    await using rig = await Rig.open();
+    await add(rig.engine, "a", "b");
+    await rig.engine.erase("ann");
+    await rig.engine.upload("ann", ReadableStream.from([Buffer.from("x")]), { name: "x.txt" });
+    await rig.restart();
+    await rig.engine.erase("ann");
+    await rig.restart();
+    expect(await add(rig.engine, "c")).toBe(3);
+  });
+
+  test("a late write of the marks does not bring the old key back", async () => {
+    await using rig = await Rig.open();
+    await add(rig.engine, "old");
+    const arrive = rig.delayNext(/store\.txn/);
+    await expect(rig.engine.flush()).rejects.toThrow("Injected");
+    await rig.engine.erase("ann");
+    await add(rig.engine, "new");
+    await arrive();
+    await rig.restart();
+    expect(await texts(rig.engine)).toEqual(["new"]);
+  });
+});
+
+describe("after a restore", () => {
+  test("numbers are new each time, and a follower of lost changes starts again", async () => {
+    const original = await open("original");
+    const saved = await add(original, "saved");
+    await original.backup(join(root, "backup"));
+    let lost = await add(original, "lost");
+    for (const name of ["first", "second"]) {
+      const flags = [join(root, "backup/store.zst"), `--data-dir=${join(root, name, "store")}`];
+      expect((await runCommand(["snapshot", "restore", ...flags])).status).toBe(0);
+      await cp(join(root, "backup/history"), join(root, name, "history"), { recursive: true });
+      await cp(join(root, "original/encryption.key"), join(root, name, "encryption.key"));
+      const restored = await open(name);
+      const next = await add(restored, name);
+      expect(next).toBeGreaterThan(lost);
+      await restored.close();
+
+      const reopened = await open(name);
+      expect(await resume(reopened, saved)).toEqual([name]);
+      expect(await resume(reopened, lost)).toEqual(["person.erased", "saved", name]);
+      lost = await add(reopened, "lost");
+      expect(lost).toBe(next + 1);
+    }
+  });
+
+  test("a copy of the data directory counts as one, but a restart or a rename does not", async () => {
+    await (await open("data")).close();
+    await rename(join(root, "data"), join(root, "renamed"));
+    const renamed = await open("renamed");
+    expect(await add(renamed, "a")).toBe(1);
+    await renamed.close();
+    await cp(join(root, "renamed"), join(root, "copy"), { recursive: true });
+    const original = await open("renamed");
+    expect(await add(original, "b")).toBe(2);
+    await original.close();
+
+    for (const name of ["store", "history"]) await rm(join(root, "renamed", name), { recursive: true });
+    await cp(join(root, "copy"), join(root, "renamed"), { recursive: true });
+    const overwritten = await open("renamed");
+    expect(await add(overwritten, "c")).toBe(overwritten.restoredAt + 1);
+    expect(overwritten.restoredAt).toBeGreaterThan(2 ** 32);
+    expect(await texts(overwritten)).toEqual(["a", "c"]);
+  });
+
+  test("an open message continues across the jump, also after a crash", async () => {
+    await using rig = await Rig.open();
+    await rig.engine.append("ann", [{ id: "m", text: "a", status: "open" }]);
+    rig.crash();
+    await markRestored(rig.store, "hub/data/");
+    await rig.restart();
+    await rig.engine.update("ann", "m", { delta: "b" });
+    await rig.engine.update("ann", "m", { delta: "c" });
+    rig.crash();
+    await rig.restart();
+    expect(await rig.engine.get("ann", "m")).toMatchObject({ text: "abc", changed: rig.engine.restoredAt + 2 });
+    expect(await resume(rig.engine, 2)).toEqual(["person.erased", "abc"]);
+  });
+
+  test("the floor grows even if the clock is wrong", () => {
+    const floor = floorAfter(0, Date.UTC(2027, 0));
+    for (const nowMs of [0, Date.UTC(2026, 5), Date.UTC(2027, 0), Date.UTC(9999, 0)]) {
+      expect(floorAfter(floor, nowMs)).toBeGreaterThan(floor + 10 ** 9);
+      expect(floorAfter(floor, nowMs)).toBeLessThan(2 ** 48);
+    }
+  });
+});
+
+describe("a person's newest file", () => {
+  async function twoFiles(options: OpenOptions = {}) {
+    const engine = await open("data", options);
+    await add(engine, "a", "b");
+    await engine.flush();
+    await add(engine, "c", "d");
+    await engine.close();
+    return pathOf(join(root, "data"), "3-4-4.parquet");
+  }
+
+  test("is reported if it is missing, and nothing is lost when it returns", async () => {
+    const path = await twoFiles();
+    await rename(path, join(root, "saved"));
+    const engine = await open("data");
+    await expect(engine.list("ann")).rejects.toThrow(`${path}" is missing`);
+    expect(engine.status().damagedFiles).toEqual([expect.stringContaining("3-4-4.parquet")]);
+    expect(await add(engine, "e")).toBe(5);
+    await engine.flush();
+    await rename(join(root, "saved"), path);
+    expect(await texts(engine)).toEqual(["a", "b", "c", "d", "e"]);
+    expect(engine.status().damagedFiles).toEqual([]);
+  });
+
+  test("can be given up", async () => {
+    const path = await twoFiles();
+    await rm(path);
+    await writeFile(`${path}.lost`, "");
+    const engine = await open("data");
+    expect(await add(engine, "e")).toBe(5);
+    expect(await texts(engine)).toEqual(["a", "b", "e"]);
+  });
+
+  test("is not replaced by its older copy, which still has a deleted message", async () => {
+    await twoFiles();
+    await cp(join(root, "data/history"), join(root, "older"), { recursive: true });
+    const engine = await open("data");
+    await engine.delete("ann", (await engine.list("ann")).items.at(-1)!.id);
+    await engine.close();
+    await rm(join(root, "data/history"), { recursive: true });
+    await rename(join(root, "older"), join(root, "data/history"));
+    await expect((await open("data")).list("ann")).rejects.toThrow('1-2-5.parquet" is missing');
+  });
+
+  test("is recorded for a history of 0.2.0 when the person is first read", async () => {
+    await using store = await Concord.open({ memory: true });
+    const first = await open("data", { store });
+    await add(first, "a");
+    const [unmarked] = await store.list({ prefix: "hub/data/people/" });
+    await first.close();
+    await store.put(unmarked!.key, unmarked!.value);
+    const second = await open("data", { store });
+    await second.list("ann");
+    await second.close();
+    await rm(await pathOf(join(root, "data"), "1-1-1.parquet"));
+    await expect((await open("data", { store })).list("ann")).rejects.toThrow("is missing");
+    await engines.at(-1)!.close();
+  });
+});
