@@ -97,6 +97,7 @@ export class Delivery {
     const endpoints = await Endpoints.open({
       ...shared,
       hooks: {
+        adding: () => delivery.#context.checkpointAll().catch(ignore),
         changed: (name) => void delivery.#logged("cleanup of an endpoint", () => delivery.webhooks.changed(name)),
         health: (name, scope) => delivery.#endpointHealth(name, scope),
       },
@@ -271,7 +272,7 @@ export class Delivery {
       return undefined;
     } catch (error) {
       const detail = (error as Error).message;
-      this.#context.logger.error(`The ${name} failed`, { detail });
+      this.#context.logger.error(`The ${name} failed`, { event: "delivery.job_failed", job: name, detail });
       return detail;
     }
   }

@@ -16,6 +16,6 @@ export const referenceTo = (key: PersonKey, pseudonym: string, position: number)
 
 /** Parses a reference. Returns undefined for data that another application has attached. */
 export function parseReference(text = ""): Reference | undefined {
-  const [, pseudonym, position] = /^([0-9a-f]{32})\.(\d{1,15})\.[\w-]{20}$/.exec(text) ?? [];
+  const [, pseudonym, position] = /^([0-9a-f]{32})\.(\d{1,16})\.[\w-]{20}$/.exec(text) ?? [];
   return pseudonym === undefined ? undefined : { pseudonym, position: Number(position), text };
 }

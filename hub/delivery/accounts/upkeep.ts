@@ -106,12 +106,12 @@ export class Upkeep implements Keeper {
 
   /** Shows a problem that the channel has reported, for a day or until the account is saved. */
   note(name: string, problem: string): void {
-    this.#runs.get(name)?.problems.set("notice", { state: "attention", problem, untilMs: Date.now() + DAY_MS });
+    this.#runs.get(name)?.problems.set("notice", { state: "attention", problem, untilMs: performance.now() + DAY_MS });
   }
 
   problems(name: string): Condition[] {
     return [...(this.#runs.get(name)?.problems.values() ?? [])].filter(
-      ({ untilMs = Infinity }) => untilMs > Date.now(),
+      ({ untilMs = Infinity }) => untilMs > performance.now(),
     );
   }
 
@@ -137,9 +137,10 @@ export class Upkeep implements Keeper {
       const outcome = await attempt.catch(retryAfter);
       if (signal.aborted) return;
       const event = { step, target: account.name, durationMs: performance.now() - startMs };
+      const fields = { account: account.name, step };
       if (typeof outcome === "number") {
         if (run.problems.delete(step))
-          this.#options.logger.info("An account has recovered", { account: account.name, step });
+          this.#options.logger.info("An account has recovered", { event: "account.recovered", ...fields });
         DELIVERIES.publish({ ...event, result: "ok" });
         [failures, waitMs] = [0, Math.max(0, outcome - event.durationMs)];
         continue;
@@ -147,7 +148,7 @@ export class Upkeep implements Keeper {
       const { cause, code, afterMs = 0 } = outcome;
       const problem = account.redact(outcome.detail);
       if (run.problems.get(step)?.problem !== problem)
-        this.#options.logger.warn("An account has a problem", { account: account.name, step, problem });
+        this.#options.logger.warn("An account has a problem", { event: "account.problem", ...fields, problem });
       const isPaused = ++failures >= POLL_FAILURES_TO_PAUSE && step === "poll";
       run.problems.set(step, { state: cause === "attention" ? cause : isPaused ? "paused" : "active", problem });
       DELIVERIES.publish({ ...event, result: "retry", reason: cause, code });

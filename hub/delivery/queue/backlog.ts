@@ -31,6 +31,9 @@ export function taskFor(queue: string, { pseudonym, personId, change }: FeedItem
   return { queue, lane: personId, order: changed, pseudonym, personId, position, createdMs: change.timeMs, bytes: 0 };
 }
 
+/** Returns how long ago a task was created, or 0 if the clock has been set back since. */
+export const waitedMsOf = ({ createdMs }: Task): number => Math.max(0, Date.now() - createdMs);
+
 export const encodeTask = (task: Task, payload = task.payload): string =>
   JSON.stringify({ ...task, payload: payload && Buffer.from(payload).toString("base64") });
 

@@ -109,7 +109,11 @@ export class Backlogs implements Keeper {
     this.#slots.set(claim.number, slot);
     const retry = async (error: unknown): Promise<void> => {
       const fields = { partition: claim.number, detail: (error as Error).message };
-      if (!isMoved(error)) this.#options.logger.error("The queues of a partition cannot be loaded yet", fields);
+      if (!isMoved(error))
+        this.#options.logger.error("The queues of a partition cannot be loaded yet", {
+          event: "queue.load_failed",
+          ...fields,
+        });
       if (await pause(RETRY_MS, stop.signal, { background: true })) this.#open(claim, slot).catch(retry);
     };
     slot.attempt.catch(retry);
@@ -131,7 +135,10 @@ export class Backlogs implements Keeper {
     clearInterval(timer);
     await backlog.checkpoint().catch((error: unknown) => {
       const fields = { partition: number, detail: (error as Error).message };
-      logger.warn("The next owner of a partition will repeat its last events", fields);
+      logger.warn("The next owner of a partition will repeat its last events", {
+        event: "queue.handover_unsaved",
+        ...fields,
+      });
     });
   }
 

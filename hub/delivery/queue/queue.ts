@@ -153,6 +153,12 @@ export class Queue {
     return this.#lanes.get(lane)?.size ?? 0;
   }
 
+  /** Returns the tasks of a lane, including one that is running. */
+  tasksOf(name: string): Task[] {
+    const lane = this.#lanes.get(name);
+    return lane === undefined ? [] : lane.normal.concat(lane.bulk);
+  }
+
   /** Returns false if the queue has the task already. */
   add(task: Task): boolean {
     const lane = this.#lanes.get(task.lane) ?? new Lane(task.lane);

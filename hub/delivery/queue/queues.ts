@@ -101,7 +101,8 @@ export class Queues {
     // Other messages can quote content, which must stay out of the log.
     const isSafe = STORAGE_CODES.has(code) || code === "CONCORD_UNHEALTHY" || code === "CONCORD_UNREACHABLE";
     const detail = isSafe ? (error as Error).message : stackOf(error);
-    if (!isMoved(error)) this.#logger.error("A task failed and will be retried", { queue, code, detail });
+    if (!isMoved(error))
+      this.#logger.error("A task failed and will be retried", { event: "queue.task_failed", queue, code, detail });
     return { result: "retry", cause: "conversation", code, detail };
   }
 }

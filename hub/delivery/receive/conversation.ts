@@ -35,6 +35,8 @@ import { type Content, isName, storable, timeOf } from "../storable.ts";
 
 /** Bounds the search for the messages that a receipt with a time covers. */
 const WATERMARK_ROWS = 10_000;
+/** The clocks of a channel and the hub may differ by this much when both are right. */
+const CLOCK_SKEW_MS = 10_000;
 
 /** Applies a channel's events to one conversation. A repeated event changes nothing. The caller holds the lock. */
 export class Conversation {
@@ -147,7 +149,7 @@ export class Conversation {
   async #edit(row: Row, event: MessageEdited): Promise<void> {
     const old = messageOf(row);
     const edited = timeOf(event.timeMs);
-    if (edited < (old.edited ?? "")) return;
+    if (event.timeMs !== undefined && isOvertaken(edited, old.edited)) return;
     const { text, location, native, files: given } = await this.#contentOf(event);
     const keyOf = ({ channelId, url }: { channelId?: string; url?: string }): string | undefined => channelId ?? url;
     // An edit of a caption names the file again, which must not lose its download.
@@ -225,4 +227,13 @@ export class Conversation {
     const { key } = this.#person;
     return key && referenceTo(key, pseudonym, position) === text ? rowAt(this.#person, position) : undefined;
   }
+}
+
+/**
+ * Returns whether an edit is older than the last one. If only the last one lies in the future, its time came from a
+ * clock that was ahead, and proves nothing.
+ */
+function isOvertaken(edited: string, last = ""): boolean {
+  const now = timeOf(Date.now() + CLOCK_SKEW_MS);
+  return edited < last && (last <= now || edited > now);
 }

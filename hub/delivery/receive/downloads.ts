@@ -12,7 +12,7 @@ import {
   type UploadOptions,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { type Task, taskFor } from "../queue/backlog.ts";
+import { type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, retryAfter, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
 import { type Attempt, type Outcome, SKIPPED } from "../queue/queue.ts";
@@ -51,12 +51,12 @@ export class Downloads {
     const file = row && messageOf(row).files?.find(({ pending }) => pending);
     if (file === undefined) return SKIPPED;
     const account = accounts.find(name);
-    const startedMs = Date.now();
+    const startedMs = performance.now();
     const outcome = await this.#download(account, task, file, failures);
-    const isRetried = outcome.result === "retry" && startedMs - task.createdMs < GIVE_UP_MS;
+    const isRetried = outcome.result === "retry" && waitedMsOf(task) < GIVE_UP_MS;
     const result = outcome.result === "stored" ? "ok" : isRetried ? "retry" : "failed";
     const code = outcome.result === "stored" ? undefined : outcome.code;
-    DELIVERIES.publish({ step: "download", target: name, result, code, durationMs: Date.now() - startedMs });
+    DELIVERIES.publish({ step: "download", target: name, result, code, durationMs: performance.now() - startedMs });
     if (outcome.result === "stored") await this.#record(task, file, outcome.info);
     else {
       const detail = outcome.detail ?? "The channel does not provide the file";

@@ -1,4 +1,5 @@
 import type { KeyObject } from "node:crypto";
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import { gathered } from "../../cluster/hubs.ts";
@@ -14,14 +15,16 @@ import { Conversation } from "./conversation.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { parseReference, type Reference } from "../reference.ts";
 import type { Call, Sender } from "../send/sender.ts";
+import { anonymous, SAME_DIGITS } from "../anonymous.ts";
+import { slicer } from "../slices.ts";
 import { isAddress } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
+/** A large hook is applied in slices of this many events, so that other requests run in between. */
+const SLICE_EVENTS = 128;
 const PARALLEL_EARLY_EVENTS = 512;
 /** A deferred event must fit into a row of the store. Receipts and echoes are far smaller. */
 const EARLY_EVENT_CHARACTERS = 128 * 1024;
-/** The numbers of one person differ only near their start, as in Brazil, Mexico and Argentina. */
-const SAME_DIGITS = 8;
 
 /** An event, and the history that it belongs to. */
 interface Routed {
@@ -131,8 +134,11 @@ export class Inbox {
     } else await this.#apply(account, events, engine.hubs.isShared ? "unknown" : "here");
     for (const request of requests) http.request(request, { account, signal }).catch(ignore);
     const report = { step: "receive", target: account.name, result: "ok" } as const;
-    for (const { kind } of events)
-      if (kind !== "receipt") DELIVERIES.publish({ ...report, durationMs: performance.now() - startedMs });
+    const [durationMs, pause] = [performance.now() - startedMs, slicer()];
+    for (const { kind } of events) {
+      if (kind !== "receipt") DELIVERIES.publish({ ...report, durationMs });
+      if (another !== undefined) await pause();
+    }
   }
 
   /**
@@ -150,13 +156,15 @@ export class Inbox {
   }
 
   async #apply(account: ActiveAccount, events: readonly ChannelEvent[], sends: Sends): Promise<void> {
-    // An event can introduce an address that a later one uses, so aliases are saved in between.
-    for (let rest = [...events]; rest.length > 0;) {
-      const count = rest.findIndex(({ kind }) => kind === "moved") + 1 || rest.length;
-      const routed = await Promise.all(rest.slice(0, count).map((event) => this.#route(account, event)));
+    for (let at = 0; at < events.length;) {
+      if (at > 0) await nextIteration();
+      const slice = events.slice(at, at + SLICE_EVENTS);
+      // An event can introduce an address that a later one uses, so aliases are saved in between.
+      const count = slice.findIndex(({ kind }) => kind === "moved") + 1 || slice.length;
+      const routed = await Promise.all(slice.slice(0, count).map((event) => this.#route(account, event)));
       const byPerson = [...Map.groupBy(routed, ({ person }) => person)];
       await Promise.all(byPerson.map(([person, group]) => this.#applyFor(account, person, group, sends)));
-      rest = rest.slice(count);
+      at += count;
     }
   }
 
@@ -192,7 +200,10 @@ export class Inbox {
     let handled = 0;
     const { receipts, lane } = await engine.runner.write(pseudonym, async (person) => {
       const conversation = new Conversation(person, name, account);
+      const pause = slicer();
       for (const { event, reference } of routed) {
+        // One receipt can cover thousands of messages.
+        if (handled > 0) await pause();
         const mayWait = sends !== "ignored" && reference === undefined;
         const isHere = mayWait && this.#sendsBefore(account.name, pseudonym, event).length > 0;
         const isElsewhere = mayWait && sends !== "here" && mayConcernOthers(event) && isDeferrable(event);
@@ -205,7 +216,8 @@ export class Inbox {
       return { receipts: conversation.receipts, lane: person.key?.id ?? "" };
     });
     for (const { event, isBack } of routed.slice(0, handled)) {
-      if (event.kind === "notice" && event.problem !== undefined) accounts.upkeep.note(account.name, event.problem);
+      if (event.kind === "notice" && event.problem !== undefined)
+        accounts.upkeep.note(account.name, anonymous(event.problem, event));
       if (!isAddress(account, event.address) || early.includes(event)) continue;
       await directory.link(account, name, [event.address, ...(event.aliases ?? [])]);
       if (isBack) await directory.move(account, name, event.address);
@@ -242,8 +254,11 @@ export class Inbox {
   #deferred(account: string, pseudonym: string, event: ChannelEvent): Task {
     const payload = encrypt(this.#key, "event", JSON.stringify(event));
     const createdMs = Date.now();
-    const order = (this.#lastOrder = Math.max(this.#lastOrder + 1, 1000 * createdMs));
-    const task = { queue: `early/${account}`, lane: pseudonym, order, pseudonym, personId: "", position: 0 };
+    const queue = `early/${account}`;
+    // A saved event can come from a clock that was ahead.
+    const saved = this.#context.queues.get(queue).tasksOf(pseudonym).at(-1)?.order ?? 0;
+    const order = (this.#lastOrder = Math.max(this.#lastOrder + 1, saved + 1, 1000 * createdMs));
+    const task = { queue, lane: pseudonym, order, pseudonym, personId: "", position: 0 };
     return { ...task, createdMs, payload, bytes: payload.length };
   }
 

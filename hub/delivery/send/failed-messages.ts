@@ -13,7 +13,8 @@ const prefixOf = ({ prefix }: Context, account: string): string => `${prefix}fai
 export function noteFailure(context: Context, item: FeedItem): void {
   const { type, timeMs, message } = item.change;
   if (type !== "failed" || context.accounts.find(message.conversation) === undefined) return;
-  const key = `${newestFirst(timeMs)}-${item.personId}-${newestFirst(message.changed)}`;
+  const countdown = String(Number.MAX_SAFE_INTEGER - message.changed).padStart(16, "0");
+  const key = `${newestFirst(timeMs)}-${item.personId}-${countdown}`;
   context.backlogs
     .find(item.pseudonym)
     ?.put(prefixOf(context, message.conversation) + key, encodeTask(taskFor("", item)));

@@ -23,6 +23,10 @@ import type { Context } from "../context.ts";
 import { personAt } from "../accounts/directory.ts";
 import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
+import { settledInSlices } from "../slices.ts";
+
+/** A batch is written for this many people at a time, so that other requests run in between. */
+const SLICE_PEOPLE = 128;
 
 export interface SendOptions {
   readonly idempotencyKey?: string | undefined;
@@ -99,11 +103,11 @@ export class Outbox {
     );
     const groups = [...Map.groupBy(resolved, ({ person }) => person)];
     // Each person has their own lock and partition, so a batch for several is checked before any of it is written.
-    if (groups.length > 1)
-      await Promise.all(groups.map(([person, group]) => this.#appendFor(person, group, options, true)));
-    const outcomes = await Promise.allSettled(
-      groups.map(([person, group]) => this.#appendFor(person, group, options, false)),
-    );
+    const appendAll = (isDryRun: boolean): Promise<PromiseSettledResult<Appended>[]> =>
+      settledInSlices(groups, SLICE_PEOPLE, ([person, group]) => this.#appendFor(person, group, options, isDryRun));
+    for (const check of groups.length > 1 ? await appendAll(true) : [])
+      if (check.status === "rejected") throw check.reason;
+    const outcomes = await appendAll(false);
     const messages = new Array<Message>(requests.length);
     let added = 0;
     for (const [number, outcome] of outcomes.entries()) {

@@ -16,12 +16,13 @@ import {
   STORAGE_CODES,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { type Task, taskFor } from "../queue/backlog.ts";
+import { type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, type Pointer, pointerTo, retryAfter, rowFor } from "../context.ts";
 import type { Paces } from "../queue/pace.ts";
 import { commitProgress, type Progress } from "../progress.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { referenceTo } from "../reference.ts";
+import { anonymous } from "../anonymous.ts";
 import { isAddress, storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
@@ -93,13 +94,13 @@ export class Sender {
   async #send(account: ActiveAccount, task: Task, message: Outgoing): Promise<Outcome> {
     const limits = { ...account.limits, ...account.connector.limitsFor?.(message), ...account.overrides };
     const { claim } = this.#context.backlogs.of(task.pseudonym);
-    const startedMs = Date.now();
+    const [startedMs, waitedMs, sent] = [performance.now(), waitedMsOf(task), new Date().toISOString()];
     const response = await this.#call(account, message, claim);
     const report = { step: "send", target: account.name, traceparent: message.traceparent } as const;
-    const times = { durationMs: Date.now() - startedMs, waitedMs: startedMs - task.createdMs };
+    const times = { durationMs: performance.now() - startedMs, waitedMs };
     if (response.result === "retry") {
       DELIVERIES.publish({ ...report, ...times, result: "retry", reason: response.cause, code: response.code });
-      return { ...response, detail: account.redact(response.detail) };
+      return { ...response, detail: anonymous(account.redact(response.detail), message) };
     }
     if (response.result === "rejected") {
       DELIVERIES.publish({ ...report, ...times, result: "failed", reason: response.reason, code: response.code });
@@ -114,7 +115,6 @@ export class Sender {
       channelId,
     } as const;
     await this.#persistently(() => this.#learn(account, message, response));
-    const sent = new Date(startedMs).toISOString();
     const { status } = (await this.#persistently(() => this.#record(task, { ...progress, sent }))) ?? {};
     const isHeld = holdMs !== undefined && channelId !== undefined && status === progress.status;
     return { result: "done", more, limits, hold: isHeld ? { id: channelId, ms: holdMs } : undefined };

@@ -9,7 +9,7 @@ import type { StorageOptions } from "../registry/table.ts";
 
 interface Row extends EndpointRequest, Managed {
   readonly secret: string;
-  /** The time at which the endpoint was added or re-enabled, in Unix milliseconds. */
+  /** The time at which the endpoint was added or re-enabled, in Unix milliseconds. Hubs of 0.2.0 need it. */
   readonly createdMs: number;
   readonly isDisabled: boolean;
 }
@@ -28,6 +28,8 @@ export interface EndpointHealth {
 export interface EndpointsOptions extends StorageOptions {
   readonly http: HttpClient;
   readonly hooks: {
+    /** Resolves when the hubs will not look at the changes so far again. It must not reject. */
+    adding(): Promise<unknown>;
     /** The endpoint was saved, disabled or removed. */
     changed(name: string): void;
     health(name: string, scope?: Scope): Promise<EndpointHealth>;
@@ -62,6 +64,15 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
 
   async disable(name: string): Promise<void> {
     await this.change(name, (old) => old && { ...old, isDisabled: true });
+  }
+
+  /** An endpoint starts at the present end of the journal. Comparing times instead would depend on the clocks. */
+  protected override async change<Next extends Row | undefined>(
+    name: string,
+    next: (old: Row | undefined) => Next,
+  ): Promise<{ old: Row | undefined; row: Next }> {
+    if (this.find(name)?.isDisabled !== false) await this.#options.hooks.adding();
+    return super.change(name, next);
   }
 
   protected rowOf(_: string, body: unknown, old: Row | undefined): Row {

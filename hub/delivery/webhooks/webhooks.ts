@@ -12,7 +12,7 @@ import {
   type PageOptions,
 } from "../../history/internal.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
-import { decodeTask, encodeTask, type Task, taskFor, tasksBetween } from "../queue/backlog.ts";
+import { decodeTask, encodeTask, type Task, taskFor, tasksBetween, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, newestFirst, OTHER_HUBS_MS, pointerTo, retryAfter } from "../context.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
@@ -49,10 +49,10 @@ export class Webhooks {
   }
 
   consume(item: FeedItem): void {
-    const { type, timeMs } = item.change;
+    const { type } = item.change;
     let payload: Uint8Array | undefined;
-    for (const { name, types, isDisabled, createdMs } of this.#endpoints.all()) {
-      if (isDisabled || timeMs < createdMs || types?.includes(`message.${type}`) === false) continue;
+    for (const { name, types, isDisabled } of this.#endpoints.all()) {
+      if (isDisabled || types?.includes(`message.${type}`) === false) continue;
       // The record is a view of its whole journal entry, which a waiting task must not keep in memory.
       payload ??= Buffer.from(item.encrypted);
       this.#context.queues.add({ ...taskFor(`webhook/${name}`, item), payload, bytes: payload.length });
@@ -64,7 +64,10 @@ export class Webhooks {
     const bytesMax = this.#context.engine.hubs.shareOf(this.#waitingBytesMax);
     for (const { name, isDisabled } of this.#endpoints.all()) {
       if (isDisabled || this.#context.queues.get(`webhook/${name}`).bytes <= bytesMax) continue;
-      this.#context.logger.error("An endpoint was disabled, because too many events were waiting", { endpoint: name });
+      this.#context.logger.error("An endpoint was disabled, because too many events were waiting", {
+        event: "endpoint.disabled",
+        endpoint: name,
+      });
       await this.#endpoints.disable(name);
     }
   }
@@ -156,7 +159,7 @@ export class Webhooks {
     if (event === undefined || endpoint?.isDisabled !== false) return SKIPPED;
     // A retried event comes after later ones, so it must not bring back a message that has been deleted since.
     if ("problem" in task && event.type !== "message.deleted" && (await this.#isDeleted(task))) return SKIPPED;
-    const startedMs = Date.now();
+    const [startedMs, waitedMs] = [performance.now(), waitedMsOf(task)];
     const failure = await this.#call(endpoint, idOf(task), event, backlog.claim);
     const isSetAside = failure !== undefined && failingAloneMs >= times.setAsideMs;
     DELIVERIES.publish({
@@ -165,8 +168,8 @@ export class Webhooks {
       reason: failure && (failure.code === undefined ? "no_response" : "status"),
       code: failure?.code,
       traceparent: event.data.traceparent,
-      durationMs: Date.now() - startedMs,
-      waitedMs: startedMs - task.createdMs,
+      durationMs: performance.now() - startedMs,
+      waitedMs,
       result: failure === undefined ? "ok" : isSetAside ? "failed" : "retry",
     });
     if (failure === undefined) return DONE;

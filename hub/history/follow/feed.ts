@@ -138,7 +138,12 @@ export class Feed {
           }
       } catch (cause) {
         const detail = (cause as Error).message;
-        if (!isMoved(cause)) logger?.error("Reading the journal failed and will be retried", { partition, detail });
+        if (!isMoved(cause))
+          logger?.error("Reading the journal failed and will be retried", {
+            event: "journal.read_failed",
+            partition,
+            detail,
+          });
         const error = new ConcordError("CONCORD_UNHEALTHY", `Cannot read the journal: ${detail}. Try again`, { cause });
         for (const { settle } of this.#waiting.splice(0)) settle(error);
         await sleep(RETRY_MS, undefined, { signal }).catch(ignore);
