@@ -230,6 +230,8 @@ export interface Connector<Settings = Record<string, unknown>> {
   apiEnds?(settings: Settings): string | undefined;
   /** Normalizes an address that a caller typed. Throws an error with the cause if it is invalid. */
   address?(given: string): string;
+  /** Returns whether an address is a group chat. An erasure searches those, and chats whose messages have a `sender`. */
+  isGroup?(address: string): boolean;
   /** Throws an error that names the limit if the channel would reject the message. */
   validate?(draft: Draft, account: Account<Settings>): void;
   send(message: Outgoing, account: Account<Settings>): Exchange<Sent | Retry | Rejected>;

@@ -24,6 +24,7 @@ export const telegram: Connector<Bot["settings"]> = {
   // A token begins with the id of its bot.
   idOf: ({ token }) => token.split(":")[0] ?? token,
   address,
+  isGroup: (chat) => /^[-@]/.test(chat),
   validate,
   send,
 

@@ -1,8 +1,11 @@
 import { LRUCache } from "lru-cache";
-import { op } from "../../../node/client/store/operations.ts";
+import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
+import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
+import { digitsOf, toAscii } from "../../connectors/phone-numbers.ts";
 import { decrypt, encrypt, type Engine, type ForPerson, type PersonKey } from "../../history/internal.ts";
+import { isName } from "../storable.ts";
 import type { ActiveAccount } from "./accounts.ts";
 
 /** The stored entry of an address. It becomes invalid once the person has been erased. */
@@ -14,6 +17,7 @@ interface Alias {
 }
 
 const CACHED_ADDRESSES = 50_000;
+const PAGE_ROWS = 1000;
 
 export interface Resolved {
   readonly person: string;
@@ -23,6 +27,14 @@ export interface Resolved {
 /** Returns the name for a new person who first appears with this address. */
 export const personAt = ({ name, connector }: ActiveAccount, address: string): string =>
   `${connector.hasOwnAddresses === true ? name : connector.name}:${address}`;
+
+/**
+ * Returns the names of the rows that lead to people whose address is this number written with separators. No message is
+ * routed by them. Two are enough to tell that the number fits more than one person.
+ *
+ * @param number - the channel's prefix and the digits
+ */
+export const spellingRowsOf = (number: string): string[] => [`spelling 1 ${number}`, `spelling 2 ${number}`];
 
 /** Maps each address of a person to their single history. */
 export class Directory {
@@ -36,6 +48,7 @@ export class Directory {
   readonly #rows = new LRUCache<string, Promise<Alias | undefined>>({ max: CACHED_ADDRESSES });
   readonly #read: ForPerson<undefined, Alias | undefined>;
   readonly #write: ForPerson<Alias, void>;
+  readonly #scanning = new Mutex();
 
   constructor(engine: Engine, store: KeyValueStore, prefix: string) {
     this.#engine = engine;
@@ -59,7 +72,7 @@ export class Directory {
   /** Returns the person of the first address that is known. If none is, the first address names a new person. */
   async resolve(account: ActiveAccount, address: string, aliases: readonly string[] = []): Promise<Resolved> {
     const name = personAt(account, address);
-    if (aliases.length === 0) return (await this.#alias(name)) ?? { person: name };
+    if (aliases.length === 0) return (await this.alias(name)) ?? { person: name };
     for (const each of [address, ...aliases]) {
       const known = await this.#known(personAt(account, each));
       if (known !== undefined) return each === address ? known : { person: known.person };
@@ -71,6 +84,7 @@ export class Directory {
   async link(account: ActiveAccount, person: string, addresses: readonly string[]): Promise<void> {
     for (const name of new Set(addresses.map((address) => personAt(account, address))))
       if (name !== person && (await this.#known(name)) === undefined) await this.#save(name, person);
+    for (const address of addresses) await this.#noteSpelling(account, person, address);
   }
 
   /**
@@ -78,6 +92,7 @@ export class Directory {
    * messages go there, because the person's replies do.
    */
   async learn(account: ActiveAccount, person: string, address: string, aliases: readonly string[]): Promise<void> {
+    await this.#noteSpelling(account, person, address);
     const [first, ...others] = aliases.filter((alias) => alias !== address);
     if (first === undefined) return;
     const replying = await this.#known(personAt(account, first));
@@ -92,17 +107,84 @@ export class Directory {
     await this.#save(personAt(account, address), person, to);
   }
 
-  async #known(name: string): Promise<Resolved | undefined> {
-    return (await this.#alias(name)) ?? ((await this.#keyOf(name)) && { person: name });
-  }
-
-  async #alias(name: string): Promise<Resolved | undefined> {
+  /** Returns the person to whom a name leads, if the channel has revealed one. */
+  async alias(name: string): Promise<Resolved | undefined> {
     const alias = await this.#read(this.#engine.pseudonymOf(name), undefined);
     if (alias === undefined) return undefined;
     const { pseudonym, personId, movedTo } = alias;
     const key = await this.#engine.keyOf(pseudonym);
     if (key?.id !== personId) return undefined;
     return { person: key.name, movedTo: movedTo && decrypt(key.cipher, "address", Buffer.from(movedTo, "base64")) };
+  }
+
+  /** Returns the pseudonyms of the addresses that lead to a history, even an erased one. It reads every row. */
+  aliasesOf(personId: string): Promise<string[]> {
+    return this.#scanning.run(async () => {
+      const found: string[] = [];
+      for await (const page of this.#pages())
+        for (const { pseudonym, text } of page) if (text.includes(personId)) found.push(pseudonym);
+      return found;
+    });
+  }
+
+  /**
+   * Removes the rows of an erased person. It may be repeated.
+   *
+   * @param aliases - the result of `aliasesOf`
+   */
+  async unlink(name: string, personId: string, aliases: readonly string[]): Promise<void> {
+    const own = this.#engine.pseudonymOf(name);
+    // The name may be an alias of a second history, into which the next owner of the number must not be led.
+    if ((await this.alias(name)) !== undefined && (await this.#keyOf(name)) === undefined)
+      await this.#write(own, { pseudonym: own, personId });
+    await mapInParallel([...new Set([own, ...aliases])], async (pseudonym) => {
+      const row = await this.#store.read(this.#prefix + pseudonym);
+      if (row !== undefined) await this.#removeIfInvalid(pseudonym, row.text());
+    });
+  }
+
+  /** Removes the rows in this hub's partitions whose person has expired, or was erased without `unlink`. */
+  async sweep(signal: AbortSignal): Promise<void> {
+    const { hubs } = this.#engine;
+    for await (const page of this.#pages()) {
+      if (signal.aborted) return;
+      const owned = page.filter(({ pseudonym }) => hubs.owns(hubs.partitionOf(pseudonym)));
+      await mapInParallel(owned, ({ pseudonym, text }) => this.#removeIfInvalid(pseudonym, text));
+    }
+  }
+
+  /** Any hub may do this, because an invalid row in the owner's cache means the same as none. */
+  async #removeIfInvalid(pseudonym: string, text: string): Promise<void> {
+    const alias = JSON.parse(text) as Alias;
+    if ((await this.#engine.keyOf(alias.pseudonym))?.id === alias.personId) return;
+    const key = this.#prefix + pseudonym;
+    await this.#store.txn({ if: [when.value(key, text)], then: [op.delete(key)] });
+    this.#rows.delete(pseudonym);
+  }
+
+  async *#pages(): AsyncGenerator<{ readonly pseudonym: string; readonly text: string }[]> {
+    for (let after: string | undefined = this.#prefix; after !== undefined;) {
+      const selection: { from: string; to: string } = { from: `${after}\0`, to: `${this.#prefix}~` };
+      const { rows } = await this.#store.page(selection, { limit: PAGE_ROWS });
+      yield rows.map((row) => ({ pseudonym: row.key.slice(this.#prefix.length), text: row.text() }));
+      after = rows.at(-1)?.key;
+    }
+  }
+
+  /** Lets `Names` find a person whose channel keeps a number as it was typed, such as `+49 151 23456789`. */
+  async #noteSpelling(account: ActiveAccount, person: string, address: string): Promise<void> {
+    if (account.connector.address !== undefined || /^\+?\w*$/.test(address) || !/[+＋]/.test(address)) return;
+    const digits = digitsOf(toAscii(address));
+    if (digits === undefined) return;
+    for (const name of spellingRowsOf(personAt(account, digits)).filter(isName)) {
+      const known = await this.alias(name);
+      if (known === undefined) return this.#save(name, person);
+      if (known.person === person) return;
+    }
+  }
+
+  async #known(name: string): Promise<Resolved | undefined> {
+    return (await this.alias(name)) ?? ((await this.#keyOf(name)) && { person: name });
   }
 
   async #save(name: string, person: string, to?: string): Promise<void> {

@@ -1,4 +1,5 @@
 import { invalidArgument } from "../../../../common/errors.ts";
+import { toAscii, withoutSeparators } from "../../phone-numbers.ts";
 
 /** Returns whether an address is a business-scoped user id, which stands for a person who hides their number. */
 export const isUserId = (address: string): boolean => /^[A-Z]{2}\.(ENT\.)?[A-Za-z\d]{1,128}$/.test(address);
@@ -7,26 +8,6 @@ export const isGroup = (address: string): boolean => /^(\d[\d-]*@g\.us|[A-Za-z][
 
 const LINK = /^(?:https?:\/\/)?(?:www\.)?(?:wa\.me\/|(?:api|web)\.whatsapp\.com\/send\/?\?phone=)([^/?&#]*)/i;
 const SCHEME = /^(?:tel|whatsapp):\s*/i;
-const SEPARATORS = /[\s\p{Pd}−./()]/gu;
-const DIGIT = /\p{Nd}/u;
-
-/**
- * Converts a digit of any script to ASCII. Unicode stores the digits of every script in runs of ten, from zero to nine.
- */
-function asciiDigit(digit: string): string {
-  const point = digit.codePointAt(0) ?? 0;
-  let offset = 0;
-  while (DIGIT.test(String.fromCodePoint(point - offset - 1))) offset++;
-  return String(offset % 10);
-}
-
-/** Removes invisible marks, and converts full-width characters and the digits of other scripts. */
-const toAscii = (given: string): string =>
-  given
-    .replace(/\p{Cf}/gu, "")
-    .replace(/[！-～]/g, (wide) => wide.normalize("NFKC"))
-    .replace(/\p{Nd}/gu, asciiDigit)
-    .trim();
 
 const noAddress = (cause: string) =>
   invalidArgument(`The WhatsApp address ${cause}. Use a number with its country code, such as +1 555 555 0101`);
@@ -38,9 +19,7 @@ export function whatsappAddress(given: string): string {
   if (isUserId(plain) || isGroup(plain) || /^[1-9]\d{6,17}$/.test(plain)) return plain;
 
   const typed = (LINK.exec(plain)?.[1] ?? plain.replace(SCHEME, "")).replace(/^%2B/i, "+");
-  // In "+44 (0)20 …", the writer marks the zero as the one that is left out after a country code.
-  const compact = typed.replace(/(?<=\d[\s).-]{0,3})\(\s?0\s?\)/, "").replace(SEPARATORS, "");
-  const [, prefix, digits] = /^(\+|00)?(\d+)$/.exec(compact) ?? [];
+  const [, prefix, digits] = /^(\+|00)?(\d+)$/.exec(withoutSeparators(typed)) ?? [];
   if (digits === undefined) throw noAddress("is not a phone number, a user id or a group id");
   if (/^\d{7,}\.0+$/.test(typed)) throw noAddress("is a decimal number, as spreadsheets write it");
   const looksNational = /^(\(|\d{3}\D\d{3}\D\d{4}$)/.test(typed);

@@ -67,6 +67,7 @@ export const whatsapp: Connector<Settings> = {
   ...graphMethods,
   idOf: ({ phoneNumberId }) => phoneNumberId,
   address: whatsappAddress,
+  isGroup,
   validate: (draft) => void whatsappParts(draft),
   receive: (hook) => readDelivery(hook, readWhatsappEntry),
 

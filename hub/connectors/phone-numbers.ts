@@ -1,0 +1,47 @@
+// The ways in which people write phone numbers.
+
+const SEPARATORS = /[\s\p{Pd}−./()[\]]/gu;
+const DIGIT = /\p{Nd}/u;
+
+/**
+ * Converts a digit of any script to ASCII. Unicode stores the digits of every script in runs of ten, from zero to nine.
+ */
+function asciiDigit(digit: string): string {
+  const point = digit.codePointAt(0) ?? 0;
+  let offset = 0;
+  while (DIGIT.test(String.fromCodePoint(point - offset - 1))) offset++;
+  return String(offset % 10);
+}
+
+/** Removes invisible marks, and converts full-width characters and the digits of other scripts. */
+export const toAscii = (given: string): string =>
+  given
+    .replace(/\p{Cf}/gu, "")
+    .replace(/[！-～]/g, (wide) => wide.normalize("NFKC"))
+    .replace(/\p{Nd}/gu, asciiDigit)
+    .trim();
+
+/** In "+44 (0)20 …", the writer marks the zero as the one that is left out after a country code. */
+export const withoutSeparators = (typed: string): string =>
+  typed.replace(/(?<=\d[\s\p{Pd}).]{0,3})\(\s?0\s?\)/u, "").replace(SEPARATORS, "");
+
+/** Returns the digits of a number with its country code, or undefined if the result of `toAscii` is something else. */
+export function digitsOf(typed: string): string | undefined {
+  return /^[+(\d]/.test(typed) ? /^(?:\+|00)?([1-9]\d{6,14})$/.exec(withoutSeparators(typed))?.[1] : undefined;
+}
+
+/** The mobile numbers of Mexico, Argentina and Brazil are written with or without one digit. */
+const OPTIONAL_DIGITS = [
+  [/^(52)(1?)(\d{10})$/, "1"],
+  [/^(54)(9?)(\d{10})$/, "9"],
+  [/^(55\d\d)(9?)([6-9]\d{7})$/, "9"],
+] as const;
+
+/** Returns the other form of a number that has two. */
+export function otherFormOf(digits: string): string | undefined {
+  for (const [pattern, digit] of OPTIONAL_DIGITS) {
+    const [, start, optional, end] = pattern.exec(digits) ?? [];
+    if (start !== undefined) return `${start}${optional === "" ? digit : ""}${end}`;
+  }
+  return undefined;
+}

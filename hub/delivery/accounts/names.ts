@@ -1,0 +1,131 @@
+import { LRUCache } from "lru-cache";
+import { mapInParallel } from "../../../common/concurrency.ts";
+import type { Connector } from "../../connectors/connector.ts";
+import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../connectors/phone-numbers.ts";
+import type { Engine } from "../../history/internal.ts";
+import type { NameUse, PeopleByName, PeopleFound } from "../people-by-name.ts";
+import { isName } from "../storable.ts";
+import type { Accounts } from "./accounts.ts";
+import { type Directory, spellingRowsOf } from "./directory.ts";
+
+/** How long one of several hubs remembers that a name is exact. This saves a read of the store for each request. */
+const EXACT_MS = 2000;
+const EXACT_NAMES = 50_000;
+const NOBODY: PeopleFound = { fits: [], related: [] };
+
+/** The people whose names start with one prefix. */
+interface Channel {
+  readonly prefix: string;
+  readonly connector: Pick<Connector, "address">;
+}
+
+/** Applications name people after their phone numbers too. */
+const NO_CHANNEL: Channel = { prefix: "", connector: { address: (given) => given } };
+
+/** Finds people by any of their addresses, in any usual spelling. It checks no permission. */
+export class Names implements PeopleByName {
+  readonly #engine: Engine;
+  readonly #accounts: Accounts;
+  readonly #directory: Directory;
+  readonly #exact = new LRUCache<string, true>({ max: EXACT_NAMES, ttl: EXACT_MS });
+
+  constructor(engine: Engine, accounts: Accounts, directory: Directory) {
+    this.#engine = engine;
+    this.#accounts = accounts;
+    this.#directory = directory;
+  }
+
+  async find(given: string, use: NameUse): Promise<PeopleFound> {
+    const colon = given.indexOf(":");
+    const named = colon < 0 ? undefined : this.#channelNamed(given.slice(0, colon));
+    const address = given.slice(colon + 1);
+    const isNumber =
+      colon < 0 && /[+＋]/.test(given) && /^\(?\+/.test(toAscii(given)) && digitsOf(toAscii(given)) !== undefined;
+    if ((named === undefined && !isNumber) || !isName(given)) return NOBODY;
+    if (use !== "whole" && (await this.#isExact(given))) return NOBODY;
+
+    // An upload prepares a send, which accepts only the attachments of the history that it goes to.
+    const isAsSent = use === "upload" && named !== undefined && named.prefix + normalized(named, address) === given;
+    const found = await mapInParallel(named === undefined ? this.#channels() : [named], async (channel) => {
+      const digits = digitsOf(toAscii(address));
+      const other = digits && otherFormOf(digits);
+      const literal = await this.#lookUp(namesFor(channel, address), use);
+      const guessed = other === undefined ? NOBODY : await this.#lookUp(namesFor(channel, `+${other}`), use);
+      return { fits: (literal.fits.length > 0 ? literal : guessed).fits, all: [literal, guessed].flatMap(everyone) };
+    });
+    const all = [...new Set(found.flatMap((each) => each.all))];
+    let fits = [...new Set(found.flatMap((each) => each.fits))];
+    if (isAsSent) fits = [...(await this.#lookUp([given], use)).fits];
+    else if (use === "whole" && (await this.#hasHistory(given))) fits = [given];
+    return { fits, related: all.filter((person) => !fits.includes(person)) };
+  }
+
+  /** A history that has the name itself comes before the one to which the name is an alias. */
+  async #lookUp(names: readonly string[], use: NameUse): Promise<PeopleFound> {
+    const [fits, related]: [string[], string[]] = [[], []];
+    for (const name of new Set(names.filter(isName))) {
+      const [hasHistory, alias] = await Promise.all([this.#hasHistory(name), this.#directory.alias(name)]);
+      // A number that the person has given up may belong to someone else by now, who must not get their token.
+      if (use === "token" && alias?.movedTo !== undefined) continue;
+      if (hasHistory) fits.push(name);
+      if (alias !== undefined) (hasHistory ? related : fits).push(alias.person);
+    }
+    return { fits, related };
+  }
+
+  async #isExact(name: string): Promise<boolean> {
+    if (!this.#engine.hubs.isShared) return this.#hasHistory(name);
+    const pseudonym = this.#engine.pseudonymOf(name);
+    if (this.#exact.has(pseudonym)) return true;
+    const isExact = await this.#hasHistory(name);
+    if (isExact) this.#exact.set(pseudonym, true);
+    return isExact;
+  }
+
+  async #hasHistory(name: string): Promise<boolean> {
+    return (await this.#engine.keyOf(this.#engine.pseudonymOf(name))) !== undefined;
+  }
+
+  #channelNamed(given: string): Channel | undefined {
+    const name = /^[\w.-]*$/.test(given) ? given : toAscii(given);
+    const account = this.#accounts.find(name);
+    if (account?.connector.hasOwnAddresses === true) return { prefix: `${name}:`, connector: account.connector };
+    const connector = this.#accounts.connectors.find((each) => each.name === name.toLowerCase());
+    return connector && { prefix: `${connector.name}:`, connector };
+  }
+
+  #channels(): Channel[] {
+    const owners = this.#accounts.all().filter(({ connector }) => connector.hasOwnAddresses === true);
+    const types = this.#accounts.connectors.filter(({ hasOwnAddresses }) => hasOwnAddresses !== true);
+    return [
+      NO_CHANNEL,
+      ...owners.map(({ name, connector }) => ({ prefix: `${name}:`, connector })),
+      ...types.map((connector) => ({ prefix: `${connector.name}:`, connector })),
+    ];
+  }
+}
+
+const everyone = ({ fits, related }: PeopleFound): string[] => [...fits, ...related];
+
+/** Returns the channel's form of an address, or an empty string if the channel has no such address. */
+function normalized({ connector }: Channel, address: string): string {
+  try {
+    return connector.address?.(address) ?? address;
+  } catch {
+    return "";
+  }
+}
+
+/** Returns the names under which a channel may know an address. */
+function namesFor(channel: Channel, address: string): string[] {
+  const { prefix, connector } = channel;
+  const typed = toAscii(address);
+  const digits = digitsOf(typed);
+  const forms = digits === undefined ? [address] : [address, `+${digits}`];
+  // A connector with a form of its own decides whether a phone number is an address. Telegram's digits are not one.
+  if (connector.address !== undefined)
+    return forms.flatMap((form) => normalized(channel, form) || []).map((form) => prefix + form);
+  if (/^[(\d]/.test(typed) && /^\d{7,}$/.test(withoutSeparators(typed))) forms.push(withoutSeparators(typed));
+  if (digits === undefined) return forms.map((form) => prefix + form);
+  return [...[...forms, digits, `00${digits}`].map((form) => prefix + form), ...spellingRowsOf(prefix + digits)];
+}
