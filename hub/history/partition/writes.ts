@@ -61,7 +61,7 @@ export async function appendMessages(
   const now = new Date(timeMs).toISOString();
   person.partition.writer.keepTogether();
   for (const [id, { input, origin }] of fresh) {
-    const message = newMessage(name, id, person.tail.changed + 1, now, input);
+    const message = newMessage(name, id, person.nextChange, now, input);
     const type = accept === undefined ? "stored" : "accepted";
     rows.set(id, person.commit({ type, message, origin, timeMs, copyTo: message.copyTo }));
   }
@@ -90,7 +90,7 @@ export async function updateMessage(person: Person, id: string, patch: MessagePa
 
 export function commitPatch(person: Person, row: Row, patch: MessagePatch): Row {
   const timeMs = Date.now();
-  const edit = patchedMessage(messageOf(row), patch, person.tail.changed + 1, new Date(timeMs).toISOString());
+  const edit = patchedMessage(messageOf(row), patch, person.nextChange, new Date(timeMs).toISOString());
   if (edit === undefined) return row;
   return person.commit({ type: "updated", ...edit, origin: row.origin, timeMs, copyTo: edit.message.copyTo });
 }
@@ -103,7 +103,7 @@ export async function deleteMessage(person: Person, id: string): Promise<void> {
 
 export function commitDeletion(person: Person, row: Row, origin = row.origin): void {
   const old = messageOf(row);
-  const message = deletedMessage(old, person.tail.changed + 1);
+  const message = deletedMessage(old, person.nextChange);
   const released = attachmentsOf(old);
   person.commit({ type: "deleted", message, origin, timeMs: Date.now(), copyTo: old.copyTo, released });
 }
