@@ -9,12 +9,32 @@ export interface Row {
   readonly status: Message["status"];
   /** Recognizes a retry: a digest of the request that added the message, or the origin of a group's copy. */
   readonly origin: string | undefined;
+  /** The result of `markOf`. It is separate from `origin`, which older hubs compare as a whole. */
+  readonly mark?: string | undefined;
   readonly json: string;
 }
 
-export function rowOf(message: Message, origin: string | undefined): Row {
+const BY_PERSON = "person:";
+
+/**
+ * Records how a message was added.
+ *
+ * @param keyId - the id that its idempotency key stands for, if the caller gave an id too
+ */
+export const markOf = (keyId: string | undefined, isByPerson: boolean): string | undefined =>
+  isByPerson ? BY_PERSON + (keyId ?? "") : keyId;
+
+/** Returns whether a person's token added the message. */
+export const isPersonsOwn = ({ mark }: Pick<Row, "mark">): boolean => mark?.startsWith(BY_PERSON) === true;
+
+/** Returns the ids under which a row is found: its own, and that of its idempotency key. */
+export function idsOf({ id, mark }: Pick<Row, "id" | "mark">): string[] {
+  return mark === undefined || mark === BY_PERSON ? [id] : [id, mark.replace(BY_PERSON, "")];
+}
+
+export function rowOf(message: Message, origin: string | undefined, mark?: string): Row {
   const { id, conversation, position, changed, status } = message;
-  return { id, conversation, position, changed, status, origin, json: JSON.stringify(message) };
+  return { id, conversation, position, changed, status, origin, mark, json: JSON.stringify(message) };
 }
 
 /** Returns a new object each time, so callers cannot change what is stored. */

@@ -75,11 +75,13 @@ export class ParquetFile {
   }
 
   async #decode(number: number): Promise<Row[]> {
-    const isEncrypted = this.#metadata.schema.some(({ name }) => name === "encrypted");
+    const varying = ["encrypted", "message", "mark"].filter((column) =>
+      this.#metadata.schema.some(({ name }) => name === column),
+    );
     const rows = await parquetReadObjects({
       file: this.bytes,
       metadata: this.#metadata,
-      columns: ["id", "conversation", "position", "changed", "status", "origin", isEncrypted ? "encrypted" : "message"],
+      columns: ["id", "conversation", "position", "changed", "status", "origin", ...varying],
       rowStart: number * BLOCK_ROWS,
       rowEnd: Math.min((number + 1) * BLOCK_ROWS, this.summary.size.rows),
       utf8: false,
@@ -93,6 +95,7 @@ interface Columns extends Pick<Row, "id" | "conversation" | "status"> {
   readonly position: bigint;
   readonly changed: bigint;
   readonly origin: string | null | undefined;
+  readonly mark?: string | null;
   readonly encrypted?: Uint8Array;
   readonly message?: string;
 }
@@ -104,6 +107,7 @@ class FileRow implements Row {
   readonly changed: number;
   readonly status: Row["status"];
   readonly origin: string | undefined;
+  readonly mark: string | undefined;
   readonly #content: Uint8Array | string;
   readonly #key: KeyObject;
 
@@ -114,6 +118,7 @@ class FileRow implements Row {
     this.changed = Number(columns.changed);
     this.status = columns.status;
     this.origin = columns.origin ?? undefined;
+    this.mark = columns.mark ?? undefined;
     this.#content = columns.encrypted ?? columns.message ?? "";
     this.#key = key;
   }

@@ -28,7 +28,7 @@ export interface SummaryJson extends Size {
 
 /** An index of a file. It is stored in the footer, so most lookups need only the end of a file. */
 export class Summary {
-  static readonly EMPTY = new Summary(summarize([], 0));
+  static readonly EMPTY = new Summary(summarize([], 0, []));
   readonly size: Size;
   readonly blocks: readonly number[];
   readonly oldestMs: number;
@@ -87,8 +87,11 @@ function valuesWith(index: Buffer, entryBytes: number, hash: number): number[] {
 
 export const hashOfId = (id: string): number => crc32(id);
 
-export function summarize(messages: readonly Message[], bytes: number): SummaryJson {
-  const ids = messages.map(({ id }, at) => ({ hash: hashOfId(id), value: Math.floor(at / BLOCK_ROWS) }));
+/** @param rowIds - the result of `idsOf` for each message */
+export function summarize(messages: readonly Message[], bytes: number, rowIds: readonly string[][]): SummaryJson {
+  const ids = rowIds.flatMap((all, at) =>
+    all.map((id) => ({ hash: hashOfId(id), value: Math.floor(at / BLOCK_ROWS) })),
+  );
   const channelIds = messages.flatMap((message) =>
     channelIdsOf(message).map((id) => ({ hash: hashOfId(id), value: message.position })),
   );

@@ -197,7 +197,14 @@ export class Person {
       if (row.changed > this.#snapshotted) continue;
       this.lastChangeMs = Date.now();
       const timeMs = this.tail.open.get(row.position) ?? this.lastChangeMs;
-      this.#retain({ type: "updated", message: messageOf(row), origin: row.origin, timeMs, isRepeat: true });
+      this.#retain({
+        type: "updated",
+        message: messageOf(row),
+        origin: row.origin,
+        mark: row.mark,
+        timeMs,
+        isRepeat: true,
+      });
     }
     await this.#durable;
     this.partition.marking.note(this);

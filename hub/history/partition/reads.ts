@@ -5,7 +5,7 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 import { fileAt, firstIndex, type Range, type StoredFile } from "../parquet/layout.ts";
 import { addTally, hashOfId, type Summary, type Tally, tallyConversations } from "../parquet/summary.ts";
 import type { Person } from "./person.ts";
-import { attachmentsOf, channelIdsOf, channelKey, isLive, messageOf, type Row } from "../model/row.ts";
+import { attachmentsOf, channelIdsOf, channelKey, idsOf, isLive, messageOf, type Row } from "../model/row.ts";
 
 // Reads a person's files and tail as one history. Results can include changes that are not durable yet.
 
@@ -99,7 +99,11 @@ export async function rowAt(person: Person, position: number): Promise<Row | und
 /** Finds rows by id in the whole history, including deleted ones. It reads a file only if its index has the id. */
 export function findRows(person: Person, ids: readonly string[]): Promise<Map<string, Row>> {
   return consistently(person, async () => {
-    const found = new Map(ids.flatMap((id) => person.tail.find(id) ?? []).map((row) => [row.id, row]));
+    const found = new Map<string, Row>();
+    for (const id of ids) {
+      const row = person.tail.find(id);
+      if (row !== undefined) found.set(id, row);
+    }
     const missing = new Map(ids.filter((id) => !found.has(id)).map((id) => [id, hashOfId(id)]));
     const { files } = person;
     // Most lookups are for recent messages, so the search starts with the newest file and then widens.
@@ -109,7 +113,8 @@ export function findRows(person: Person, ids: readonly string[]): Promise<Map<st
         if (missing.size === 0) break;
         if (summary instanceof Error) throw summary;
         for (const position of new Set([...missing.values()].flatMap((hash) => summary.blocksWith(hash))))
-          for (const row of (await blockAt(person, position)).rows) if (missing.delete(row.id)) found.set(row.id, row);
+          for (const row of (await blockAt(person, position)).rows)
+            for (const id of idsOf(row)) if (missing.delete(id)) found.set(id, row);
       }
     }
     return found;

@@ -1,6 +1,6 @@
 import type { Marks } from "../keys/keys.ts";
 import type { Delta } from "../model/messages.ts";
-import { channelIdsOf, messageOf, type Row, rowOf } from "../model/row.ts";
+import { channelIdsOf, idsOf, messageOf, type Row, rowOf } from "../model/row.ts";
 import type { Message, MessageEvent } from "../model/schema.ts";
 
 /** Each restore adds a gap. Only a follower that has been away for this many of them can miss one. */
@@ -23,6 +23,7 @@ export interface Change extends Effects {
   readonly type: MessageEvent["type"] extends `message.${infer Type}` ? Type : never;
   readonly message: Message;
   readonly origin: string | undefined;
+  readonly mark?: string | undefined;
   readonly delta?: Delta | undefined;
   /** The journal had this change before, so it is not a new event. */
   readonly isRepeat?: true;
@@ -86,7 +87,7 @@ export class Tail {
   }
 
   apply(change: Change): Row {
-    const row = rowOf(change.message, change.origin);
+    const row = rowOf(change.message, change.origin, change.mark);
     this.#put(row);
     for (const id of channelIdsOf(change.message))
       this.byChannelId.set(id, Math.max(row.position, this.byChannelId.get(id) ?? 0));
@@ -108,7 +109,7 @@ export class Tail {
       if (base === undefined) return;
       const old = messageOf(base);
       const message = { ...old, changed: record.changed, text: (old.text ?? "") + record.delta.text };
-      this.apply({ ...record, type: "updated", message });
+      this.apply({ ...record, type: "updated", message, mark: base.mark });
     } else if (record.message.changed > filed(record.message.position)) this.apply(record);
     else this.#note(record, rowOf(record.message, record.origin));
   }
@@ -119,17 +120,17 @@ export class Tail {
 
   /** Forgets the rows that the files now include. */
   dropFiled(filed: (position: number) => number): void {
-    for (const { id, position, changed } of this.rows.values()) {
-      if (changed > filed(position)) continue;
-      this.rows.delete(position);
-      this.#positions.delete(id);
+    for (const row of this.rows.values()) {
+      if (row.changed > filed(row.position)) continue;
+      this.rows.delete(row.position);
+      for (const id of idsOf(row)) this.#positions.delete(id);
     }
     for (const [id, position] of this.byChannelId) if (!this.rows.has(position)) this.byChannelId.delete(id);
   }
 
   #put(row: Row): void {
     this.rows.set(row.position, row);
-    this.#positions.set(row.id, row.position);
+    for (const id of idsOf(row)) this.#positions.set(id, row.position);
   }
 
   #note({ type, timeMs, copyTo, released = [], delta, previous }: Change, row: Row): void {
