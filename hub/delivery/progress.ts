@@ -59,7 +59,7 @@ export function commitStep(
   step: Step,
   released?: readonly string[],
 ): Message {
-  const message = { ...step.message, changed: person.tail.changed + 1 };
+  const message = { ...step.message, changed: person.nextChange };
   person.commit({ type: step.type, message, origin: row.origin, timeMs: Date.now(), released });
   return message;
 }

@@ -192,7 +192,7 @@ export class Conversation {
 
   #commit(type: Change["type"], id: string, input: MessageInput): void {
     const { name } = this.#account;
-    const number = this.#person.tail.changed + 1;
+    const number = this.#person.nextChange;
     const message = newMessage(this.#name, id, number, timeOf(), { conversation: name, account: name, ...input });
     const stored = type === "deleted" ? deletedMessage(message, number) : message;
     this.#person.commit({ type, message: stored, origin: undefined, timeMs: Date.now() });
