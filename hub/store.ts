@@ -68,6 +68,7 @@ export async function openStore(
   }
   const storeDir = join(dataDir, "store");
   const listenClientUrls = [storeUrl ?? (await defaultStoreUrl(dataDir, parts))];
+  await requestTokenIfRestored(storeDir);
   // The store holds people's keys, so it requires a token even if the API does not.
   const store = parts.use(
     await Concord.open({ ...STORE_SETTINGS, dataDir: storeDir, listenClientUrls, auth: "on", logger }),
@@ -75,10 +76,18 @@ export async function openStore(
   const { path } = new RootTokenFile(storeDir);
   const rootTokenFile = existsSync(path) ? path : undefined;
   const space: HubStore["space"] = async () => {
-    const [{ quotaBytes, databaseBytes }, { bavail, bsize }] = [store.status(), await statfs(storeDir)];
-    return { quotaBytes, usedBytes: databaseBytes, freeDiskBytes: bavail * bsize };
+    const [{ quotaBytes, databaseBytesInUse }, { bavail, bsize }] = [store.status(), await statfs(storeDir)];
+    return { quotaBytes, usedBytes: databaseBytesInUse, freeDiskBytes: bavail * bsize };
   };
   return { store, address: { endpoints: store.clientUrls }, rootTokenFile, failed: store.failed, space };
+}
+
+/** A snapshot has root's token but not its file, so the first start after a restore creates another token. */
+async function requestTokenIfRestored(storeDir: string): Promise<void> {
+  const [restored, file] = [join(storeDir, "restored"), new RootTokenFile(storeDir)];
+  if (!existsSync(restored)) return;
+  if (!existsSync(file.path) && !file.isRequested) file.request({ isAddition: true });
+  await rm(restored, { force: true });
 }
 
 /** Connects to a cluster, after checking that the hub can work with it. */

@@ -11,6 +11,8 @@ import { RootTokenFile } from "./storage/root-token-file.ts";
 import { shellWord } from "../common/text/shell.ts";
 
 const CHECK_INTERVAL_MS = 500;
+/** An additional token expires, because only a permanent one would revoke the initial token. */
+const ADDITION_LIFE_MS = 100 * 365 * 86_400_000;
 /** Anyone who can write to the data directory effectively has all permissions. */
 const OWNER: Principal = { kind: "admin", name: "data directory" };
 
@@ -89,17 +91,28 @@ export class RootToken {
 
   /** The request is cleared last. After a crash it is handled again, and the new token revokes the undelivered one. */
   async #recover({ access, authorizer }: Cluster): Promise<void> {
+    const { isAdditionRequested } = this.#file;
     // Without auth nobody is locked out, and a change could raise the machine version, which cannot be undone.
     if (authorizer.mode === "on") {
-      const { text, token } = newToken(ROOT, { initial: true, description: "Made by concord auth recover" });
+      const origin = isAdditionRequested
+        ? { description: "Made after a restore", expiresMs: Date.now() + ADDITION_LIFE_MS }
+        : { description: "Made by concord auth recover" };
+      const { text, token } = newToken(ROOT, { initial: true, ...origin });
       await access.change(OWNER, () => putting(token));
       this.#requireOpen();
       this.#file.write(text);
-      this.#logger.warn("Created a new root token, as requested by concord auth recover", {
-        event: "auth.root_token_recovered",
-        tokenId: token.name,
-      });
-    } else {
+      const tokenId = token.name;
+      if (isAdditionRequested)
+        this.#logger.warn("Created another root token, because the store was restored", {
+          event: "auth.root_token_added",
+          tokenId,
+        });
+      else
+        this.#logger.warn("Created a new root token, as requested by concord auth recover", {
+          event: "auth.root_token_recovered",
+          tokenId,
+        });
+    } else if (!isAdditionRequested) {
       this.#logger.warn("Auth is not on, so concord auth recover did not create a token", {
         event: "auth.recovery_ignored",
       });

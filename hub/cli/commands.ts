@@ -1,5 +1,4 @@
 import { existsSync, statSync } from "node:fs";
-import { resolve } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { type Command, Option } from "commander";
 import { fileLocation } from "../../common/objects/file-location.ts";
@@ -44,22 +43,6 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
     await confirm(`Erase the history of "${oneLine(person)}"? This cannot be undone.`, io);
     await history.erase(person);
     print(io, flags.output, { person, erased: true }, () => `Erased the history of "${oneLine(person)}"\n`);
-  });
-  command(
-    "backup <target>",
-    "write a backup to an empty directory on the hub's machine, or to s3://<bucket>/<prefix>",
-  ).action(async (given: string, flags: ClientFlags) => {
-    // The hub has another working directory. An empty name, as from an unset variable, is left for it to reject.
-    const target = given === "" || given.startsWith("s3://") ? given : resolve(given);
-    await using history = await connect(flags);
-    const report = await history.backup(target);
-    const { people, files, bytes } = report;
-    print(
-      io,
-      flags.output,
-      report,
-      () => `Saved a backup in ${target} (people: ${people}, files: ${files}, bytes: ${bytes})\n`,
-    );
   });
 }
 

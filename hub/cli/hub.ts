@@ -3,6 +3,7 @@ import { examples } from "../../node/cli/output.ts";
 import type { CommandGroup, Registration } from "../../node/cli/program.ts";
 import { type ErrorCode, usageError } from "../../common/errors.ts";
 import { HUB_DESCRIPTION } from "../../node/main.ts";
+import { registerBackups } from "./backup.ts";
 import { separateClusterFlags } from "./cluster-options.ts";
 import { registerCommands } from "./commands.ts";
 import { registerMessages } from "./messages.ts";
@@ -20,6 +21,7 @@ const registerHub: Registration = (program, io, setStatus) => {
   registerMessages(hub, io, setStatus);
   registerRegistries(hub, io);
   registerCommands(hub, io);
+  registerBackups(hub, io);
   registerMigrate(hub, io);
   hub
     .addHelpText("afterAll", VARIABLES_HELP)

@@ -41,6 +41,8 @@ export interface Restored {
   readonly members: readonly { readonly id: string; readonly name: string; readonly peerUrls: readonly string[] }[];
 }
 
+/** This empty file tells a program that embeds the store that it has been restored. The program may delete it. */
+const RESTORED_NAME = "restored";
 const CHECKPOINT = "checkpoint-1";
 const FIRST_TERM = 1;
 
@@ -74,6 +76,7 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
     const hardState = { term: FIRST_TERM, vote: NONE, commit: RESTORED_INDEX };
     await writeLog(join(directory.path, "log"), identity, machine.logFormat, { hardState, checkpoint, resetLog: true });
     if (rootToken?.member === name) rootToken = { member: name, file: requestRootToken(directory.path) };
+    new NodeDisk().writeFileDurably(join(directory.path, RESTORED_NAME), new Uint8Array(0));
     directory.finish();
   } finally {
     directory.close();

@@ -1,7 +1,9 @@
 import { createHash } from "node:crypto";
 import { opendir } from "node:fs/promises";
+import { resolve } from "node:path";
 import { targetOfPartial } from "../../../common/objects/file-location.ts";
-import { type Folder, isMissing, type BackupLocation } from "../../../common/objects/location.ts";
+import { type Folder, isMissing, type BackupLocation, locationError } from "../../../common/objects/location.ts";
+import { folderOf } from "../../../common/objects/locations.ts";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { Row } from "../../../node/client/store/row.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
@@ -9,19 +11,45 @@ import { ConcordError } from "../../../common/errors.ts";
 import { ID_FILE } from "../keys/identity.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 
-/** An entry can be a megabyte, so pages are short. */
-const PAGE_ROWS = 100;
+const PAGE_ROWS = 1000;
+/** A value can be a megabyte, so a page has only the short ones. */
+const SHORT_VALUE_BYTES = 4096;
+const TXN_ROWS = 100;
 const TXN_BYTES = 800 * 1024;
-const BATCH_FILES = 64;
+const BATCH_ITEMS = 16;
 
-/** Yields the entries below a prefix. Those with a lease are left out, because they belong to a running process. */
-async function* rowsBelow(store: KeyValueStore, prefix: string, except: string): AsyncGenerator<Row> {
+export type Entry = Pick<Row, "key" | "value">;
+
+export const isBucket = (name: string): boolean => name.startsWith("s3://");
+
+/** Opens a directory or a bucket by the name that a user has given. */
+export const openFolder = (name: string, env: Readonly<Record<string, string | undefined>>): Promise<Folder> =>
+  folderOf(isBucket(name) ? name : resolve(name), env);
+
+/**
+ * Yields the entries below a prefix at one revision. Those with a lease are left out, because they belong to a running
+ * process.
+ */
+export async function* rowsBelow(store: KeyValueStore, prefix: string, except?: string): AsyncGenerator<Entry> {
+  let revision = 0;
+  const whole = async (row: Row): Promise<Entry[]> =>
+    row.value.length === row.valueBytes ? [row] : store.list({ key: row.key }, { revision });
   for (let from: string | undefined = prefix; from !== undefined;) {
-    const { rows } = await store.page({ from, to: `${prefix}\x7f` }, { limit: PAGE_ROWS });
-    yield* rows.filter(({ key, lease }) => key !== except && lease === undefined);
-    const last: string | undefined = rows.at(-1)?.key;
+    const options = { limit: PAGE_ROWS, valueBytesMax: SHORT_VALUE_BYTES, revision };
+    const page = await store.page({ from, to: `${prefix}\x7f` }, options);
+    revision ||= page.revision;
+    for await (const rows of batchesOf(page.rows.filter(({ key, lease }) => key !== except && lease === undefined)))
+      yield* (await mapInParallel(rows, whole)).flat();
+    const last: string | undefined = page.rows.at(-1)?.key;
     from = last === undefined ? undefined : `${last}\0`;
   }
+}
+
+/** Groups items for `mapInParallel`, so that only one group is in memory. */
+export async function* batchesOf<Item>(items: Iterable<Item> | AsyncIterable<Item>): AsyncGenerator<Item[]> {
+  const batch: Item[] = [];
+  for await (const item of items) if (batch.push(item) === BATCH_ITEMS) yield batch.splice(0);
+  yield batch;
 }
 
 export async function digestOfRows(store: KeyValueStore, prefix: string, except: string): Promise<string> {
@@ -32,24 +60,23 @@ export async function digestOfRows(store: KeyValueStore, prefix: string, except:
 }
 
 /**
- * Copies the entries below a prefix to another store, and returns their number. Nothing is written once the target has
- * an identity, because hubs may then use it.
+ * Writes entries to a store, and returns their number. Nothing is written once the store has an identity, because hubs
+ * may then use it.
  */
 export async function copyRows(
-  from: KeyValueStore,
+  rows: Iterable<Entry> | AsyncIterable<Entry>,
   to: KeyValueStore,
-  prefix: string,
   identityKey: string,
 ): Promise<number> {
-  const batch: Row[] = [];
+  const batch: Entry[] = [];
   let [count, bytes] = [0, 0];
   const write = async (): Promise<void> => {
     const then = batch.splice(0).map(({ key, value }) => op.put(key, value));
     await to.txn({ if: [when.missing(identityKey)], then }, { compress: false });
     [count, bytes] = [count + then.length, 0];
   };
-  for await (const row of rowsBelow(from, prefix, identityKey)) {
-    if (batch.length === PAGE_ROWS || bytes + row.value.length > TXN_BYTES) await write();
+  for await (const row of rows) {
+    if (batch.length === TXN_ROWS || bytes + row.value.length > TXN_BYTES) await write();
     batch.push(row);
     bytes += row.value.length;
   }
@@ -57,11 +84,12 @@ export async function copyRows(
   return count;
 }
 
-/** Copies a local folder without its id file, and reads each copy back. */
+/** Copies files other than the id file, and reads each copy back. */
 export async function copyFiles(
   from: Folder,
   to: Folder,
-  isResumed: boolean,
+  names: Iterable<string> | AsyncIterable<string>,
+  isResumed = false,
 ): Promise<{ readonly files: number; readonly bytes: number }> {
   const total = { files: 0, bytes: 0 };
   const copy = async (name: string): Promise<void> => {
@@ -80,19 +108,26 @@ export async function copyFiles(
     total.files += 1;
     total.bytes += bytes;
   };
-  const batch: string[] = [];
-  for await (const name of filesBelow(from.name, ""))
-    if (name !== ID_FILE && batch.push(name) === BATCH_FILES) await mapInParallel(batch.splice(0), copy);
-  await mapInParallel(batch, copy);
+  for await (const batch of batchesOf(names))
+    await mapInParallel(
+      batch.filter((name) => name !== ID_FILE),
+      copy,
+    );
   return total;
 }
 
-/**
- * Yields the path of each complete file below a folder. Unlike `Folder.list`, this does not hold all names in memory.
- */
-async function* filesBelow(root: string, below: string): AsyncGenerator<string> {
-  for await (const entry of await opendir(root + below))
-    if (entry.isDirectory()) yield* filesBelow(root, `${below}${entry.name}/`);
+/** Yields the path of each complete file in a folder. Unlike `Folder.list`, this does not hold a directory's names. */
+export async function* filesIn(folder: Folder, below = ""): AsyncGenerator<string> {
+  if (isBucket(folder.name)) {
+    for (const name of await folder.list(below)) yield below + name;
+    return;
+  }
+  const entries = await opendir(folder.name + below).catch((cause: unknown) => {
+    if ((cause as NodeJS.ErrnoException).code === "ENOENT") return [];
+    throw locationError(`Cannot read the directory "${folder.name}${below}"`, cause);
+  });
+  for await (const entry of entries)
+    if (entry.isDirectory()) yield* filesIn(folder, `${below}${entry.name}/`);
     else if (targetOfPartial(entry.name) === undefined) yield below + entry.name;
 }
 

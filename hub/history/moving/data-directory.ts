@@ -1,8 +1,7 @@
 import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { Folder } from "../../../common/objects/location.ts";
-import { folderOf } from "../../../common/objects/locations.ts";
 import type { Client } from "../../../node/client/client.ts";
 import { op, when } from "../../../node/client/store/operations.ts";
 import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
@@ -10,7 +9,7 @@ import { Concord } from "../../../node/index.ts";
 import { folderIdOf, ID_FILE, type Identity, readIdentity } from "../keys/identity.ts";
 import { STORE_SETTINGS } from "../open.ts";
 import { writeBytes } from "../../../common/objects/folder-bytes.ts";
-import { copyFiles, copyRows, digestOfRows } from "./copy.ts";
+import { copyFiles, copyRows, digestOfRows, filesIn, isBucket, openFolder, rowsBelow } from "./copy.ts";
 import { movedFile, readMove, recordMove } from "./moved.ts";
 
 export interface MoveOptions {
@@ -47,7 +46,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
   if (targetId !== undefined && targetId !== id)
     throw invalidConfiguration(`The cluster has another history below "${prefix}". ${emptyTarget(prefix)}`);
 
-  const open = (name: string): Promise<Folder> => folderOf(name.startsWith("s3://") ? name : resolve(name), env);
+  const open = (name: string): Promise<Folder> => openFolder(name, env);
   const own = await open(options.fromHistory ?? join(dataDir, "history"));
   const to = options.history === undefined ? own : await open(options.history);
   // A history that the hub already kept in the shared folder or bucket stays there.
@@ -57,7 +56,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
     throw invalidConfiguration(
       `The files of this history are not in "${own.name}". Pass their folder with --from-history`,
     );
-  if (!staysInPlace && (from.name.startsWith("s3://") || to.name.startsWith(from.name)))
+  if (!staysInPlace && (isBucket(from.name) || to.name.startsWith(from.name)))
     throw invalidConfiguration(
       `"${from.name}" cannot be copied to "${to.name}". Keep it in place with --history=${from.name}`,
     );
@@ -83,7 +82,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
 
   const report = { history: to.name, rows: 0, files: 0, bytes: 0 };
   if (targetId === undefined) {
-    report.rows = await copyRows(source, cluster, prefix, identityKey);
+    report.rows = await copyRows(rowsBelow(source, prefix, identityKey), cluster, identityKey);
     if (!(await isCopy()))
       throw invalidConfiguration(
         `Another process changed the cluster's keys below "${prefix}". ${emptyTarget(prefix)}`,
@@ -91,7 +90,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
   }
   const folderId = await folderIdOf(to);
   if (folderId === undefined) {
-    Object.assign(report, await copyFiles(from, to, earlier !== undefined));
+    Object.assign(report, await copyFiles(from, to, filesIn(from), earlier !== undefined));
     await writeBytes(to, ID_FILE, Buffer.from(id));
   } else if (folderId !== id) throw invalidConfiguration(`"${to.name}" has another history. Empty it, and try again`);
   if (targetId === undefined) {
@@ -105,7 +104,7 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
   return report;
 }
 
-const emptyTarget = (prefix: string): string =>
+export const emptyTarget = (prefix: string): string =>
   `Choose another cluster. If those keys are no longer needed, stop its hubs, delete the prefix "${prefix}", and try again`;
 
 async function openStopped(dataDir: string): Promise<Concord> {

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { ReadableStream } from "node:stream/web";
 import { fileLocation } from "../../../common/objects/file-location.ts";
-import { invalidConfiguration } from "../../../common/errors.ts";
+import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
 
 // After a migration, both copies have the waiting messages. This file keeps the old one from sending them too.
 
@@ -21,7 +21,14 @@ export const recordMove = (dataDir: string, move: Move): Promise<void> =>
 export const readMove = async (dataDir: string): Promise<Move | undefined> =>
   existsSync(movedFile(dataDir)) ? (JSON.parse(await readFile(movedFile(dataDir), "utf8")) as Move) : undefined;
 
+/** Throws if the directory's history has moved to a cluster, or has not arrived from a backup yet. */
 export function checkNotMoved(dataDir: string): void {
+  // `openRestoredDirectory` keeps this file until the restore is complete.
+  if (existsSync(join(dataDir, "restoring")))
+    throw new ConcordError(
+      "CONCORD_RESTORE_UNFINISHED",
+      `The restore to "${dataDir}" did not finish. Run "concord hub restore" again`,
+    );
   if (!existsSync(movedFile(dataDir))) return;
   throw invalidConfiguration(
     `"${dataDir}" was migrated to a cluster. Start the hub with --endpoints, or repeat an interrupted migration. ` +

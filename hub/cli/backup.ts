@@ -1,0 +1,142 @@
+import { join, resolve } from "node:path";
+import { type Command, Option } from "commander";
+import type { CommandIo, OutputFormat } from "../../node/cli/context.ts";
+import { addOutputOption, print } from "../../node/cli/output.ts";
+import { ConcordError, usageError } from "../../common/errors.ts";
+import { jsonLogger } from "../../common/observability/log.ts";
+import { shellWord } from "../../common/text/shell.ts";
+import type { RestoreOptions, RestoreReport } from "../history/backup/restore.ts";
+import type { Verification } from "../history/backup/verify.ts";
+import type { BackupReport } from "../history/model/schema.ts";
+import type { StoreSettings } from "../store.ts";
+import { clientCommand, type ClientFlags, withHub } from "./client.ts";
+import { clusterOptions } from "./cluster-options.ts";
+import { DATA_DIR_DEFAULT, option, switchOption, TEXT } from "./options.ts";
+
+type VerifyFlags = { readonly prefix: string; readonly encryptionKeyFile?: string; readonly output: OutputFormat };
+type RestoreFlags = VerifyFlags &
+  Omit<StoreSettings, "auth"> &
+  Pick<RestoreOptions, "history" | "currentHistory" | "allowDamage"> & { readonly encryption: "on" | "off" };
+
+/** A hub of 0.2.0 does not report damage. */
+type AnyReport = Omit<BackupReport, "damagedFiles"> & { readonly damagedFiles?: readonly string[] };
+
+const PARTITIONS_DEFAULT = 16;
+
+/** The commands that save, verify and restore backups. Only the first needs a running hub. */
+export function registerBackups(hub: Command, io: CommandIo): void {
+  clientCommand(
+    hub,
+    "backup <target>",
+    "write a backup to an empty directory on the hub's machine, or to s3://<bucket>/<prefix>",
+  )
+    .addOption(switchOption("--fail-on-damage [boolean]", "exit with status 1 if the history has a damaged file"))
+    .action((target: string, flags: ClientFlags & { failOnDamage?: boolean }) => save(target, flags, io));
+
+  const reader = (usage: string, description: string, options: readonly Option[]): Command => {
+    const command = addOutputOption(hub.command(usage).description(description))
+      .addOption(option("--encryption-key-file <path>", "the key file of the hub that saved the backup", TEXT))
+      .addOption(option("--prefix <key>", "prefix of that hub's keys in its store", TEXT, "hub/"));
+    for (const each of options) command.addOption(each);
+    return command;
+  };
+  reader("verify <backup>", "check that a backup is complete and intact; with the key file, decrypt it too", []).action(
+    (backup: string, flags: VerifyFlags) => verify(backup, flags, io),
+  );
+  reader("restore <backup>", "verify a backup, and restore it to a new data directory or to a cluster", [
+    option("--data-dir <path>", "empty directory for a single hub", TEXT, DATA_DIR_DEFAULT),
+    ...clusterOptions(),
+    option("--history <path>", "empty directory or s3://<bucket>/<prefix> for the files; required for a cluster", TEXT),
+    option("--current-history <path>", "the old hub's directory or bucket of files, to apply later erasures", TEXT),
+    switchOption("--allow-damage [boolean]", "restore a backup although some of its files are damaged or missing"),
+    new Option("--encryption <mode>", "the hub's --encryption").choices(["on", "off"]).default("on"),
+  ]).action((backup: string, flags: RestoreFlags) => restore(backup, flags, io));
+}
+
+async function save(given: string, flags: ClientFlags & { failOnDamage?: boolean }, io: CommandIo): Promise<void> {
+  // The hub has another working directory. An empty name, as from an unset variable, is left for it to reject.
+  const target = given === "" || given.startsWith("s3://") ? given : resolve(given);
+  const report: AnyReport = await withHub(flags, (hub) => hub.backup(target));
+  const { people, files, bytes, damagedFiles = [] } = report;
+  const counts = `people: ${people}, files: ${files}, bytes: ${bytes}`;
+  const damage = damagedFiles.length === 0 ? "" : `, damaged files: ${damagedFiles.length}`;
+  print(io, flags.output, report, () => `Saved a backup in ${target} (${counts}${damage})\n`);
+  if (damagedFiles.length === 0) return;
+  for (const path of damagedFiles) io.stderr(`Warning: the history's file ${path} is damaged or missing\n`);
+  const message =
+    "The backup has everything except intact copies of these files. Keep your older backups until you have " +
+    'repaired them: see "Damaged files" in docs/hub/storage.md';
+  if (flags.failOnDamage === true) throw new ConcordError("CONCORD_FILE_FAILED", message);
+  io.stderr(`${message}\n`);
+}
+
+function checkNamed(backup: string): void {
+  if (backup === "") throw usageError("The name of the backup is empty. Pass its directory, or s3://<bucket>/<prefix>");
+}
+
+async function verify(name: string, flags: VerifyFlags, io: CommandIo): Promise<void> {
+  checkNamed(name);
+  const { openBackup } = await import("../history/backup/open.ts");
+  const { verifyBackup } = await import("../history/backup/verify.ts");
+  await using backup = await openBackup({ ...flags, backup: name, env: io.env });
+  const { verification } = await verifyBackup(backup);
+  const { problems, people, files, bytes, decrypted, hasManifest } = verification;
+  const intact = `The backup ${name} is intact (people: ${people}, files: ${files}, bytes: ${bytes})\n`;
+  print(io, flags.output, verification, () => (problems.length === 0 ? intact : linesOf(problems)));
+  if (!decrypted) io.stderr("Warning: nothing was decrypted. Pass --encryption-key-file to check that too\n");
+  if (!hasManifest)
+    io.stderr("Warning: the backup has no manifest, as in 0.2.0, so the loss of a person's last file would not show\n");
+  if (problems.length > 0)
+    throw new ConcordError(
+      "CONCORD_FILE_FAILED",
+      `The backup "${name}" has damaged or missing files (${problems.length}). Copy them from another backup, or use that one`,
+    );
+}
+
+const linesOf = (problems: Verification["problems"], start = ""): string =>
+  problems.map(({ file, problem }) => `${start}${file} ${problem}\n`).join("");
+
+async function restore(backup: string, flags: RestoreFlags, io: CommandIo): Promise<void> {
+  const { endpoints, encryptionKeyFile, history, currentHistory } = flags;
+  checkNamed(backup);
+  if (encryptionKeyFile === undefined)
+    throw usageError("A backup does not include the hub's key file. Pass it with --encryption-key-file");
+  if (endpoints !== undefined && history === undefined)
+    throw usageError("The hubs of a cluster share their files. Pass an empty directory or bucket with --history");
+  const { openCluster } = await import("../store.ts");
+  const { restoreBackup } = await import("../history/backup/restore.ts");
+  await using parts = new AsyncDisposableStack();
+  const logger = jsonLogger({ level: "warn", stream: { write: (line) => io.stderr(line) } });
+  const cluster = endpoints && (await openCluster({ ...flags, endpoints, auth: "off" }, logger, parts)).store;
+  const encryption = flags.encryption === "on";
+  const report = await restoreBackup({ ...flags, backup, encryptionKeyFile, encryption, cluster, env: io.env });
+  print(io, flags.output, report, () => describe(report, flags));
+  io.stderr(linesOf(report.problems, "Warning: "));
+  if (currentHistory === undefined)
+    io.stderr(
+      "Warning: people who were erased after this backup are back. Erase them again, " +
+        "or restore with --current-history, which applies the later erasures\n",
+    );
+}
+
+function describe(report: RestoreReport, flags: RestoreFlags): string {
+  const { people, files, bytes, erased, partitions, kafka, hasUsers } = report;
+  const { endpoints, dataDir, history, prefix } = flags;
+  const words = [
+    endpoints === undefined ? `--data-dir=${shellWord(dataDir)}` : `--endpoints=${shellWord(endpoints.join(","))}`,
+    ...(history === undefined ? [] : [`--history=${shellWord(history)}`]),
+    ...(prefix === "hub/" ? [] : [`--prefix=${shellWord(prefix)}`]),
+    ...(partitions === PARTITIONS_DEFAULT ? [] : [`--partitions=${partitions}`]),
+  ];
+  const lines = [
+    `Restored the backup (people: ${people}, files: ${files}, bytes: ${bytes}, erased since: ${erased}).`,
+    "Permanently stop the old hubs. Then start with these flags, in addition to your other ones:",
+    `  concord hub ${words.join(" ")}`,
+    kafka !== undefined && `The backup still needs its topic (${kafka}), so keep the --kafka flags.`,
+    endpoints === undefined &&
+      `The hub writes a token for root to ${join(dataDir, "store/root-token")} when it starts.`,
+    endpoints === undefined && `${join(dataDir, "encryption.key")} is a copy of the key file.`,
+    !hasUsers && "Users, roles and tokens were not restored. Create those that the store lacks again.",
+  ];
+  return `${lines.filter(Boolean).join("\n")}\n`;
+}

@@ -1,0 +1,124 @@
+import { createHash } from "node:crypto";
+import { ReadableStream } from "node:stream/web";
+import { Mutex } from "../../../common/concurrency.ts";
+import { ConcordError } from "../../../common/errors.ts";
+import { Decryptor } from "../../../common/objects/encryption.ts";
+import { readBytes } from "../../../common/objects/folder-bytes.ts";
+import { type Folder, isMissing } from "../../../common/objects/location.ts";
+import { decrypt } from "../keys/cipher.ts";
+import type { PersonKey } from "../keys/keys.ts";
+import { CHECKSUM_DIGITS, checksumOf, footerBytes, ParquetFile } from "../parquet/format.ts";
+import { type CheckedFile, MISSING } from "./layout.ts";
+
+const ATTACHMENT = /^fi_[0-9a-f]{32}$/;
+export const INFO = ".info";
+/** A Parquet file is checked in memory. Larger ones take turns, which bounds that memory. */
+const SMALL_BYTES = 1024 * 1024;
+/** These errors concern one file. Any other may be an outage, which must fail the whole run. */
+const UNREADABLE = ["EIO", "EACCES", "EISDIR", "EBADMSG"];
+
+export const isAttachment = (name: string): boolean => ATTACHMENT.test(name);
+
+export interface CheckOptions {
+  /** Gets the bytes of each file, also those of a damaged one. */
+  readonly copy?: (path: string, bytes: AsyncIterable<Uint8Array>) => Promise<void>;
+  /** Also decrypts each message, although the checksum of its file covers it. */
+  readonly isThorough?: boolean;
+}
+
+/** Reads files of a history once, and checks them as far as their format and the person's key allow. */
+export class FileChecker {
+  readonly #folder: Folder;
+  readonly #options: CheckOptions;
+  readonly #large = new Mutex();
+
+  constructor(folder: Folder, options: CheckOptions = {}) {
+    this.#folder = folder;
+    this.#options = options;
+  }
+
+  async check(path: string, key?: PersonKey): Promise<CheckedFile> {
+    const name = path.slice(path.lastIndexOf("/") + 1);
+    const source = { failure: undefined as unknown };
+    const reading = (error: unknown): never => {
+      throw (source.failure = error);
+    };
+    const whole = async (bytes: Uint8Array): Promise<CheckedFile> => {
+      const problem = await this.#problemIn(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), name, key);
+      return { ...(await this.#pass(path, ReadableStream.from([bytes]), reading)), problem };
+    };
+    try {
+      if (!name.endsWith(".parquet") && !name.endsWith(INFO)) {
+        const chunks = await this.#folder.location(path).read().catch(reading);
+        return await this.#pass(path, chunks, reading, isAttachment(name) ? key : undefined);
+      }
+      const end = await this.#folder.readEnd(path, SMALL_BYTES).catch(reading);
+      if (end.length < SMALL_BYTES) return await whole(end);
+      return await this.#large.run(async () => whole(await readBytes(this.#folder, path).catch(reading)));
+    } catch (error) {
+      if (isMissing(source.failure)) return { path, problem: MISSING };
+      const { code = "" } = ((source.failure as Error | undefined)?.cause ?? {}) as NodeJS.ErrnoException;
+      if (UNREADABLE.includes(code)) return { path, problem: `cannot be read (${code})` };
+      throw error;
+    }
+  }
+
+  /** Measures the bytes on their way to the copy. With a key, it decrypts them as the content of an attachment. */
+  async #pass(
+    path: string,
+    chunks: AsyncIterable<Uint8Array>,
+    failed: (error: unknown) => never,
+    key?: PersonKey,
+  ): Promise<CheckedFile> {
+    const hash = createHash("sha256");
+    const keys = key && ([{ id: key.id.slice(0, 16), wrapping: key.cipher }] as const);
+    const decryptor = keys && new Decryptor(path, { file: { keys } });
+    let [bytes, problem] = [0, undefined as string | undefined];
+    const decrypting = (plain: Iterable<Uint8Array> = []): void => {
+      try {
+        if (problem === undefined) Array.from(plain);
+      } catch {
+        problem = "is damaged: it cannot be decrypted";
+      }
+    };
+    async function* measured(): AsyncGenerator<Uint8Array> {
+      try {
+        for await (const chunk of chunks) {
+          hash.update(chunk);
+          bytes += chunk.length;
+          decrypting(decryptor?.push(chunk));
+          yield chunk;
+        }
+      } catch (error) {
+        failed(error);
+      }
+      decrypting(decryptor?.finish());
+    }
+    const { copy = (_, all) => ReadableStream.from(all).pipeTo(new WritableStream()) } = this.#options;
+    await copy(path, measured());
+    return { path, bytes, sha256: hash.digest("hex"), problem };
+  }
+
+  async #problemIn(bytes: Buffer, name: string, key: PersonKey | undefined): Promise<string | undefined> {
+    try {
+      if (name.endsWith(INFO)) {
+        const purpose = `attachment ${name.slice(0, -INFO.length)}`;
+        if (key && decrypt(key.cipher, purpose, bytes) === undefined) throw new Error("it cannot be decrypted");
+      } else if (key === undefined) {
+        footerBytes(bytes);
+        const { at, digits } = checksumOf(bytes);
+        if (bytes.toString("latin1", at, at + CHECKSUM_DIGITS) !== digits)
+          throw new Error("its checksum does not match");
+      } else {
+        const file = new ParquetFile(bytes, name, key.cipher);
+        if (this.#options.isThorough === true)
+          for (const number of file.summary.blocks.keys())
+            for (const { json } of await file.block(number)) JSON.parse(json);
+      }
+      return undefined;
+    } catch (error) {
+      if (ConcordError.is(error) && error.code === "CONCORD_DATA_NEWER") throw error;
+      return `is damaged: ${(error as Error).message}`;
+    }
+  }
+}

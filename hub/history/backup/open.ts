@@ -1,0 +1,125 @@
+import { invariant } from "../../../common/assert.ts";
+import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
+import { type Folder, isMissing } from "../../../common/objects/location.ts";
+import { loadSnapshotFile } from "../../../node/backup/snapshot-file.ts";
+import { op } from "../../../node/client/store/operations.ts";
+import { Row } from "../../../node/client/store/row.ts";
+import { Concord } from "../../../node/index.ts";
+import { folderIdOf, ID_FILE, type Identity, openIdentity, readIdentity } from "../keys/identity.ts";
+import { Keys } from "../keys/keys.ts";
+import { copyRows, type Entry, openFolder } from "../moving/copy.ts";
+import { STORE_SETTINGS } from "../open.ts";
+import { type CheckedFile, HISTORY, KEYS, MANIFEST, readKeys, readList, SNAPSHOT } from "./layout.ts";
+
+export interface BackupSource {
+  /** A directory, or `s3://<bucket>/<prefix>`. */
+  readonly backup: string;
+  /** The `--prefix` of the hub that has saved it. */
+  readonly prefix: string;
+  readonly encryptionKeyFile?: string | undefined;
+  readonly env: Readonly<Record<string, string | undefined>>;
+}
+
+export interface Backup extends AsyncDisposable {
+  readonly folder: Folder;
+  readonly history: Folder;
+  /** Undefined for a backup of 0.2.0. */
+  readonly manifest: ReadonlyMap<string, CheckedFile> | undefined;
+  readonly hasSnapshot: boolean;
+  /** A store in memory with the hub's keys. Changing it does not change the backup. */
+  readonly store: Concord;
+  /** Every key of the history starts with this. */
+  readonly prefix: string;
+  readonly identity: Identity;
+  /** Undefined without the key file. */
+  readonly keys: Keys | undefined;
+}
+
+const PAGE_ROWS = 100;
+
+/** Reads the store's part of a backup, and checks that it belongs to the files and to the key file. */
+export async function openBackup(source: BackupSource): Promise<Backup> {
+  const { env, encryptionKeyFile: path } = source;
+  const prefix = `${source.prefix}data/`;
+  const folder = await openFolder(source.backup, env);
+  const history = await openFolder(folder.name + HISTORY, env);
+  const id = await folderIdOf(history);
+  if (id === undefined) throw incomplete(folder, HISTORY + ID_FILE);
+  const manifest = await manifestOf(folder);
+  const hasSnapshot = manifest?.has(SNAPSHOT) ?? true;
+
+  await using parts = new AsyncDisposableStack();
+  const store = parts.use(await Concord.open({ ...STORE_SETTINGS, memory: true }));
+  const identityKey = `${prefix}identity`;
+  let last: Entry | undefined;
+  const load = async (name: string, entries: AsyncIterable<Entry>): Promise<void> => {
+    async function* others(): AsyncGenerator<Entry> {
+      for await (const entry of entries)
+        if (entry.key === identityKey) last = entry;
+        else if (entry.key.startsWith(prefix)) yield entry;
+    }
+    await copyRows(others(), store, identityKey).catch((error: unknown) => {
+      throw isMissing(error) ? incomplete(folder, name) : error;
+    });
+  };
+  if (hasSnapshot) await load(SNAPSHOT, entriesInSnapshot(folder, prefix));
+  if (manifest?.has(KEYS) === true) await load(KEYS, readKeys(folder.location(KEYS)));
+  if (last !== undefined) await store.put(identityKey, last.value);
+  const identity = await readIdentity(store, prefix);
+  if (identity === undefined)
+    throw invalidConfiguration(`The backup "${folder.name}" has no history below "${prefix}". Check --prefix`);
+  if (identity.id !== id)
+    throw invalidConfiguration(
+      `The keys and the files in "${folder.name}" belong to different histories. Check --prefix`,
+    );
+
+  const starting = { store, prefix, conditions: [], folder: history, partitions: identity.partitions, isShared: false };
+  const opened =
+    path === undefined ? undefined : await openIdentity({ ...starting, keyFile: { path, mayCreate: false } });
+  const keys = opened && new Keys(store, `${prefix}people/`, opened.root);
+  const owned = parts.move();
+  return {
+    folder,
+    history,
+    manifest,
+    hasSnapshot,
+    store,
+    prefix,
+    identity,
+    keys,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
+}
+
+const incomplete = ({ name }: Folder, file: string): ConcordError =>
+  new ConcordError(
+    "CONCORD_FILE_FAILED",
+    `"${name}" is not a complete backup of a hub, because it lacks ${file}. Check the path, or use another backup`,
+  );
+
+async function manifestOf(folder: Folder): Promise<Map<string, CheckedFile> | undefined> {
+  const manifest = new Map<string, CheckedFile>();
+  try {
+    for await (const file of readList<CheckedFile>(folder.location(MANIFEST))) manifest.set(file.path, file);
+    return manifest;
+  } catch (error) {
+    if (!isMissing(error)) throw error;
+    // Only the manifest tells that there is a list of keys.
+    if (await folder.readEnd(KEYS, 1).then(Boolean, () => false)) throw incomplete(folder, MANIFEST);
+    return undefined;
+  }
+}
+
+async function* entriesInSnapshot(folder: Folder, prefix: string): AsyncGenerator<Entry> {
+  const { machine } = await loadSnapshotFile(folder.location(SNAPSHOT));
+  for (let from: string | undefined = prefix; from !== undefined;) {
+    const task = machine.read(op.get({ from, to: `${prefix}\x7f` }, { limit: PAGE_ROWS }));
+    const result = task.advance(Infinity);
+    task.close();
+    invariant(result?.ok === true && result.reply.type === "range", "A loaded snapshot must be readable");
+    const rows: Row[] = result.reply.rows.map((row) => new Row(row));
+    yield* rows.filter(({ lease }) => lease === undefined);
+    const last: string | undefined = rows.at(-1)?.key;
+    from = last === undefined ? undefined : `${last}\0`;
+  }
+}

@@ -1,0 +1,159 @@
+import { join, resolve } from "node:path";
+import { mapInParallel } from "../../../common/concurrency.ts";
+import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
+import { writeBytes } from "../../../common/objects/folder-bytes.ts";
+import type { Folder } from "../../../common/objects/location.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import { folderIdOf, ID_FILE } from "../keys/identity.ts";
+import type { PersonKey } from "../keys/keys.ts";
+import { markRestored } from "../keys/restores.ts";
+import { copyFiles, filesIn, openFolder } from "../moving/copy.ts";
+import { openEngine } from "../open.ts";
+import { ERASED, messagesFolder } from "../parquet/layout.ts";
+import { HISTORY, isErasureMarker, personIdOf } from "./layout.ts";
+import { type Backup, type BackupSource, openBackup } from "./open.ts";
+import { clusterTarget, directoryTarget } from "./targets.ts";
+import { type Verification, verifyBackup } from "./verify.ts";
+
+export interface RestoreOptions extends BackupSource {
+  readonly encryptionKeyFile: string;
+  /** The directory of a single hub. It is not used with `cluster`. */
+  readonly dataDir: string;
+  readonly cluster?: KeyValueStore | undefined;
+  /** The folder or bucket that gets the files. */
+  readonly history?: string | undefined;
+  /** The folder or bucket that the hub has used since the backup, which tells who has been erased. */
+  readonly currentHistory?: string | undefined;
+  readonly allowDamage?: boolean | undefined;
+  /** Applies to the files that the erasures write. */
+  readonly encryption?: boolean | undefined;
+}
+
+export interface RestoreReport extends Pick<Verification, "people" | "files" | "bytes" | "problems"> {
+  readonly history: string;
+  readonly partitions: number;
+  /** The number of people in the backup who have been erased since, and were not restored. */
+  readonly erased: number;
+  /** Whether the users and tokens of the store were restored. */
+  readonly hasUsers: boolean;
+  /** The topic that the history still needs. Only a backup of 0.2.0 lacks its entries. */
+  readonly kafka?: string | undefined;
+}
+
+/** The id file has this content until the end, so that no hub of any version opens the folder. */
+const UNFINISHED = "unfinished restore";
+const PROBLEMS_NAMED = 3;
+
+/** Verifies a backup, and restores it without the people who have been erased since. It can be repeated if it fails. */
+export async function restoreBackup(options: RestoreOptions): Promise<RestoreReport> {
+  const { dataDir, cluster, encryptionKeyFile, env } = options;
+  await using parts = new AsyncDisposableStack();
+  const history = await openFolder(options.history ?? join(dataDir, "history"), env);
+  const backup = parts.use(await openBackup(options));
+  const current = await currentFolder(backup, options);
+  await checkEmpty(history, [backup.folder, current], options);
+  const { verification, paths, people } = await verifyBackup(backup);
+
+  const erasedIds = new Set(paths.filter(isErasureMarker).map(personIdOf));
+  for await (const path of current === undefined ? [] : filesIn(current, "messages/"))
+    if (isErasureMarker(path)) erasedIds.add(personIdOf(path));
+  const problems = verification.problems.filter(({ file }) => !erasedIds.has(personIdOf(file.slice(HISTORY.length))));
+  if (problems.length > 0 && options.allowDamage !== true) throw damagedError(backup, problems);
+
+  const target = await (cluster === undefined
+    ? directoryTarget(backup, dataDir, encryptionKeyFile, parts)
+    : clusterTarget(backup, cluster, parts));
+  await writeBytes(history, ID_FILE, Buffer.from(UNFINISHED));
+  await mapInParallel(await history.list(), async (name) => name === ID_FILE || history.location(name).remove());
+  // The files of a person who is newer than the keys could be neither read nor erased.
+  const isRestored = (id = ""): boolean => people.has(id) && !erasedIds.has(id);
+  const unreadable = new Set(
+    problems.flatMap(({ file, problem }) => (problem.startsWith("cannot be read") ? file : [])),
+  );
+  const wanted = paths.filter((path) => isRestored(personIdOf(path)) && !unreadable.has(HISTORY + path));
+  const copied = await copyFiles(backup.history, history, wanted);
+  // All markers stay, so that the restored folder can serve as the current one for an older backup.
+  await mapInParallel([...erasedIds], (id = "") => writeBytes(history, messagesFolder(id) + ERASED, new Uint8Array()));
+  const erased = [...people.values()].filter(({ id }) => erasedIds.has(id));
+  if (erased.length > 0) await eraseAgain(backup, history, erased, options);
+
+  await markRestored(backup.store, backup.prefix);
+  await target.write();
+  await writeBytes(history, ID_FILE, Buffer.from(backup.identity.id));
+  await target.finish();
+  const { partitions, kafka } = backup.identity;
+  const hasUsers = backup.hasSnapshot && cluster === undefined;
+  const counts = { people: people.size - erased.length, erased: erased.length, ...copied };
+  return { history: history.name, ...counts, partitions, hasUsers, kafka, problems };
+}
+
+async function currentFolder(
+  { identity }: Backup,
+  { currentHistory, env }: RestoreOptions,
+): Promise<Folder | undefined> {
+  if (currentHistory === undefined) return undefined;
+  const current = await openFolder(currentHistory, env);
+  if ((await folderIdOf(current)) === identity.id) return current;
+  throw invalidConfiguration(
+    `"${current.name}" is not a folder of the history in the backup. Pass the one that has its ${ID_FILE} in --current-history`,
+  );
+}
+
+async function checkEmpty(
+  history: Folder,
+  sources: readonly (Folder | undefined)[],
+  options: RestoreOptions,
+): Promise<void> {
+  const written = [history.name, ...(options.cluster === undefined ? [`${resolve(options.dataDir)}/`] : [])];
+  for (const { name } of sources.flatMap((source) => source ?? []))
+    for (const each of written)
+      if (each.startsWith(name) || name.startsWith(each))
+        throw invalidConfiguration(`Cannot restore to "${each}", because it overlaps "${name}". Choose a new place`);
+  // A data directory is checked as a whole when it is taken.
+  if (options.history === undefined) return;
+  if ((await folderIdOf(history)) !== UNFINISHED && (await filesIn(history).next()).done !== true)
+    throw invalidConfiguration(`"${history.name}" is not empty, and a restore overwrites nothing. Choose a new place`);
+}
+
+function damagedError({ folder }: Backup, problems: Verification["problems"]): ConcordError {
+  const named = problems.slice(0, PROBLEMS_NAMED).map(({ file, problem }) => `${file} ${problem}`);
+  const others = problems.length - named.length;
+  return new ConcordError(
+    "CONCORD_FILE_FAILED",
+    `The backup "${folder.name}" is damaged: ${named.join("; ")}${others > 0 ? `; and ${others} more` : ""}. ` +
+      "Use another backup, or pass --allow-damage to restore everything else",
+  );
+}
+
+/** Runs the erasures on the keys in memory, so that an erased key never reaches a cluster. Nothing is sent. */
+async function eraseAgain(
+  backup: Backup,
+  history: Folder,
+  erased: readonly PersonKey[],
+  { prefix, encryptionKeyFile, encryption, env }: RestoreOptions,
+): Promise<void> {
+  const { store, keys, identity } = backup;
+  if (identity.kafka !== undefined) {
+    // A history cannot be opened without its topic, so only the keys go. The files have not been copied.
+    for (const { name } of erased) await store.delete(`${backup.prefix}people/${keys?.pseudonymOf(name)}`);
+    return;
+  }
+  const engine = await openEngine({
+    store,
+    prefix,
+    history: history.name,
+    encryptionKeyFile,
+    encryption,
+    env,
+    partitions: identity.partitions,
+    wrapFolder: (folder) => ({
+      ...folder,
+      location: (name) => (name === ID_FILE ? backup.history : folder).location(name),
+    }),
+  });
+  try {
+    for (const { name } of erased) await engine.erase(name);
+  } finally {
+    await engine.close();
+  }
+}

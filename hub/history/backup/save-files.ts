@@ -1,0 +1,120 @@
+import { ignore } from "../../../common/concurrency.ts";
+import { ConcordError } from "../../../common/errors.ts";
+import type { PersonKey } from "../keys/keys.ts";
+import { isDamaged } from "../parquet/files.ts";
+import { attachmentsFolder, messagesFolder, resolveFiles } from "../parquet/layout.ts";
+import type { Person } from "../partition/person.ts";
+import type { ForPerson } from "../partition/runner.ts";
+import type { Services } from "../partition/services.ts";
+import { type FileChecker, INFO, isAttachment } from "./check.ts";
+import { type CheckedFile, MISSING } from "./layout.ts";
+
+// Copies one person's files. It holds no lock, so a slow target delays neither a flush nor an erasure.
+
+export interface LiveFiles {
+  readonly personId: string | undefined;
+  readonly names: readonly string[];
+}
+
+export interface PersonCopy {
+  readonly services: Services;
+  readonly checker: FileChecker;
+  /** Calls `liveFilesOf` at the person's owner. */
+  readonly liveFiles: ForPerson<readonly string[], LiveFiles>;
+}
+
+/** Each round copies only the files that a flush has written during the previous one. */
+const ROUNDS_MAX = 100;
+
+/**
+ * Returns the files that count, once the running flush and the running removal of an attachment have ended.
+ *
+ * @param damaged - the owner reads these files too, so that its status and its metrics show them
+ */
+export async function liveFilesOf(person: Person, damaged: readonly string[]): Promise<LiveFiles> {
+  const { key, files } = await person.filing.run(() =>
+    person.writing.run(() => ({ key: person.key, files: person.files })),
+  );
+  for (const file of files)
+    if (key && damaged.includes(file.name)) await person.partition.services.files.verified(key, file).catch(ignore);
+  return { personId: key?.id, names: files.map(({ name }) => name) };
+}
+
+/** Returns the files that were copied or are missing, or undefined if the person no longer exists. */
+export async function copyPerson(copy: PersonCopy, pseudonym: string): Promise<CheckedFile[] | undefined> {
+  const { keys, prefix } = copy.services;
+  let key: PersonKey | undefined;
+  try {
+    key = await keys.find(pseudonym);
+  } catch (error) {
+    if (!isDamaged(error)) throw error;
+    return [{ path: `${prefix}people/${pseudonym}`, problem: "is a key in the store that cannot be decrypted" }];
+  }
+  if (key === undefined) return undefined;
+  const messages = await copyMessages(copy, pseudonym, key);
+  const files = messages && [...messages, ...(await copyAttachments(copy, pseudonym, key))];
+  const isIntact = files?.every(({ problem }) => problem === undefined) ?? true;
+  // An erasure removes files in any order, which looks like damage.
+  return isIntact || (await keys.find(pseudonym))?.id === key.id ? files : undefined;
+}
+
+async function copyMessages(copy: PersonCopy, pseudonym: string, key: PersonKey): Promise<CheckedFile[] | undefined> {
+  const folder = messagesFolder(key.id);
+  const stored = (): Promise<readonly string[]> => copy.services.folder.list(folder);
+  const live = (damaged: readonly string[]): Promise<LiveFiles> =>
+    copy.liveFiles(pseudonym, damaged).catch(async (error: unknown) => {
+      // A person who cannot be loaded is not flushed either, so the folder is at rest.
+      if (!isDamaged(error)) throw error;
+      return {
+        personId: key.id,
+        names: resolveFiles(await stored(), [], key.marks?.files).files.map(({ name }) => name),
+      };
+    });
+  const copied = new Map<string, CheckedFile>();
+  const copyNew = async (names: readonly string[]): Promise<void> => {
+    // The newest files go first, because a flush is most likely to replace them.
+    for (const name of names.toReversed())
+      if (!copied.has(name)) copied.set(name, await copy.checker.check(folder + name, key));
+  };
+  let damaged: string[] = [];
+  for (let round = 0; round < ROUNDS_MAX; round++) {
+    const { personId, names } = await live(damaged);
+    if (personId !== key.id) return undefined;
+    // A file that has been replaced since was not lost.
+    const replaced = damaged.filter((name) => !names.includes(name));
+    for (const name of replaced) if (copied.get(name)?.bytes === undefined) copied.delete(name);
+    if (damaged.length > 0 && replaced.length === 0) {
+      // What an interrupted flush has left may be the only good copy of a damaged file.
+      const { leftovers } = resolveFiles(await stored());
+      await copyNew(leftovers.map(({ name }) => name));
+      return [...copied].flatMap(([name, file]) => (file.bytes === undefined && !names.includes(name) ? [] : file));
+    }
+    await copyNew(names);
+    damaged = names.filter((name) => copied.get(name)?.problem !== undefined);
+    if (damaged.length === 0) return [...copied.values()];
+  }
+  throw new ConcordError("CONCORD_UNHEALTHY", `The files in "${folder}" change faster than they are copied. Try again`);
+}
+
+async function copyAttachments(copy: PersonCopy, pseudonym: string, key: PersonKey): Promise<CheckedFile[]> {
+  const { folder, attachments, store, prefix } = copy.services;
+  const below = attachmentsFolder(key.id);
+  const names = new Set(await folder.list(below));
+  const copyOne = async (id: string): Promise<CheckedFile[]> => {
+    // An upload writes the description last, and has a key in the store until then.
+    if (!names.has(id + INFO) && (await store.read(`${prefix}cleanup/${key.id}/${id}`)) !== undefined) return [];
+    const content = await copy.checker.check(below + id, key);
+    // A removal deletes the content first, so this waits until it has deleted the description too.
+    if (content.problem === MISSING) await copy.liveFiles(pseudonym, []).catch(ignore);
+    const info = await copy.checker.check(below + id + INFO, key);
+    if (info.problem === MISSING) return (await folder.list(below)).includes(id) ? [content, info] : [];
+    if (content.problem !== MISSING) return [content, info];
+    const found = await attachments.find(key, id).catch(ignore);
+    // A member of a group has only the description.
+    return found !== undefined && found.owner === undefined ? [content, info] : [info];
+  };
+  const files: CheckedFile[] = [];
+  for (const id of new Set([...names].map((name) => name.replace(INFO, "")).filter(isAttachment)))
+    files.push(...(await copyOne(id)));
+  return files;
+}

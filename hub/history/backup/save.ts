@@ -1,0 +1,96 @@
+import { mkdir } from "node:fs/promises";
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { invalidArgument } from "../../../common/errors.ts";
+import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
+import { type Folder, locationError } from "../../../common/objects/location.ts";
+import { ID_FILE } from "../keys/identity.ts";
+import type { BackupReport } from "../model/schema.ts";
+import { batchesOf, filesIn, isBucket, openFolder } from "../moving/copy.ts";
+import type { People } from "../partition/people.ts";
+import type { Runner } from "../partition/runner.ts";
+import type { Services } from "../partition/services.ts";
+import { FileChecker } from "./check.ts";
+import { type CheckedFile, HISTORY, isErasureMarker, MANIFEST, writeList } from "./layout.ts";
+import { copyPerson, liveFilesOf, type PersonCopy } from "./save-files.ts";
+import { type JournalEnd, saveKeys } from "./save-keys.ts";
+
+const PAGE_PEOPLE = 256;
+
+/** Returns the function that saves a backup. It runs at one hub, which asks the owners of partitions and people. */
+export function defineBackup(people: People, runner: Runner): (target: string) => Promise<BackupReport> {
+  const { services } = people;
+  const durableEnd = async (number: number): Promise<number> => {
+    const { writer } = await people.running(number);
+    await writer.durable;
+    return writer.durableEnd.at;
+  };
+  const endAtOwner = services.hubs.atOwner("backup", durableEnd, { isRepeatable: true });
+  const endOf: JournalEnd = (number) => endAtOwner(number, number);
+  const liveFiles = runner.defineUse("backupFiles", liveFilesOf);
+  return async (given) => {
+    // This makes writes with `sync: false` durable. It also fails, before anything is written, while a hub is too old.
+    await services.hubs.forEachPartition((number) => endOf(number).then(ignore));
+    return backUp(services, await emptyTarget(services, given), endOf, liveFiles);
+  };
+}
+
+async function emptyTarget({ folder, env }: Services, given: string): Promise<Folder> {
+  const target = await openFolder(given, env);
+  if (target.name.startsWith(folder.name) || (await target.list()).length > 0)
+    throw invalidArgument(
+      `The backup needs an empty folder outside the history, but "${given}" is not one. Choose a new name`,
+    );
+  if (!isBucket(given))
+    await mkdir(target.name, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
+      throw locationError(`Cannot create "${target.name}"`, cause);
+    });
+  return target;
+}
+
+/**
+ * Saves the keys and then copies the files, while writes continue. In this order, every change before the snapshot
+ * is in its journal or in a copied file. The id file comes last, so an unfinished backup cannot be opened.
+ */
+async function backUp(
+  services: Services,
+  target: Folder,
+  endOf: JournalEnd,
+  liveFiles: PersonCopy["liveFiles"],
+): Promise<BackupReport> {
+  const { folder, keys, cleanup, logger } = services;
+  const saved = await saveKeys(services, target, endOf);
+  const report = { people: 0, files: 1, bytes: 0, damagedFiles: [] as string[] };
+  const checker = new FileChecker(folder, { copy: (path, bytes) => target.location(HISTORY + path).write(bytes) });
+  const listed = ({ path, ...file }: CheckedFile): CheckedFile => {
+    if (file.bytes !== undefined && !isErasureMarker(path)) report.files += 1;
+    report.bytes += file.bytes ?? 0;
+    if (file.problem !== undefined) {
+      report.damagedFiles.push(path);
+      const detail = `The file "${folder.name}${path}" ${file.problem}`;
+      logger?.error("The backup found a damaged file", { event: "backup.file_damaged", detail });
+    }
+    return { path: HISTORY + path, ...file };
+  };
+  async function* copyAll(): AsyncGenerator<CheckedFile> {
+    for (const file of saved) {
+      report.bytes += file.bytes;
+      yield file;
+    }
+    for (let after: string | undefined = ""; after !== undefined;) {
+      const page: string[] = await keys.pseudonyms(after, PAGE_PEOPLE);
+      for (const files of await mapInParallel(page, (each) => copyPerson({ services, checker, liveFiles }, each))) {
+        if (files !== undefined) report.people += 1;
+        yield* files?.map(listed) ?? [];
+      }
+      after = page.at(-1);
+    }
+    // The markers come last, because the snapshot has the key of anyone who has been erased since it was saved.
+    await cleanup.finishAll();
+    for await (const paths of batchesOf(filesIn(folder, "messages/")))
+      yield* (await mapInParallel(paths.filter(isErasureMarker), (path) => checker.check(path))).map(listed);
+  }
+  await writeList(target, MANIFEST, copyAll());
+  const id = await readBytes(folder, ID_FILE);
+  await writeBytes(target, HISTORY + ID_FILE, id);
+  return { ...report, bytes: report.bytes + id.length };
+}

@@ -1,0 +1,117 @@
+import { mapInParallel } from "../../../common/concurrency.ts";
+import { Attachments } from "../files/attachments.ts";
+import { ID_FILE } from "../keys/identity.ts";
+import type { PersonKey } from "../keys/keys.ts";
+import { batchesOf, filesIn } from "../moving/copy.ts";
+import { isDamaged } from "../parquet/files.ts";
+import { attachmentsFolder, messagesFolder, resolveFiles } from "../parquet/layout.ts";
+import { FileChecker, INFO, isAttachment } from "./check.ts";
+import { type CheckedFile, HISTORY, isErasureMarker, KEYS, MISSING, personIdOf, SNAPSHOT } from "./layout.ts";
+import type { Backup } from "./open.ts";
+
+export interface Verification {
+  readonly people: number;
+  readonly files: number;
+  readonly bytes: number;
+  /** Whether the key file was given, and everything was decrypted. */
+  readonly decrypted: boolean;
+  /** Without a manifest, the loss of a person's newest files or of a whole attachment cannot be noticed. */
+  readonly hasManifest: boolean;
+  readonly problems: readonly { readonly file: string; readonly problem: string }[];
+}
+
+export interface Contents {
+  readonly verification: Verification;
+  /** The files of the history. */
+  readonly paths: readonly string[];
+  /** People's keys by their id. It is empty without the key file. */
+  readonly people: ReadonlyMap<string, PersonKey>;
+}
+
+/** Reads every file of a backup, and compares it with its own checksums and with the manifest. */
+export async function verifyBackup(backup: Backup): Promise<Contents> {
+  const { folder, history, manifest, store, prefix, keys } = backup;
+  const problems = new Map<string, string>();
+  const people = new Map<string, PersonKey>();
+  await keys?.forEachPseudonym(async (pseudonym) => {
+    const key = await keys.find(pseudonym).catch((error: unknown) => {
+      if (!isDamaged(error)) throw error;
+      problems.set(`${HISTORY}${prefix}people/${pseudonym}`, "is a key in the store that cannot be decrypted");
+    });
+    if (key !== undefined) people.set(key.id, key);
+  });
+  const paths = (await Array.fromAsync(filesIn(history))).filter((path) => path !== ID_FILE);
+  // The files of a person who was erased during the backup are incomplete, and are never restored.
+  const erased = new Set(paths.filter(isErasureMarker).map(personIdOf));
+  const kept = paths.filter((path) => isErasureMarker(path) || !erased.has(personIdOf(path)));
+
+  const total = { files: 0, bytes: 0 };
+  const unseen = new Map(manifest);
+  const checker = new FileChecker(folder, { isThorough: true });
+  const check = async (path: string): Promise<void> => {
+    const found = await checker.check(path, people.get(personIdOf(path.slice(HISTORY.length)) ?? ""));
+    const problem = found.problem ?? differenceOf(found, manifest?.get(path));
+    if (problem !== undefined) problems.set(path, problem);
+    unseen.delete(path);
+    total.files += 1;
+    total.bytes += found.bytes ?? 0;
+  };
+  const lists = [SNAPSHOT, KEYS].filter((name) => manifest?.has(name) ?? name === SNAPSHOT);
+  for await (const batch of batchesOf([...lists, ...[...kept, ID_FILE].map((path) => HISTORY + path)]))
+    await mapInParallel(batch, check);
+  for (const { path, problem } of unseen.values()) {
+    const isErased = !isErasureMarker(path) && erased.has(personIdOf(path.slice(HISTORY.length)));
+    if (!isErased && !problems.has(path))
+      problems.set(path, problem === undefined ? MISSING : `${problem} in the hub that saved the backup`);
+  }
+  if (manifest === undefined) {
+    const byPerson = Map.groupBy(kept, personIdOf);
+    for (const id of new Set([...byPerson.keys(), ...people.keys()]))
+      if (id !== undefined && !erased.has(id))
+        for (const path of await missingFiles(backup, id, byPerson.get(id) ?? [], people.get(id)))
+          problems.set(HISTORY + path, MISSING);
+  }
+
+  const verification = {
+    people: await store.count({ prefix: `${prefix}people/` }),
+    ...total,
+    decrypted: keys !== undefined,
+    hasManifest: manifest !== undefined,
+    problems: [...problems.keys()].sort().map((file) => ({ file, problem: problems.get(file) ?? "" })),
+  };
+  return { verification, paths: kept, people };
+}
+
+function differenceOf(found: CheckedFile, listed: CheckedFile | undefined): string | undefined {
+  if (listed?.sha256 === undefined) return undefined;
+  // A file that has been repaired from another backup differs from the damaged one that was saved.
+  if (found.sha256 === listed.sha256) return listed.problem;
+  return listed.problem === undefined ? "is damaged: it differs from the file that was saved" : undefined;
+}
+
+/** Returns the files whose absence the other files of a person reveal. */
+async function missingFiles(
+  { history, store, prefix }: Backup,
+  id: string,
+  paths: readonly string[],
+  key: PersonKey | undefined,
+): Promise<string[]> {
+  const namesIn = (below: string): string[] =>
+    paths.flatMap((path) => (path.startsWith(below) ? path.slice(below.length) : []));
+  const needed = resolveFiles(namesIn(messagesFolder(id)), [], key?.marks?.files).files.map(
+    ({ name }) => messagesFolder(id) + name,
+  );
+  const below = attachmentsFolder(id);
+  for (const name of namesIn(below))
+    if (isAttachment(name)) {
+      const isUploading = (await store.read(`${prefix}cleanup/${id}/${name}`)) !== undefined;
+      if (!isUploading) needed.push(below + name + INFO);
+    } else if (name.endsWith(INFO)) {
+      const content = name.slice(0, -INFO.length);
+      // Only the description tells whether the content is the person's own or that of a group.
+      const found = await new Attachments(history).find(key, content).catch(() => undefined);
+      if (found !== undefined && found.owner === undefined) needed.push(below + content);
+    }
+  const present = new Set(paths);
+  return needed.filter((path) => !present.has(path));
+}
