@@ -92,6 +92,17 @@ export interface LogStore {
   readonly format: number;
   /** Entries up to `index` are in a checkpoint that was read back: their segments may be recycled. */
   release(index: Index): void;
+  /** Begins to prepare the next segment, unless one is ready. This repeats an attempt that failed on a full disk. */
+  prepareSegment(): void;
+  /** Whether the log has a spare segment and may use it. */
+  readonly mayEndSegment: boolean;
+  /**
+   * Continues in a new segment, so that a release can remove every entry appended so far. It fails unless
+   * `mayEndSegment`, and that failure is not fatal.
+   */
+  endSegment(done: (error: Error | undefined) => void): void;
+  /** Removes the files of released segments instead of recycling them. Returns true once they are gone. */
+  removeReleased(): boolean;
   /**
    * Whether the log has reached its size limit. Appends fill the current segment and then wait until a checkpoint and
    * the subsequent release free space.

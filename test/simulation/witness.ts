@@ -59,6 +59,12 @@ export function witnessed(
       return store.format;
     },
     release: (index) => store.release(index),
+    prepareSegment: () => store.prepareSegment(),
+    get mayEndSegment() {
+      return store.mayEndSegment;
+    },
+    endSegment: (done) => store.endSegment(done),
+    removeReleased: () => store.removeReleased(),
     get full() {
       return store.full;
     },

@@ -13,6 +13,7 @@ export class MemoryLogStore implements LogStore {
   readonly #state: LogState;
   readonly #defer: (action: () => void) => void;
   readonly full = false;
+  readonly mayEndSegment = true;
   #waiting: Done[] = [];
   #closing = false;
   #groups = 0;
@@ -45,6 +46,18 @@ export class MemoryLogStore implements LogStore {
 
   release(index: Index): void {
     invariant(index >= 0, "An index must not be negative");
+  }
+
+  prepareSegment(): void {
+    // There are no segments.
+  }
+
+  endSegment(done: Done): void {
+    this.append({}, done);
+  }
+
+  removeReleased(): boolean {
+    return true;
   }
 
   stats(): LogStats {

@@ -25,7 +25,7 @@ export function createLog(disk: Disk, directory: string, identity: LogIdentity, 
     removePreparing(disk, directory);
     const begin = { previous: { generation: 0, offset: 0 }, crc: 0, generation: 1, format: 1 };
     const store = beginLog(disk, directory, settings, new LogState(identity), { ...begin, records: [], older: [] });
-    store.start();
+    store.prepareSegment();
     return store;
   });
 }
@@ -116,7 +116,7 @@ function continueLog(disk: Disk, directory: string, settings: WalSettings, found
   const kept = new Set(beginning.older.map(({ name }) => name));
   for (const name of [...found.live.map((segment) => segment.name), ...found.unused])
     if (!kept.has(name)) store.discard(name);
-  store.start();
+  store.prepareSegment();
   return store;
 }
 

@@ -63,6 +63,23 @@ export class SegmentPool {
     return (this.#ready?.bytes ?? 0) + (this.#recyclable === undefined ? 0 : this.#settings.segmentBytes);
   }
 
+  get isReady(): boolean {
+    return this.#ready !== undefined;
+  }
+
+  /** Makes the next new segment small again, because a segment that is ended early wastes its zeros. */
+  shrink(): void {
+    this.#nextBytes = this.#settings.firstSegmentBytes;
+  }
+
+  /** Removes the segments that were given back, instead of recycling one later. Returns true once all are gone. */
+  removeUnused(): boolean {
+    if (this.#recyclable !== undefined) this.#removable.push(this.#recyclable);
+    this.#recyclable = undefined;
+    this.#run();
+    return !this.#running && this.#removable.length === 0;
+  }
+
   /** Ensures that a segment is being prepared or is ready. */
   prepare(): void {
     this.#requested = true;

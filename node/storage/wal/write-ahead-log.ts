@@ -1,7 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { entryBytes } from "../../codec/entry.ts";
 import { invariant } from "../../../common/assert.ts";
-import type { Entry, Index } from "../../raft/types.ts";
+import type { Index } from "../../raft/types.ts";
 import type { Disk } from "../disk.ts";
 import type { LogState } from "../log-state.ts";
 import type { LogGroup, LogStats, LogStore } from "../log-store.ts";
@@ -18,16 +17,7 @@ import type { WalSettings } from "./options.ts";
 import { infoOf, followRecord, type LogRecord, type Position } from "./record.ts";
 import { type LiveSegment, noteIndexes } from "./recover.ts";
 import { type PreparedSegment, SegmentPool } from "./segment-pool.ts";
-
-/** A queued write. It is never split across groups, but may share one. */
-interface Unit {
-  readonly records: readonly LogRecord[];
-  readonly bytes: number;
-  /** Only the last unit of an append has it. */
-  readonly done: Done | undefined;
-}
-
-type Done = (error: Error | undefined) => void;
+import { type Done, type Unit, unitsOf } from "./units.ts";
 
 /** The durable on-disk log of one member. Created by `createLog` or `openLog`. */
 export class WriteAheadLog implements LogStore {
@@ -98,8 +88,7 @@ export class WriteAheadLog implements LogStore {
     this.#pool = new SegmentPool(disk, directory, settings, label, begun.active.generation);
   }
 
-  /** Begins to prepare the next segment. */
-  start(): void {
+  prepareSegment(): void {
     this.#pool.prepare();
   }
 
@@ -116,7 +105,7 @@ export class WriteAheadLog implements LogStore {
     }
     if (group.identity !== undefined) checkName(group.identity);
     this.#accepted.check(group);
-    const units = this.#units(group, done);
+    const units = unitsOf(group, this.#settings.groupBytes, done);
     this.#accepted.apply(group);
     this.#queue.push(...units);
     this.#flush();
@@ -136,6 +125,21 @@ export class WriteAheadLog implements LogStore {
   release(index: Index): void {
     this.#released = Math.max(this.#released, index);
     this.#recycle();
+  }
+
+  get mayEndSegment(): boolean {
+    return this.#pool.isReady && !this.full;
+  }
+
+  endSegment(done: Done): void {
+    invariant(!this.#closed && this.#closing === undefined, "The log was used after close");
+    if (this.#failure !== undefined) reject(done, this.#failure);
+    else this.#queue.push({ records: [], bytes: 0, done, beginsSegment: true });
+    this.#flush();
+  }
+
+  removeReleased(): boolean {
+    return this.#pool.removeUnused();
   }
 
   /** Gives a recovered segment that the log does not need to the pool. */
@@ -161,32 +165,6 @@ export class WriteAheadLog implements LogStore {
     this.#finishWhenIdle();
   }
 
-  /** Splits an append that exceeds the group size into units, at entry boundaries. */
-  #units(group: LogGroup, done: Done): Unit[] {
-    const head: LogRecord[] = [];
-    const { identity, hardState, checkpoint, entries = [], resetLog = false } = group;
-    if (identity !== undefined) head.push({ type: "identity", identity });
-    // The checkpoint goes first, so that the hard state's commit index never refers to missing data.
-    if (checkpoint !== undefined) head.push({ type: "checkpoint", checkpoint, reset: resetLog });
-    if (hardState !== undefined) head.push({ type: "hardState", hardState });
-    const pieces: Entry[][] = [[]];
-    let bytes = recordsBytesMax(head);
-    for (const entry of entries) {
-      const size = entryBytes(entry);
-      if (bytes + size > this.#settings.groupBytes && pieces.at(-1)?.length !== 0) {
-        pieces.push([]);
-        bytes = 0;
-      }
-      bytes += size;
-      pieces.at(-1)?.push(entry);
-    }
-    return pieces.map((piece, at) => {
-      const records = at === 0 ? head : [];
-      if (piece.length > 0) records.push({ type: "entries", entries: piece });
-      return makeUnit(records, at === pieces.length - 1 ? done : undefined);
-    });
-  }
-
   /** Writes the next group when no write is under way: the one place where a write begins. */
   #flush(): void {
     if (this.#busy || this.#failure !== undefined) return;
@@ -201,8 +179,16 @@ export class WriteAheadLog implements LogStore {
     if (this.#waits()) return;
     const first = this.#queue[0];
     if (first === undefined) return;
+    if (first.beginsSegment === true && !this.mayEndSegment) {
+      // Waiting for a segment would hold up other writes, and would stop the log on a full disk.
+      this.#queue.shift();
+      if (first.done !== undefined) reject(first.done, new Error("The log has no spare segment"));
+      this.#flush();
+      return;
+    }
     this.#busy = true;
-    if (!this.#fits(first.bytes)) {
+    if (first.beginsSegment === true) this.#pool.shrink();
+    if (first.beginsSegment === true || !this.#fits(first.bytes)) {
       this.#pool.take(this.#segmentBytesFor(first.bytes), (error, segment) => {
         if (error !== undefined || segment === undefined) this.#fail(error);
         else this.#seal(segment);
@@ -260,6 +246,7 @@ export class WriteAheadLog implements LogStore {
     for (const unit of this.#queue) {
       const together = bytes + unit.bytes;
       if (taken > 0 && (together > Math.max(this.#settings.groupBytes, firstBytes) || !this.#fits(together))) break;
+      if (unit.beginsSegment === true && records[0]?.type !== "start") break;
       bytes = together;
       taken += 1;
       records.push(...unit.records);
@@ -425,10 +412,6 @@ export class WriteAheadLog implements LogStore {
       end(error === undefined ? undefined : storageFailed(`Cannot close the log "${this.#directory}"`, error)),
     );
   }
-}
-
-function makeUnit(records: readonly LogRecord[], done: Done | undefined): Unit {
-  return { records, bytes: recordsBytesMax(records), done };
 }
 
 /** Creates the error reported for any disk failure of the log. */
