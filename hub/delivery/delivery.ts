@@ -4,11 +4,14 @@ import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import { gathered } from "../cluster/hubs.ts";
+import { within } from "../cluster/within.ts";
 import type { Connector, Hook } from "../connectors/connector.ts";
 import type { Appended, Engine, FeedItem, Message, Page, PageOptions } from "../history/internal.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { Outbox, type SendOptions } from "./send/outbox.ts";
 import { Accounts } from "./accounts/accounts.ts";
+import { Names } from "./accounts/names.ts";
+import type { Changed } from "./queue/backlog.ts";
 import { Backlogs } from "./queue/backlogs.ts";
 import { type Context, OTHER_HUBS_MS, rowFor, TIMES, type Times } from "./context.ts";
 import { Directory } from "./accounts/directory.ts";
@@ -20,9 +23,13 @@ import { Inbox } from "./receive/inbox.ts";
 import { Paces } from "./queue/pace.ts";
 import type { Health } from "./queue/queue.ts";
 import { Queues } from "./queue/queues.ts";
+import { Room, type Space } from "./queue/room.ts";
 import type { Scope } from "./registry/registry.ts";
 import { DELIVERY_LIMITS } from "./schema.ts";
 import { Sender } from "./send/sender.ts";
+import { SharedHistories } from "./sweep/shared-histories.ts";
+import { Survey } from "./sweep/survey.ts";
+import { Traces } from "./sweep/traces.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
 
 const PRUNE_MS = 3_600_000;
@@ -38,6 +45,8 @@ export interface DeliveryOptions {
   readonly allowAddresses?: readonly string[] | undefined;
   readonly isOnLoopback: boolean;
   readonly logger: Logger;
+  /** Measures the store. Without it, only the memory and the fixed limits bound the queues. */
+  readonly space?: (() => Promise<Space>) | undefined;
   /** @internal Lets tests shorten times and lower a limit. */
   readonly testing?: Partial<Times & { readonly waitingBytesForEndpoint: number }> | undefined;
 }
@@ -47,6 +56,7 @@ export class Delivery {
   readonly accounts: Accounts;
   readonly endpoints: Endpoints;
   readonly webhooks: Webhooks;
+  readonly names: Names;
   /** The reason why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
   readonly #context: Context;
@@ -55,6 +65,9 @@ export class Delivery {
   readonly #sender: Sender;
   readonly #inbox: Inbox;
   readonly #downloads: Downloads;
+  readonly #shared: SharedHistories;
+  readonly #survey: Survey;
+  readonly #traces: Traces;
   readonly #endpointQueues: (name: string) => Promise<Health>[];
   readonly #keepers = new DisposableStack();
   readonly #stopping = new AbortController();
@@ -70,9 +83,13 @@ export class Delivery {
     this.webhooks = new Webhooks(context, endpoints, waitingBytesForEndpoint);
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);
-    this.#sender = new Sender(context, this.#paces);
+    this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));
     this.#inbox = new Inbox(context, this.#sender);
     this.#downloads = new Downloads(context);
+    this.names = new Names(context.engine, context.accounts, context.directory);
+    const shared = (this.#shared = new SharedHistories(context));
+    const survey = (this.#survey = new Survey(context, (item) => this.#found(item), this.#stopping.signal));
+    this.#traces = new Traces(context, { survey, shared, deferredIn: (task) => this.#inbox.deferredIn(task) });
     this.#endpointQueues = context.engine.hubs.atEach("endpointHealth", (name) => this.#health(`webhook/${name}`));
   }
 
@@ -125,6 +142,7 @@ export class Delivery {
       prefix,
       backlogs,
       queues,
+      room: new Room(queues, hubs, options.space),
       accounts,
       directory,
       http,
@@ -179,22 +197,33 @@ export class Delivery {
   }
 
   async #start(): Promise<void> {
-    const { engine, backlogs, directory, times } = this.#context;
+    const { engine, backlogs, directory, room, times } = this.#context;
     const { hubs } = engine;
     await backlogs.regroup();
     const aliases = { take: () => directory.forget(), release: () => Promise.resolve() };
     for (const keeper of [aliases, backlogs]) this.#keepers.use(hubs.ownership.keep(keeper));
     await backlogs.opened();
+    engine.attach(this.#traces);
+    this.#keepers.defer(() => engine.attach(undefined));
     const isOwn = ({ name }: { readonly name: string }): boolean => hubs.owns(hubs.partitionOfName(name));
     this.#background = Promise.all([
       this.#repeat(times.checkpointMs, async () => {
         this.problem = await this.#logged("checkpoint of the queues", async () => {
-          this.#sender.sweep();
           await Promise.all([backlogs.checkpoint(), this.#refresh()]);
-          await this.webhooks.sweep();
         });
       }),
+      // These jobs make room, so they must also run while checkpoints fail.
+      this.#repeat(times.checkpointMs, async () => {
+        await this.#logged("expiry of messages", () => this.#sender.sweep());
+        await this.#logged("measurement of the store", () => within(OTHER_HUBS_MS, room.update()));
+        await this.#logged("limit of waiting events", () => this.webhooks.sweep());
+      }),
+      this.#repeat(times.checkpointMs, async () => {
+        await this.#logged("search for stranded messages", () => this.#survey.run());
+        if (this.#traces.hasExpiredAliases) await this.#sweepAliases();
+      }),
       this.#repeat(PRUNE_MS, async () => {
+        await this.#sweepAliases();
         for (const { name } of this.accounts.all().filter(isOwn)) await this.#prune(name);
         for (const { name } of this.endpoints.all().filter(isOwn))
           await this.#logged("cleanup of failed events", () => this.webhooks.prune(name));
@@ -216,10 +245,21 @@ export class Delivery {
   }
 
   #consume(item: FeedItem): void {
-    this.#sender.consume(item);
-    this.#downloads.consume(item);
+    this.#found(item);
     this.webhooks.consume(item);
     noteFailure(this.#context, item);
+  }
+
+  /** Creates the work that follows from the state of a message. Unlike an event, it may be repeated at any time. */
+  #found(item: Changed): void {
+    this.#sender.consume(item);
+    this.#downloads.consume(item);
+    this.#shared.consume(item);
+  }
+
+  #sweepAliases(): Promise<unknown> {
+    this.#traces.hasExpiredAliases = false;
+    return this.#logged("cleanup of aliases", () => this.#context.directory.sweep(this.#stopping.signal));
   }
 
   async #refresh(): Promise<void> {

@@ -36,6 +36,9 @@ export const isAddress = (account: ActiveAccount, address: unknown): address is 
 export const timeOf = (timeMs = NaN): string =>
   new Date(timeMs > 0 && timeMs < Date.UTC(9999) ? timeMs : Date.now()).toISOString();
 
+/** The name of the attachment that holds an event which is too large for a message. */
+export const OVERFLOW_FILE = "event.json";
+
 export interface Storable {
   readonly content: Content;
   /** The whole event as JSON, if it is too large for a message. It becomes an attachment. */

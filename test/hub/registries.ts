@@ -44,6 +44,7 @@ export function registriesIn(store: KeyValueStore) {
     changed: (name: string) => void changes.push(name),
     health: () => Promise.resolve({ state: "active", waiting: 0, failed: 0 } as const),
     ingest: () => Promise.resolve(),
+    adding: () => Promise.resolve(),
   };
   return {
     changes,

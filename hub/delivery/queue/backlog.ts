@@ -2,7 +2,7 @@ import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { invariant } from "../../../common/assert.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
-import type { Feed, FeedItem } from "../../history/internal.ts";
+import type { Change, Feed, FeedItem } from "../../history/internal.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 
 /** Work that a queue has to do. It holds no content or address in plain text. */
@@ -25,8 +25,13 @@ export interface Task {
   payload?: Uint8Array | undefined;
 }
 
+/** The part of a change from which tasks are made. */
+export interface Changed extends Pick<FeedItem, "pseudonym" | "personId"> {
+  readonly change: Pick<Change, "type" | "message" | "timeMs">;
+}
+
 /** Describes the work for a change, in the lane of its person. */
-export function taskFor(queue: string, { pseudonym, personId, change }: FeedItem): Task {
+export function taskFor(queue: string, { pseudonym, personId, change }: Changed): Task {
   const { position, changed } = change.message;
   return { queue, lane: personId, order: changed, pseudonym, personId, position, createdMs: change.timeMs, bytes: 0 };
 }
@@ -65,8 +70,9 @@ export async function* tasksBetween(
 }
 
 /**
- * Makes the tasks of one partition durable. A task starts as a change in the journal, and most finish within a second. A checkpoint saves
- * the others as rows and then moves the feed's position, so a task is always in the journal or in a row.
+ * Makes the tasks of one partition durable. A task starts as a change in the journal, and most finish within a second.
+ * A checkpoint saves the others as rows and then moves the feed's position, so a task is always in the journal or in a
+ * row.
  */
 export class Backlog {
   readonly claim: Claim;
@@ -78,6 +84,8 @@ export class Backlog {
   readonly #saving = new Set<Task>();
   /** Rows to put, or to delete if there is no value. */
   readonly #writes = new Map<string, string | undefined>();
+  /** Tasks that were dropped, or that finished after they were saved. */
+  readonly #ended = new WeakSet<Task>();
   readonly #checkpointing = new Mutex();
 
   constructor(store: KeyValueStore, prefix: string, claim: Claim, feed: Feed) {
@@ -99,7 +107,18 @@ export class Backlog {
   finish(task: Task): void {
     if (this.#unsaved.delete(task)) return;
     this.#saving.delete(task);
+    this.#ended.add(task);
     this.#writes.set(taskKey(this.#prefix, task), undefined);
+  }
+
+  /** Finishes a task that may still be running. Its worker must check `isDropped` before it stores anything. */
+  drop(task: Task): void {
+    this.#ended.add(task);
+    this.finish(task);
+  }
+
+  isDropped(task: Task): boolean {
+    return this.#ended.has(task);
   }
 
   /** Adds a small row to the next checkpoint, for a result of a change that must not be lost either. */
@@ -107,9 +126,11 @@ export class Backlog {
     this.#writes.set(key, value);
   }
 
-  async payloadOf(task: Task): Promise<Uint8Array> {
+  /** Returns undefined if the task has finished, and its row is gone. */
+  async payloadOf(task: Task): Promise<Uint8Array | undefined> {
     if (task.payload !== undefined) return task.payload;
     const row = await this.#store.read(taskKey(this.#prefix, task));
+    if (this.#ended.has(task)) return undefined;
     const payload = row && decodeTask(row.text()).payload;
     // The next owner may have finished the task while this hub was disconnected.
     if (payload === undefined && this.claim.conditions.length > 0) throw movedError();
@@ -125,16 +146,22 @@ export class Backlog {
       // After a failed checkpoint, this set still has the tasks that were not confirmed.
       for (const task of this.#unsaved) this.#saving.add(task);
       this.#unsaved.clear();
-      // Removals go first, because a task that was replayed can have the key of one that has finished.
-      while (writes.length > 0) {
-        const batch = writes.splice(-TXN_OPERATIONS);
-        const then = batch.map(([key, value]) => (value === undefined ? op.delete({ key }) : op.put(key, value)));
-        await writeAsOwner(this.#store, this.claim, then);
-        for (const [key] of batch) this.#writes.delete(key);
-      }
+      // Removals go first, because a task that was replayed can have the key of one that has finished. They have
+      // transactions of their own, which a full store accepts.
+      await this.#write(writes.filter(([, value]) => value === undefined));
+      await this.#write(writes.filter(([, value]) => value !== undefined));
       await this.#save();
       await this.feed.save(position);
     });
+  }
+
+  async #write(writes: [key: string, value: string | undefined][]): Promise<void> {
+    while (writes.length > 0) {
+      const batch = writes.splice(-TXN_OPERATIONS);
+      const then = batch.map(([key, value]) => (value === undefined ? op.delete({ key }) : op.put(key, value)));
+      await writeAsOwner(this.#store, this.claim, then);
+      for (const [key] of batch) this.#writes.delete(key);
+    }
   }
 
   async #save(): Promise<void> {

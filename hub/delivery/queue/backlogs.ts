@@ -95,11 +95,11 @@ export class Backlogs implements Keeper {
 
   /** Resolves when every change that is durable now has become a task. */
   async caughtUp(): Promise<void> {
-    for (const backlog of this.#all()) await backlog.feed.caughtUp();
+    for (const backlog of this.all()) await backlog.feed.caughtUp();
   }
 
   async checkpoint(): Promise<void> {
-    for (const outcome of await Promise.allSettled(this.#all().map((backlog) => backlog.checkpoint())))
+    for (const outcome of await Promise.allSettled(this.all().map((backlog) => backlog.checkpoint())))
       if (outcome.status === "rejected" && !isMoved(outcome.reason)) throw outcome.reason;
   }
 
@@ -147,11 +147,12 @@ export class Backlogs implements Keeper {
     // A partition that is still opening has entries that only its feed can release.
     await Promise.allSettled([...this.#slots.values()].map(({ attempt }) => attempt));
     for (const { stop } of this.#slots.values()) stop.abort();
-    await this.caughtUp().finally(() => mapInParallel(this.#all(), ({ feed }) => feed.stop()));
+    await this.caughtUp().finally(() => mapInParallel(this.all(), ({ feed }) => feed.stop()));
     await this.checkpoint();
   }
 
-  #all(): Backlog[] {
+  /** Returns the backlogs that are open. */
+  all(): Backlog[] {
     return [...this.#slots.values()].flatMap(({ backlog }) => backlog ?? []);
   }
 

@@ -1,7 +1,7 @@
 import { backoffMs, TIMER_MS_MAX } from "../../../common/timing.ts";
 import type { Limits, Retry } from "../../connectors/connector.ts";
-import { firstIndex } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
+import { indexOf, Lane, Line } from "./lane.ts";
 import { PACE_SLACK_MS, type SharedPace } from "./pace.ts";
 
 /** Delays a lane until `release` names the id, or the time has passed. */
@@ -14,8 +14,8 @@ export interface Hold {
 export type Outcome =
   /** The other side has responded. With `more`, the task runs again. */
   | { readonly result: "done"; readonly more?: boolean; readonly limits?: Limits; readonly hold?: Hold | undefined }
-  /** The task finished without a call, so it does not count against the rate or the other side's health. */
-  | { readonly result: "skipped" }
+  /** The task made no call, so it does not count against the rate or the other side's health. */
+  | { readonly result: "skipped"; readonly more?: boolean }
   | Retry;
 
 export const DONE: Outcome = { result: "done" };
@@ -52,65 +52,7 @@ export interface Health {
 }
 
 const FAILURES_BEFORE_PAUSE = 10;
-
-class Lane {
-  readonly normal: Task[] = [];
-  readonly bulk: Task[] = [];
-  running: Task | undefined;
-  failures = 0;
-  failingSinceMs = 0;
-  failedMs = 0;
-  retryAtMs = 0;
-  heldFor: string | undefined;
-  heldUntilMs = 0;
-  /** The last id that was released during the running task, whose hold may not have begun yet. */
-  released: string | undefined;
-  /** The times at which the conversation's rate allows the next call, and at which its full burst is available. */
-  pacedUntilMs = 0;
-  restedAtMs = 0;
-  timer: NodeJS.Timeout | undefined;
-  line: Line | undefined;
-  /** This is set when the lane has left its queue, and is called when its running task ends. */
-  evicted: ((finished?: Task) => void) | undefined;
-  readonly name: string;
-
-  constructor(name: string) {
-    this.name = name;
-  }
-
-  get size(): number {
-    return this.normal.length + this.bulk.length;
-  }
-}
-
-/** Lanes that are ready, first in, first out. A lane leaves by changing its `line`. */
-class Line {
-  #in: Lane[] = [];
-  #out: Lane[] = [];
-
-  push(lane: Lane): void {
-    if (lane.line !== this) this.#in.push(lane);
-    lane.line = this;
-  }
-
-  /** The count may include lanes that have left. */
-  get length(): number {
-    return this.#in.length + this.#out.length;
-  }
-
-  get first(): Lane | undefined {
-    for (;;) {
-      if (this.#out.length === 0 && this.#in.length > 0) [this.#out, this.#in] = [this.#in.reverse(), []];
-      const lane = this.#out.at(-1);
-      if (lane === undefined || lane.line === this) return lane;
-      this.#out.pop();
-    }
-  }
-
-  shift(): void {
-    this.#out.pop();
-  }
-}
+const SLICE_TASKS = 2000;
 
 /**
  * Schedules the tasks of one account or endpoint. Each lane runs in order, and a lane that fails delays no other.
@@ -153,10 +95,18 @@ export class Queue {
     return this.#lanes.get(lane)?.size ?? 0;
   }
 
+  get lanes(): Iterable<string> {
+    return this.#lanes.keys();
+  }
+
   /** Returns the tasks of a lane, including one that is running. */
   tasksOf(name: string): Task[] {
     const lane = this.#lanes.get(name);
     return lane === undefined ? [] : lane.normal.concat(lane.bulk);
+  }
+
+  has(task: Task): boolean {
+    return this.#lanes.get(task.lane)?.has(task) === true;
   }
 
   /** Returns false if the queue has the task already. */
@@ -185,25 +135,42 @@ export class Queue {
     this.#schedule(lane);
   }
 
-  /** Removes the waiting tasks that expire by this time, and returns them unfinished. `Infinity` takes all. */
-  takeExpired(nowMs: number): Task[] {
-    if (nowMs < this.#firstExpiryMs) return [];
+  /** Removes a task at once, without finishing it. If it is running, its outcome is ignored. */
+  drop(task: Task): boolean {
+    const lane = this.#lanes.get(task.lane);
+    if (lane?.has(task) !== true) return false;
+    this.#remove(lane, task);
+    this.#schedule(lane, false);
+    queueMicrotask(() => this.#pump());
+    return true;
+  }
+
+  /**
+   * Removes the waiting tasks that expire by this time, and yields them unfinished. `Infinity` takes all. Other work
+   * may run between two slices.
+   */
+  *takeExpired(nowMs: number): Generator<Task[]> {
+    if (nowMs < this.#firstExpiryMs) return;
     this.#firstExpiryMs = Infinity;
-    const expired: Task[] = [];
-    const changed: Lane[] = [];
-    for (const lane of this.#lanes.values()) {
-      const before = expired.length;
-      for (const task of [...lane.normal, ...lane.bulk]) {
-        const { expiresMs = Infinity } = task;
-        if (expiresMs <= nowMs && task !== lane.running) expired.push(task);
-        else this.#firstExpiryMs = Math.min(this.#firstExpiryMs, expiresMs);
+    let [expired, searched]: [Task[], number] = [[], 0];
+    for (const lane of this.#lanes.values())
+      for (const rest = this.tasksOf(lane.name); rest.length > 0;) {
+        const slice = rest.splice(-SLICE_TASKS).filter((task) => lane.has(task) && this.#lanes.get(lane.name) === lane);
+        const due: Task[] = [];
+        for (const task of slice) {
+          const { expiresMs = Infinity } = task;
+          if (expiresMs <= nowMs && task !== lane.running) due.push(task);
+          else this.#firstExpiryMs = Math.min(this.#firstExpiryMs, expiresMs);
+        }
+        for (const task of due.toReversed()) this.#remove(lane, task);
+        if (due.length > 0) this.#schedule(lane, false);
+        expired.push(...due);
+        if ((searched += slice.length) < SLICE_TASKS) continue;
+        yield expired;
+        [expired, searched] = [[], 0];
       }
-      for (const task of expired.slice(before).reverse()) this.#remove(lane, task);
-      if (expired.length > before) changed.push(lane);
-    }
-    for (const lane of changed) this.#schedule(lane, false);
     this.#pump();
-    return expired;
+    yield expired;
   }
 
   /**
@@ -314,7 +281,7 @@ export class Queue {
         this.#running.delete(running);
         lane.running = undefined;
         if (lane.evicted === undefined) {
-          this.#settle(lane, task, outcome, intervalMs);
+          if (lane.has(task)) this.#settle(lane, task, outcome, intervalMs);
           this.#schedule(lane, false);
         } else lane.evicted(isFinal(outcome) ? task : undefined);
         this.#pump();
@@ -381,8 +348,4 @@ export class Queue {
   }
 }
 
-const isFinal = (outcome: Outcome): boolean =>
-  outcome.result === "skipped" || (outcome.result === "done" && outcome.more !== true);
-
-const indexOf = (tasks: readonly Task[], order: number): number =>
-  firstIndex(tasks.length, (at) => (tasks[at]?.order ?? 0) >= order);
+const isFinal = (outcome: Outcome): boolean => outcome.result !== "retry" && outcome.more !== true;

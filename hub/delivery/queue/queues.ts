@@ -46,9 +46,20 @@ export class Queues {
     this.#backlogs.find(task.pseudonym)?.finish(task);
   }
 
+  /** Discards a task, even one that is running. Its row is gone after the next checkpoint. */
+  drop(task: Task): void {
+    const backlog = this.#backlogs.of(task.pseudonym);
+    // An expired message is in another queue than the one that it names.
+    if (this.all().some((queue) => queue.drop(task))) backlog.drop(task);
+  }
+
+  all(): Queue[] {
+    return [...this.#queues.values()];
+  }
+
   /** Runs `Queue.evict` on every queue. */
   async evict(matches: (task: Task) => boolean, finished: (task: Task) => void): Promise<void> {
-    await Promise.all([...this.#queues.values()].map((queue) => queue.evict(matches, finished)));
+    await Promise.all(this.all().map((queue) => queue.evict(matches, finished)));
   }
 
   get(key: string): Queue {
@@ -88,7 +99,7 @@ export class Queues {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await Promise.all([...this.#queues.values()].map((queue) => queue.stop()));
+    await Promise.all(this.all().map((queue) => queue.stop()));
   }
 
   /**

@@ -31,7 +31,7 @@ import type { ActiveAccount } from "../accounts/accounts.ts";
 import { commitProgress, commitStep, type Progress, rankOf } from "../progress.ts";
 import { type Reference, referenceTo } from "../reference.ts";
 import { failureOf } from "../send/sender.ts";
-import { type Content, isName, storable, timeOf } from "../storable.ts";
+import { type Content, isName, OVERFLOW_FILE, storable, timeOf } from "../storable.ts";
 
 /** Bounds the search for the messages that a receipt with a time covers. */
 const WATERMARK_ROWS = 10_000;
@@ -203,7 +203,7 @@ export class Conversation {
     if (overflow === undefined) return content;
     const { attachments } = this.#person.partition.services;
     const bytes = ReadableStream.from([Buffer.from(overflow)]);
-    const options = { name: "event.json", type: "application/json" };
+    const options = { name: OVERFLOW_FILE, type: "application/json" };
     return {
       ...content,
       files: [await attachments.write(this.#person.existingKey, newAttachmentId(), bytes, options)],

@@ -3,7 +3,6 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Located, Rejected, Retry } from "../../connectors/connector.ts";
 import { UNKNOWN_TYPE } from "../../connectors/content.ts";
 import {
-  type FeedItem,
   type FileInfo,
   isNotFound,
   MEDIA_TYPE,
@@ -12,7 +11,7 @@ import {
   type UploadOptions,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
+import { type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, retryAfter, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
 import { type Attempt, type Outcome, SKIPPED } from "../queue/queue.ts";
@@ -37,7 +36,7 @@ export class Downloads {
     context.queues.register("download", { parallel: PARALLEL_DOWNLOADS, run });
   }
 
-  consume(item: FeedItem): void {
+  consume(item: Changed): void {
     const { account, direction, files, position } = item.change.message;
     if (account === undefined || direction === undefined || !files?.some(({ pending }) => pending)) return;
     // Each message has its own lane, so a file that fails delays no other.
@@ -46,10 +45,16 @@ export class Downloads {
 
   /** Downloads the first pending file. If the message has more, its change becomes the next task. */
   async #run(name: string, task: Task, { failures }: Attempt): Promise<Outcome> {
-    const { engine, accounts } = this.#context;
+    const { engine, accounts, queues, room } = this.#context;
     const row = await engine.runner.read(task.pseudonym, (person) => rowFor(person, task));
     const file = row && messageOf(row).files?.find(({ pending }) => pending);
     if (file === undefined) return SKIPPED;
+    // A channel's hook cannot be rejected as a send can, so the file is given up instead.
+    if (room.isFull(queues.get(task.queue))) {
+      DELIVERIES.publish({ step: "download", target: name, result: "failed", code: "no_room", durationMs: 0 });
+      await this.#record(task, file, { error: "The file was not downloaded, because too many downloads were waiting" });
+      return SKIPPED;
+    }
     const account = accounts.find(name);
     const startedMs = performance.now();
     const outcome = await this.#download(account, task, file, failures);

@@ -262,13 +262,23 @@ export class Inbox {
     return { ...task, createdMs, payload, bytes: payload.length };
   }
 
-  async #retry(name: string, task: Task): Promise<Outcome> {
-    const json = decrypt(this.#key, "event", await this.#context.backlogs.of(task.pseudonym).payloadOf(task));
+  /** Decrypts a deferred event. Returns undefined if its task has finished. */
+  async deferredIn(task: Task): Promise<ChannelEvent | undefined> {
+    const payload = await this.#context.backlogs.of(task.pseudonym).payloadOf(task);
+    if (payload === undefined) return undefined;
+    const json = decrypt(this.#key, "event", payload);
     invariant(json !== undefined, "The hub must be able to decrypt an event that it has deferred");
-    const event = JSON.parse(json) as ChannelEvent;
+    return JSON.parse(json) as ChannelEvent;
+  }
+
+  async #retry(name: string, task: Task): Promise<Outcome> {
+    const backlog = this.#context.backlogs.of(task.pseudonym);
+    const event = await this.deferredIn(task);
+    if (event === undefined) return SKIPPED;
     await Promise.allSettled(this.#awaitSends({ account: name, pseudonym: task.pseudonym, events: [event] }));
     const account = this.#context.accounts.find(name);
-    if (account !== undefined) await this.#apply(account, [event], "ignored");
+    // The event must not bring back a person who was erased while it waited.
+    if (account !== undefined && !backlog.isDropped(task)) await this.#apply(account, [event], "ignored");
     return SKIPPED;
   }
 }

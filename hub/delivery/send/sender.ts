@@ -4,7 +4,6 @@ import type { Claim } from "../../cluster/ownership.ts";
 import type { Outgoing, Rejected, Retry, Sent } from "../../connectors/connector.ts";
 import {
   type Failure,
-  type FeedItem,
   findRow,
   type ForPerson,
   isLive,
@@ -16,13 +15,14 @@ import {
   STORAGE_CODES,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
+import { type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, type Pointer, pointerTo, retryAfter, rowFor } from "../context.ts";
 import type { Paces } from "../queue/pace.ts";
 import { commitProgress, type Progress } from "../progress.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { referenceTo } from "../reference.ts";
 import { anonymous } from "../anonymous.ts";
+import { slicer } from "../slices.ts";
 import { isAddress, storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
@@ -45,8 +45,11 @@ export class Sender {
   readonly #calls = new Map<string, Set<Call>>();
   /** A result reaches the history even if its partition has moved during the call. */
   readonly #progress: ForPerson<News, Message | undefined>;
+  readonly #addStranded: (pseudonym: string) => Promise<boolean>;
 
-  constructor(context: Context, paces: Paces) {
+  /** @param addStranded - returns true if it may have added earlier messages of the person to the queue */
+  constructor(context: Context, paces: Paces, addStranded: (pseudonym: string) => Promise<boolean>) {
+    this.#addStranded = addStranded;
     this.#context = context;
     this.#progress = context.engine.runner.defineWrite("progress", recordProgress, { isRepeatable: true });
     context.queues.register("send", {
@@ -58,7 +61,7 @@ export class Sender {
     context.queues.register("expire", { parallel: PARALLEL_EXPIRIES, run: (name, task) => this.#expire(name, task) });
   }
 
-  consume(item: FeedItem): void {
+  consume(item: Changed): void {
     const { type, message } = item.change;
     const { conversation, position, status, expires, bulk } = message;
     const queue = `send/${conversation}`;
@@ -68,11 +71,14 @@ export class Sender {
   }
 
   /** Moves expired messages to a queue of their own, because theirs may be paused. They keep their rows. */
-  sweep(): void {
+  async sweep(): Promise<void> {
     const { queues } = this.#context;
+    const pause = slicer();
     for (const name of queues.names("send"))
-      for (const task of queues.get(`send/${name}`).takeExpired(Date.now()))
-        if (!queues.get(`expire/${name}`).add(task)) queues.finish(task);
+      for (const tasks of queues.get(`send/${name}`).takeExpired(Date.now())) {
+        for (const task of tasks) if (!queues.get(`expire/${name}`).add(task)) queues.finish(task);
+        await pause();
+      }
   }
 
   running(account: string): Call[] {
@@ -80,6 +86,7 @@ export class Sender {
   }
 
   async #run(name: string, task: Task): Promise<Outcome> {
+    if (await this.#addStranded(task.pseudonym)) return { result: "skipped", more: true };
     if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
     const message = await this.#context.engine.runner.read(task.pseudonym, (person) => outgoingFor(person, task));
     if (message === undefined) return SKIPPED;

@@ -17,7 +17,9 @@ import { type Context, newestFirst, OTHER_HUBS_MS, pointerTo, retryAfter } from 
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
 import { type Attempt, DONE, type Outcome, SKIPPED } from "../queue/queue.ts";
+import { bytesOf } from "../queue/room.ts";
 import { type FailedEvent, RetryRequest, type RetryReport } from "../schema.ts";
+import { slicer } from "../slices.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
@@ -31,6 +33,8 @@ export class Webhooks {
   readonly #context: Context;
   readonly #endpoints: Endpoints;
   readonly #waitingBytesMax: number;
+  /** The endpoints that get no more events, until the store has recorded that they are disabled. */
+  readonly #givenUp = new Set<string>();
   readonly #requeue: AtOwner<readonly string[], void>;
   readonly #resume: (name: string) => Promise<void>[];
 
@@ -52,33 +56,53 @@ export class Webhooks {
     const { type } = item.change;
     let payload: Uint8Array | undefined;
     for (const { name, types, isDisabled } of this.#endpoints.all()) {
-      if (isDisabled || types?.includes(`message.${type}`) === false) continue;
+      if (isDisabled || this.#givenUp.has(name) || types?.includes(`message.${type}`) === false) continue;
       // The record is a view of its whole journal entry, which a waiting task must not keep in memory.
       payload ??= Buffer.from(item.encrypted);
       this.#context.queues.add({ ...taskFor(`webhook/${name}`, item), payload, bytes: payload.length });
     }
   }
 
-  /** Disables the endpoints whose events would fill the store. */
+  /** Disables the endpoints whose events would fill the store or the memory. */
   async sweep(): Promise<void> {
-    const bytesMax = this.#context.engine.hubs.shareOf(this.#waitingBytesMax);
-    for (const { name, isDisabled } of this.#endpoints.all()) {
-      if (isDisabled || this.#context.queues.get(`webhook/${name}`).bytes <= bytesMax) continue;
-      this.#context.logger.error("An endpoint was disabled, because too many events were waiting", {
-        event: "endpoint.disabled",
-        endpoint: name,
-      });
-      await this.#endpoints.disable(name);
+    const { engine, queues, room, logger } = this.#context;
+    const bytesMax = engine.hubs.shareOf(this.#waitingBytesMax);
+    const overflowing = room.overflowing();
+    for (const { name } of this.#endpoints.all()) {
+      const { size, bytes } = queues.get(`webhook/${name}`);
+      if (!this.#isActive(name) || (bytes <= bytesMax && name !== overflowing)) continue;
+      const fields = { event: "endpoint.disabled", endpoint: name, events: size, bytes };
+      logger.error("An endpoint was disabled, because too many events were waiting", fields);
+      this.#givenUp.add(name);
+    }
+    // A full store takes no write until the events have been removed, so that comes first.
+    for (const name of queues.names("webhook")) await this.#discard(name);
+    for (const name of [...this.#givenUp]) await this.#endpoints.disable(name);
+  }
+
+  #isActive(name: string): boolean {
+    return this.#endpoints.find(name)?.isDisabled === false && !this.#givenUp.has(name);
+  }
+
+  /** Removes the waiting events of an endpoint that is disabled or removed. */
+  async #discard(name: string): Promise<void> {
+    if (this.#isActive(name)) return;
+    const { queues } = this.#context;
+    const pause = slicer();
+    for (const tasks of queues.get(`webhook/${name}`).takeExpired(Infinity)) {
+      for (const task of tasks) queues.finish(task);
+      await pause();
+      if (this.#isActive(name)) return;
     }
   }
 
   /** Reacts to an endpoint that was saved, disabled or removed. */
   async changed(name: string): Promise<void> {
     const { queues, store } = this.#context;
-    const queue = queues.get(`webhook/${name}`);
     const endpoint = this.#endpoints.find(name);
-    if (endpoint?.isDisabled !== false) for (const task of queue.takeExpired(Infinity)) queues.finish(task);
-    queue.reset();
+    this.#givenUp.delete(name);
+    await this.#discard(name);
+    queues.get(`webhook/${name}`).reset();
     if (endpoint === undefined) await store.delete({ prefix: this.#failedPrefix(name) });
   }
 
@@ -129,13 +153,22 @@ export class Webhooks {
     await mapInParallel(keys, (key) => store.delete(key));
   }
 
-  /** Removes old failed events, and those of people who have been erased. */
+  /** Removes the failed events that are too old or too many, and those of people who have been erased. */
   async prune(name: string): Promise<void> {
-    const { store, engine } = this.#context;
+    const { store, engine, room, logger } = this.#context;
     const prefix = this.#failedPrefix(name);
-    await store.delete({ from: prefix + newestFirst(Date.now() - KEEP_FAILED_MS), to: `${prefix}~` });
-    for await (const { key, task } of this.#failedRows(name))
+    if ((await this.countFailed(name)) === 0) return;
+    let from = prefix + newestFirst(Date.now() - KEEP_FAILED_MS);
+    let freeBytes = (await room.bytesForFailed()) / this.#endpoints.all().length;
+    for await (const { key, task } of tasksBetween(store, prefix, from))
       if ((await engine.keyOf(task.pseudonym))?.id !== task.personId) await store.delete(key);
+      else if ((freeBytes -= bytesOf({ size: 1, bytes: task.bytes })) < 0) {
+        from = key;
+        break;
+      }
+    const { deleted } = await store.delete({ from, to: `${prefix}~` });
+    const fields = { event: "endpoint.failed_events_removed", endpoint: name, events: deleted };
+    if (deleted > 0) logger.warn("The oldest failed events of an endpoint were removed without a retry", fields);
   }
 
   #failedRows(name: string): AsyncIterable<{ readonly key: string; readonly task: Task }> {
@@ -156,7 +189,7 @@ export class Webhooks {
     const payload = await backlog.payloadOf(task);
     const event = await this.#eventOf(task, payload);
     const endpoint = this.#endpoints.find(name);
-    if (event === undefined || endpoint?.isDisabled !== false) return SKIPPED;
+    if (event === undefined || endpoint?.isDisabled !== false || backlog.isDropped(task)) return SKIPPED;
     // A retried event comes after later ones, so it must not bring back a message that has been deleted since.
     if ("problem" in task && event.type !== "message.deleted" && (await this.#isDeleted(task))) return SKIPPED;
     const [startedMs, waitedMs] = [performance.now(), waitedMsOf(task)];
@@ -173,7 +206,7 @@ export class Webhooks {
       result: failure === undefined ? "ok" : isSetAside ? "failed" : "retry",
     });
     if (failure === undefined) return DONE;
-    if (!isSetAside) return failure;
+    if (!isSetAside || backlog.isDropped(task)) return failure;
     const failed: FailedTask = { ...task, problem: failure.detail };
     await store.put(this.#failedKey(name, task), encodeTask(failed, payload));
     return SKIPPED;

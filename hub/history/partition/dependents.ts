@@ -5,8 +5,6 @@ export interface Removed {
   readonly name: string;
   /** The id of their history. Undefined if they had none, like someone who has written only in a group chat. */
   readonly personId: string | undefined;
-  /** The pseudonyms of their other addresses. */
-  readonly aliases: readonly string[];
   /** The retention has removed them, so what other histories have about them expires in its own time. */
   readonly isExpired: boolean;
 }

@@ -176,8 +176,8 @@ test("when a failing message expires, the next one starts without its pause", as
   add("a1", { expiresMs: 5 });
   add("a2");
   await pass(100_000);
-  expect(queue.takeExpired(4)).toEqual([]);
-  expect(queue.takeExpired(5).map(nameOf)).toEqual(["a1"]);
+  expect([...queue.takeExpired(4)].flat()).toEqual([]);
+  expect([...queue.takeExpired(5)].flat().map(nameOf)).toEqual(["a1"]);
   await pass(0);
   expect(finished).toEqual(["a2"]);
 });
@@ -187,7 +187,12 @@ test("a running task is neither repeated, cancelled nor expired", async () => {
   expect(add("a1 a2 a3 a1 a2", { expiresMs: 5 })).toEqual([true, true, true, false, false]);
   for (const order of [1, 2, 9]) queue.cancel("a", order);
   await pass(0);
-  expect([queue.takeExpired(5).map(nameOf), finished, queue.size, queue.bytes]).toEqual([["a3"], ["a2"], 1, 1]);
+  expect([[...queue.takeExpired(5)].flat().map(nameOf), finished, queue.size, queue.bytes]).toEqual([
+    ["a3"],
+    ["a2"],
+    1,
+    1,
+  ]);
 });
 
 test("a conversation waits for the receipt of a file, but no longer than the channel needs", async () => {
@@ -238,7 +243,7 @@ test.each([1, 2, 3, 4, 5])("with seed %i, every task ends once, and each lane ru
     added.push(lane + String(order));
     add(added.at(-1)!, { isBulk: order % 4 === 0, expiresMs: order + random.below(40) });
     if (random.chance(0.2)) queue.cancel(lane, random.between(1, order));
-    if (random.chance(0.5)) expired.push(...queue.takeExpired(order).map(nameOf));
+    if (random.chance(0.5)) expired.push(...[...queue.takeExpired(order)].flat().map(nameOf));
     await pass(random.below(400));
   }
   await pass(36_000_000);

@@ -1,7 +1,9 @@
 import { expect, onTestFinished } from "vitest";
 import { BUILT_IN } from "../../../hub/connectors/index.ts";
 import { Delivery, type DeliveryOptions } from "../../../hub/delivery/delivery.ts";
+import type { Space } from "../../../hub/delivery/queue/room.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
+import { markRestored } from "../../../hub/history/keys/restores.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { MockChannel } from "../channels/mock.ts";
@@ -41,6 +43,8 @@ export class DeliveryRig {
   readonly errors: string[] = [];
   readonly storage: Rig;
   readonly channel: MockService;
+  /** What the delivery learns about the size of the store. */
+  space: Space = { quotaBytes: 0, usedBytes: 0 };
   readonly #testing: Testing;
 
   private constructor(storage: Rig, channel: MockService, testing: Testing) {
@@ -50,8 +54,12 @@ export class DeliveryRig {
   }
 
   /** It is closed when the test ends. */
-  static async open(testing?: Testing, settings?: object): Promise<DeliveryRig> {
-    const rig = new DeliveryRig(await Rig.open(), await started(new MockService()), testing);
+  static async open(
+    testing?: Testing,
+    settings?: object,
+    ...storage: Parameters<typeof Rig.open>
+  ): Promise<DeliveryRig> {
+    const rig = new DeliveryRig(await Rig.open(...storage), await started(new MockService()), testing);
     await rig.#start();
     onTestFinished(async () => {
       rig.storage.crash();
@@ -128,8 +136,23 @@ export class DeliveryRig {
     return this.restart(meanwhile);
   }
 
+  /** Copies the store. The returned function crashes the hub, and restores that copy beside the present files. */
+  async backUpStore(): Promise<() => Promise<void>> {
+    const { store } = this.storage;
+    const rows = await store.list({ prefix: "" });
+    return async () => {
+      this.storage.crash();
+      await this.delivery.close();
+      for (const prefix of ["hub/", "journal/"]) await store.delete({ prefix });
+      for (const { key, value } of rows) await store.put(key, value);
+      await markRestored(store, "hub/data/");
+      await this.restart();
+    };
+  }
+
   async #start(): Promise<void> {
     const logger = { ...SILENT, error: (message: string) => void this.errors.push(message) };
-    this.delivery = await openDelivery(this.engine, this.storage.engineStore, { logger, testing: this.#testing });
+    const options = { logger, space: () => Promise.resolve(this.space), testing: this.#testing };
+    this.delivery = await openDelivery(this.engine, this.storage.engineStore, options);
   }
 }

@@ -1,0 +1,71 @@
+import { firstIndex } from "../../history/internal.ts";
+import type { Task } from "./backlog.ts";
+
+/** Tasks that run one at a time, in order. */
+export class Lane {
+  readonly normal: Task[] = [];
+  readonly bulk: Task[] = [];
+  running: Task | undefined;
+  failures = 0;
+  failingSinceMs = 0;
+  failedMs = 0;
+  retryAtMs = 0;
+  heldFor: string | undefined;
+  heldUntilMs = 0;
+  /** The last id that was released during the running task, whose hold may not have begun yet. */
+  released: string | undefined;
+  /** The times at which the conversation's rate allows the next call, and at which its full burst is available. */
+  pacedUntilMs = 0;
+  restedAtMs = 0;
+  timer: NodeJS.Timeout | undefined;
+  line: Line | undefined;
+  /** This is set when the lane has left its queue, and is called when its running task ends. */
+  evicted: ((finished?: Task) => void) | undefined;
+  readonly name: string;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  get size(): number {
+    return this.normal.length + this.bulk.length;
+  }
+
+  has(task: Task): boolean {
+    const tasks = task.isBulk === true ? this.bulk : this.normal;
+    return tasks[indexOf(tasks, task.order)] === task;
+  }
+}
+
+/** Lanes that are ready, first in, first out. A lane leaves by changing its `line`. */
+export class Line {
+  #in: Lane[] = [];
+  #out: Lane[] = [];
+
+  push(lane: Lane): void {
+    if (lane.line !== this) this.#in.push(lane);
+    lane.line = this;
+  }
+
+  /** The count may include lanes that have left. */
+  get length(): number {
+    return this.#in.length + this.#out.length;
+  }
+
+  get first(): Lane | undefined {
+    for (;;) {
+      if (this.#out.length === 0 && this.#in.length > 0) [this.#out, this.#in] = [this.#in.reverse(), []];
+      const lane = this.#out.at(-1);
+      if (lane === undefined || lane.line === this) return lane;
+      this.#out.pop();
+    }
+  }
+
+  shift(): void {
+    this.#out.pop();
+  }
+}
+
+/** Returns the index at which a task with this order is, or belongs. */
+export const indexOf = (tasks: readonly Task[], order: number): number =>
+  firstIndex(tasks.length, (at) => (tasks[at]?.order ?? 0) >= order);

@@ -1,0 +1,100 @@
+import { totalmem } from "node:os";
+import type { Hubs } from "../../cluster/hubs.ts";
+import type { Queue } from "./queue.ts";
+import type { Queues } from "./queues.ts";
+
+/** The size of the store. */
+export interface Space {
+  /** 0 if it has none. */
+  readonly quotaBytes: number;
+  /** Old revisions do not count, because compaction frees them. */
+  readonly usedBytes: number;
+  /** Present for an embedded store, which shares its disk and its memory with the hub. */
+  readonly freeDiskBytes?: number;
+}
+
+/** The size of a task in the store without its payload, and in memory with its lane. */
+const ROW_BYTES = 500;
+const TASK_MEMORY_BYTES = 700;
+/** The queues may use this part of what other data leaves free. The rest is for the journal and for old revisions. */
+const QUEUES_PART = 0.6;
+/** The queues may always use this part of the store, and this many bytes, so that a short backlog is never given up. */
+const LEAST_PART = 0.05;
+const LEAST_BYTES = 1024 * 1024;
+/** The log and the checkpoints of a store need this many times its data on the disk. */
+const DISK_FACTOR = 3;
+
+/**
+ * Divides the store and the memory among the queues. Sizes are fractions of the room that all queues of this hub have
+ * together.
+ */
+export class Room {
+  readonly #queues: Queues;
+  readonly #hubs: Hubs;
+  readonly #measure: (() => Promise<Space>) | undefined;
+  readonly #memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity) / 2;
+  #allowedBytes = Infinity;
+  /** What the sends and downloads took at the last update. */
+  #messages = 0;
+
+  constructor(queues: Queues, hubs: Hubs, measure: (() => Promise<Space>) | undefined) {
+    this.#queues = queues;
+    this.#hubs = hubs;
+    this.#measure = measure;
+  }
+
+  /** Measures the store, unless the queues are too short to matter. */
+  async update(): Promise<void> {
+    const ownBytes = this.#queues.all().reduce((sum, queue) => sum + bytesOf(queue), 0);
+    if (ownBytes < LEAST_BYTES / 4) this.#allowedBytes = Infinity;
+    else if (this.#measure !== undefined) {
+      const { claims, partitions } = this.#hubs.ownership;
+      // The other hubs are assumed to have queues like this one.
+      const allBytes = (ownBytes * partitions) / Math.max(1, claims.size);
+      const space = await this.#measure();
+      const capacity = this.#capacityOf(space);
+      const free = capacity - Math.max(0, space.usedBytes - allBytes);
+      const allowed = Math.max(QUEUES_PART * free, LEAST_PART * capacity);
+      this.#allowedBytes = Math.max(LEAST_BYTES, this.#hubs.shareOf(allowed));
+    }
+    this.#messages = this.#totalOf("send") + this.#totalOf("download");
+  }
+
+  /** Returns how many bytes the failed events of all endpoints may take. */
+  async bytesForFailed(): Promise<number> {
+    const space = await this.#measure?.();
+    return space === undefined ? Infinity : Math.max(LEAST_BYTES, 2 * LEAST_PART * this.#capacityOf(space));
+  }
+
+  /**
+   * Returns whether an account's sends or downloads must not grow. A queue may take as much as is still free, so the
+   * longest stops first, and room is left for every other account.
+   */
+  isFull(queue: Queue): boolean {
+    return bytesOf(queue) > LEAST_BYTES / 2 && this.#sizeOf(queue) >= 1 - this.#messages;
+  }
+
+  /** Returns the endpoint with the most waiting events, if the events of all endpoints no longer fit. */
+  overflowing(): string | undefined {
+    if (this.#totalOf("webhook") <= Math.max(1 - this.#messages, 0.25)) return undefined;
+    const sizeOf = (name: string): number => this.#sizeOf(this.#queues.get(`webhook/${name}`));
+    return this.#queues.names("webhook").sort((a, b) => sizeOf(b) - sizeOf(a))[0];
+  }
+
+  #capacityOf({ quotaBytes, usedBytes, freeDiskBytes }: Space): number {
+    const quota = quotaBytes > 0 ? quotaBytes : Infinity;
+    if (freeDiskBytes === undefined) return quota;
+    return Math.min(quota, usedBytes + freeDiskBytes / DISK_FACTOR, this.#memoryBytes);
+  }
+
+  #sizeOf(queue: Queue): number {
+    return Math.max(bytesOf(queue) / this.#allowedBytes, (queue.size * TASK_MEMORY_BYTES) / this.#memoryBytes);
+  }
+
+  #totalOf(kind: string): number {
+    return this.#queues.names(kind).reduce((sum, name) => sum + this.#sizeOf(this.#queues.get(`${kind}/${name}`)), 0);
+  }
+}
+
+/** Estimates what tasks take in the store, where a payload is in base64. */
+export const bytesOf = ({ size, bytes }: Pick<Queue, "size" | "bytes">): number => size * ROW_BYTES + (bytes * 4) / 3;

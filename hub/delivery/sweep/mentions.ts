@@ -1,0 +1,88 @@
+import { LRUCache } from "lru-cache";
+import { type Engine, isNotFound, type Message } from "../../history/internal.ts";
+import { PHONE_NUMBER } from "../anonymous.ts";
+import { slicer } from "../slices.ts";
+import { isName, OVERFLOW_FILE } from "../storable.ts";
+
+/** Identifies an erased person on their channel. */
+export interface Wanted {
+  readonly name: string;
+  /** The pseudonyms of their other addresses, which are not stored in any other form. */
+  readonly aliases: readonly string[];
+}
+
+/** Matches the strings of JSON, also when it is quoted inside other JSON. */
+const QUOTED = /(?<=")[^"\\]{1,256}(?=\\*")/g;
+/** Matches numbers, user names and email addresses inside a text. Shorter words would match by chance. */
+const WORD = /[\w@+-][\w.@+-]{2,254}\w/g;
+
+/** Returns the part of a name up to its colon, which all people of a channel share. */
+export const channelOf = (name: string): string => name.slice(0, name.indexOf(":") + 1);
+
+const digitsOf = (text: string): string => text.replace(/\D/g, "");
+
+/** Finds a person in the messages of a group chat or an account. It relies on no field of any channel's JSON. */
+export class Mentions {
+  readonly #engine: Engine;
+  readonly #channel: string;
+  readonly #addresses: ReadonlySet<string>;
+  readonly #aliases: ReadonlySet<string>;
+  readonly #isAlias = new LRUCache<string, boolean>({ max: 10_000, memoMethod: (text) => this.#hashesToAlias(text) });
+  readonly #pause = slicer();
+
+  constructor(engine: Engine, { name, aliases }: Wanted) {
+    this.#engine = engine;
+    this.#channel = channelOf(name);
+    const address = name.slice(this.#channel.length);
+    const isNumber = address.match(PHONE_NUMBER)?.[0] === address;
+    this.#addresses = new Set(isNumber ? [address, digitsOf(address)] : [address]);
+    this.#aliases = new Set(aliases);
+  }
+
+  isAddress(text: string | undefined): boolean {
+    return text !== undefined && (this.#addresses.has(text) || (this.#aliases.size > 0 && this.#isAlias.memo(text)));
+  }
+
+  /**
+   * Returns the message without the person: itself if it does not name them, and undefined if it must be deleted.
+   * Another member's message loses only the channel's JSON, which can quote them.
+   */
+  async removedFrom(message: Message): Promise<Message | undefined> {
+    await this.#pause();
+    if (this.isAddress(message.sender) || (await this.#isInOverflow(message))) return undefined;
+    const { native, ...rest } = message;
+    if (native === undefined || !(await this.#isIn(JSON.stringify(native)))) return message;
+    // An event that did not fit the fields of a message is kept as text, so its sender is unknown.
+    return message.role === "system" || typeof native === "string" ? undefined : rest;
+  }
+
+  async #isInOverflow({ person, files }: Message): Promise<boolean> {
+    const { id, name, channelId } = files?.[0] ?? {};
+    if (id === undefined || name !== OVERFLOW_FILE || channelId !== undefined) return false;
+    try {
+      const chunks = await Array.fromAsync((await this.#engine.download(person, id)).content);
+      return await this.#isIn(Buffer.concat(chunks).toString());
+    } catch (error) {
+      if (!isNotFound(error)) throw error;
+      // The message has been deleted, and a waiting event still has the start of its text.
+      return true;
+    }
+  }
+
+  async #isIn(json: string): Promise<boolean> {
+    // An escape such as `\n` would become a part of the next word.
+    const text = json.replace(/\\+[nrt]/g, " ");
+    let count = 0;
+    for (const pattern of [QUOTED, WORD, PHONE_NUMBER])
+      for (const [found] of text.matchAll(pattern)) {
+        const spellings = pattern === PHONE_NUMBER ? [digitsOf(found), `+${digitsOf(found)}`] : [found];
+        if (spellings.some((spelling) => this.isAddress(spelling))) return true;
+        if ((count += 1) % 256 === 0) await this.#pause();
+      }
+    return false;
+  }
+
+  #hashesToAlias(text: string): boolean {
+    return isName(this.#channel + text) && this.#aliases.has(this.#engine.pseudonymOf(this.#channel + text));
+  }
+}

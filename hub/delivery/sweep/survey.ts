@@ -1,0 +1,138 @@
+import { op } from "../../../node/client/store/operations.ts";
+import { Mutex } from "../../../common/concurrency.ts";
+import { ConcordError } from "../../../common/errors.ts";
+import { isMoved, writeAsOwner } from "../../cluster/ownership.ts";
+import { commitPatch, isDamaged, isLive, messageOf, type Person, type Row, rowAt } from "../../history/internal.ts";
+import type { Context } from "../context.ts";
+import type { Backlog, Changed } from "../queue/backlog.ts";
+import { slicer } from "../slices.ts";
+import { channelOf } from "./mentions.ts";
+import { readableBlocks } from "./rows.ts";
+
+/**
+ * Reads every history once after a restore, and once after an upgrade from 0.2.0. The files can then have messages of
+ * which the store knows nothing: they wait in no queue, stay open, or belong to a group chat that is not listed.
+ *
+ * A row for each partition records the restore after which it was read.
+ */
+export class Survey {
+  readonly #context: Context;
+  readonly #found: (item: Changed) => void;
+  readonly #stopping: AbortSignal;
+  readonly #probe: (_: undefined) => Promise<void>[];
+  readonly #running = new Mutex();
+  /** The restore for which a partition is known to have been read. */
+  readonly #done = new WeakMap<Backlog, number>();
+  /** The people who were read out of turn, because they had a message to send. */
+  readonly #early = new WeakMap<Backlog, Set<string>>();
+
+  /** @param found - gets each message as if it had just reached its present state */
+  constructor(context: Context, found: (item: Changed) => void, stopping: AbortSignal) {
+    this.#context = context;
+    this.#found = found;
+    this.#stopping = stopping;
+    this.#probe = context.engine.hubs.atEach("survey", () => Promise.resolve());
+  }
+
+  /** Reads the partitions of this hub that need it. */
+  run(): Promise<void> {
+    return this.#running.run(() => this.#run());
+  }
+
+  /** Resolves when a partition has been read. */
+  async require(backlog: Backlog): Promise<void> {
+    if (!this.#isDone(backlog)) await this.run();
+    if (this.#isDone(backlog)) return;
+    const message = "The histories cannot be searched while a hub is unreachable or runs 0.2.0. Finish the upgrade";
+    throw new ConcordError("CONCORD_UNHEALTHY", message);
+  }
+
+  /** Reads one person now, so that no message overtakes a stranded one. Returns whether that was necessary. */
+  async before(pseudonym: string): Promise<boolean> {
+    const { engine, backlogs } = this.#context;
+    if (engine.restoredAt === 0) return false;
+    const backlog = backlogs.of(pseudonym);
+    if (this.#isDone(backlog) || this.#early.get(backlog)?.has(pseudonym) === true) return false;
+    if (await this.#isRecorded(backlog)) return false;
+    await this.#read(pseudonym);
+    this.#early.set(backlog, (this.#early.get(backlog) ?? new Set<string>()).add(pseudonym));
+    return true;
+  }
+
+  #isDone(backlog: Backlog): boolean {
+    return this.#done.get(backlog) === this.#context.engine.restoredAt;
+  }
+
+  async #isRecorded(backlog: Backlog): Promise<boolean> {
+    const row = await this.#context.store.read(this.#keyOf(backlog));
+    if (row !== undefined) this.#done.set(backlog, Number(row.text()));
+    return this.#isDone(backlog);
+  }
+
+  #keyOf({ claim }: Backlog): string {
+    return `${this.#context.prefix}surveyed/${this.#context.engine.hubs.ownership.partitions}/${claim.number}`;
+  }
+
+  async #run(): Promise<void> {
+    const { engine, backlogs, store } = this.#context;
+    const { restoredAt } = engine;
+    const due = new Set<Backlog | undefined>();
+    for (const backlog of backlogs.all())
+      if (!this.#isDone(backlog) && !(await this.#isRecorded(backlog))) due.add(backlog);
+    if (due.size === 0) return;
+    // A hub of 0.2.0 could take a partition afterwards, and would not list new group chats.
+    if ((await Promise.allSettled(this.#probe(undefined))).some(({ status }) => status === "rejected")) return;
+    try {
+      await engine.forEachPseudonym(async (pseudonym) => {
+        this.#stopping.throwIfAborted();
+        const backlog = backlogs.find(pseudonym);
+        if (!due.has(backlog)) return;
+        await this.#read(pseudonym).catch((error: unknown) => {
+          if (isMoved(error)) due.delete(backlog);
+          else if (!isDamaged(error)) throw error;
+        });
+      });
+      for (const backlog of backlogs.all().filter((each) => due.has(each))) {
+        await backlog.checkpoint();
+        await writeAsOwner(store, backlog.claim, [op.put(this.#keyOf(backlog), String(restoredAt))]);
+        this.#done.set(backlog, restoredAt);
+        this.#early.delete(backlog);
+      }
+    } catch (error) {
+      if (!this.#stopping.aborted && !isMoved(error)) throw error;
+    }
+  }
+
+  async #read(pseudonym: string): Promise<void> {
+    const { engine } = this.#context;
+    // Without a restore, only the histories of channels matter.
+    if (engine.restoredAt === 0 && channelOf((await engine.keyOf(pseudonym))?.name ?? "") === "") return;
+    await engine.runner.use(pseudonym, async (person) => {
+      const [personId = "", pause] = [person.key?.id, slicer()];
+      for await (const rows of readableBlocks(person))
+        for (const row of rows.filter(isLive)) {
+          if (row.status === "open" && !person.tail.open.has(row.position)) await this.#interrupt(person, row);
+          else if (person.key?.id === personId && row.json.includes('"account":'))
+            this.#found({ pseudonym, personId, change: changeFor(row) });
+          await pause();
+        }
+    });
+  }
+
+  /** Closes an open message whose writer the restored journal does not know. */
+  #interrupt({ pseudonym }: Person, { position }: Row): Promise<void> {
+    return this.#context.engine.runner.write(pseudonym, async (person) => {
+      const row = await rowAt(person, position);
+      if (row?.status === "open" && !person.tail.open.has(position))
+        commitPatch(person, row, { status: "interrupted" });
+    });
+  }
+}
+
+function changeFor(row: Row): Changed["change"] {
+  const message = messageOf(row);
+  // The task of a send has the number with which the message was accepted.
+  if (row.status === "accepted")
+    return { type: "accepted", message: { ...message, changed: row.position }, timeMs: Date.parse(message.time) };
+  return { type: "updated", message, timeMs: Date.now() };
+}

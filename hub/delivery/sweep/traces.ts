@@ -1,0 +1,135 @@
+import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import type { AtOwner } from "../../cluster/hubs.ts";
+import { movedError } from "../../cluster/ownership.ts";
+import type { ChannelEvent } from "../../connectors/connector.ts";
+import type { Dependents, ForPerson, Person, Removed } from "../../history/internal.ts";
+import type { Context } from "../context.ts";
+import type { Task } from "../queue/backlog.ts";
+import { slicer } from "../slices.ts";
+import { channelOf, Mentions, type Wanted } from "./mentions.ts";
+import type { SharedHistories } from "./shared-histories.ts";
+import type { Survey } from "./survey.ts";
+
+const PAGE_KEYS = 1000;
+
+export interface TracesParts {
+  readonly survey: Survey;
+  readonly shared: SharedHistories;
+  /** See `Inbox.deferredIn`. */
+  readonly deferredIn: (task: Task) => Promise<ChannelEvent | undefined>;
+}
+
+/** Removes what the delivery has about a person outside their own history. */
+export class Traces implements Dependents {
+  /** The retention has removed someone whose aliases are still stored. */
+  hasExpiredAliases = false;
+  readonly #context: Context;
+  readonly #parts: TracesParts;
+  readonly #dropTasks: ForPerson<string, void>;
+  readonly #prepare: AtOwner<Wanted & { readonly partition: number }, void>;
+  readonly #scanning = new Mutex();
+  /** The next search of the failed messages and events, which serves all who wait for it. */
+  #nextScan: { readonly personIds: Set<string>; readonly done: Promise<void> } | undefined;
+
+  constructor(context: Context, parts: TracesParts) {
+    this.#context = context;
+    this.#parts = parts;
+    const { runner, hubs } = context.engine;
+    const routing = { isRepeatable: true };
+    this.#dropTasks = runner.define("dropTasks", (pseudonym, id) => this.#dropTasksHere(pseudonym, id), routing);
+    this.#prepare = hubs.atOwner("prepareSearch", (wanted) => this.#prepareHere(wanted.partition, wanted), routing);
+  }
+
+  async isWaiting(person: Person): Promise<boolean> {
+    const { backlogs, queues } = this.#context;
+    const backlog = backlogs.find(person.pseudonym);
+    if (backlog === undefined) return true;
+    await person.settled();
+    await backlog.feed.caughtUp();
+    const has = (kind: string, lane = ""): boolean =>
+      queues.names(kind).some((name) => queues.get(`${kind}/${name}`).sizeOf(lane) > 0);
+    return !backlog.claim.isValid || has("webhook", person.key?.id) || has("early", person.pseudonym);
+  }
+
+  async forget({ name, personId, isExpired }: Removed): Promise<number> {
+    const { engine, directory } = this.#context;
+    if (personId !== undefined) {
+      await this.#dropTasks(engine.pseudonymOf(name), personId);
+      await Promise.all([this.#removeFailed(personId), this.#parts.shared.remove(personId)]);
+    }
+    this.hasExpiredAliases ||= isExpired;
+    if (isExpired || channelOf(name) === "") return 0;
+    const wanted = { name, aliases: personId === undefined ? [] : await directory.aliasesOf(personId) };
+    await engine.hubs.forEachPartition((partition) => this.#prepare(partition, { ...wanted, partition }));
+    const changed = await this.#parts.shared.search(wanted);
+    // The aliases go last, because a repeat needs them.
+    if (personId !== undefined) await directory.unlink(name, personId, wanted.aliases);
+    return changed;
+  }
+
+  async #dropTasksHere(pseudonym: string, personId: string): Promise<void> {
+    const { backlogs, queues } = this.#context;
+    const backlog = backlogs.of(pseudonym);
+    await backlog.feed.caughtUp();
+    const lanes = [personId];
+    for (const name of queues.names("download"))
+      for (const lane of queues.get(`download/${name}`).lanes) if (lane.startsWith(personId)) lanes.push(lane);
+    const pause = slicer();
+    for (const task of queues.all().flatMap((queue) => lanes.flatMap((lane) => queue.tasksOf(lane).reverse()))) {
+      queues.drop(task);
+      await pause();
+    }
+    await backlog.checkpoint();
+  }
+
+  /** Drops the person's deferred events in a partition, and makes sure that all of its shared histories are listed. */
+  async #prepareHere(partition: number, wanted: Wanted): Promise<void> {
+    const { engine, backlogs, queues } = this.#context;
+    const backlog = backlogs.all().find(({ claim }) => claim.number === partition);
+    if (backlog === undefined) throw movedError();
+    const [mentions, own] = [new Mentions(engine, wanted), engine.pseudonymOf(wanted.name)];
+    for (const account of queues.names("early")) {
+      const queue = queues.get(`early/${account}`);
+      const lanes = [...queue.lanes].filter((lane) => backlogs.find(lane) === backlog);
+      for (const task of lanes.flatMap((lane) => queue.tasksOf(lane))) {
+        const event = queue.has(task) ? await this.#parts.deferredIn(task) : undefined;
+        const sender = event !== undefined && "sender" in event ? event.sender : undefined;
+        const addresses = [event?.address, sender, ...(event?.aliases ?? [])];
+        const isOnChannel = this.#parts.shared.isOnChannel(account, wanted);
+        if (task.pseudonym === own || (isOnChannel && addresses.some((each) => mentions.isAddress(each))))
+          queues.drop(task);
+      }
+    }
+    await backlog.feed.caughtUp();
+    await backlog.checkpoint();
+    await this.#parts.survey.require(backlog);
+  }
+
+  /** Removes a person's rows from the lists of failed messages and events. Their keys contain the history's id. */
+  #removeFailed(personId: string): Promise<void> {
+    const { store, prefix } = this.#context;
+    const personIds = new Set<string>();
+    this.#nextScan ??= {
+      personIds,
+      done: this.#scanning.run(async () => {
+        this.#nextScan = undefined;
+        for await (const keys of keysBelow(store, `${prefix}failed-`)) {
+          const own = keys.filter((key) => personIds.has(/[-_]([0-9a-f]{32})[-_][^/]*$/.exec(key)?.[1] ?? ""));
+          await mapInParallel(own, (key) => store.delete(key));
+        }
+      }),
+    };
+    this.#nextScan.personIds.add(personId);
+    return this.#nextScan.done;
+  }
+}
+
+async function* keysBelow(store: KeyValueStore, prefix: string): AsyncGenerator<string[]> {
+  for (let after: string | undefined = prefix; after !== undefined;) {
+    const selection: { from: string; to: string } = { from: `${after}\0`, to: `${prefix}~` };
+    const keys = (await store.page(selection, { limit: PAGE_KEYS, keysOnly: true })).rows.map(({ key }) => key);
+    yield keys;
+    after = keys.at(-1);
+  }
+}
