@@ -143,7 +143,12 @@ export class Shipper {
         waitMs = backoffMs(failures, RETRY_MS, RETRY_MAX_MS);
         failures += 1;
         this.#faults.set(problem, error.message.replaceAll(STORED_NAME, ""));
-        this.#options.logger.warn(problem, { code: error.code, reason: error.message, retryMs: waitMs });
+        this.#options.logger.warn(problem, {
+          event: "shipping.step_failed",
+          code: error.code,
+          reason: error.message,
+          retryMs: waitMs,
+        });
       }
       await sleep(waitMs, undefined, { signal }).catch(() => undefined);
     }
@@ -207,7 +212,11 @@ export class Shipper {
     } catch (error) {
       if (signal.aborted) return;
       // The member is chosen again: another one may be the best source by now.
-      logger.info("The log stream was interrupted", { member: admin.url, reason: String(error) });
+      logger.info("The log stream was interrupted", {
+        event: "shipping.stream_interrupted",
+        member: admin.url,
+        reason: String(error),
+      });
     } finally {
       clearTimeout(silence);
     }
@@ -231,6 +240,7 @@ export class Shipper {
     const keyIds = await Promise.all(stored.map(({ name }) => keyIdAt(folder.location(name))));
     if (keyFile === undefined && keyIds.includes(undefined))
       logger.warn("Cannot read the backup to check whether it is encrypted; shipping continues without encryption", {
+        event: "shipping.encryption_unknown",
         folder: folder.name,
       });
     const neededKeys = keyIds.map((id) => id ?? UNENCRYPTED);
@@ -242,14 +252,18 @@ export class Shipper {
     if (run !== undefined && run.end.index > cutAt) [after, gapless] = [run.end.index, run.after];
     else if (full !== undefined && full.index > cutAt) [after, gapless] = [full.index, full.index];
     if (this.#isTruncated)
-      logger.warn("The log has a gap: no member still has the missing entries", { from: cutAt, to: after });
+      logger.warn("The log has a gap: no member still has the missing entries", {
+        event: "shipping.log_gap",
+        from: cutAt,
+        to: after,
+      });
     this.#isTruncated = false;
     this.#setRange(archive);
     this.#gapless = gapless;
     this.#full = full;
     this.#fullAt = this.#full?.timeMs ?? 0;
     this.#tail = new LogTail(folder, clusterId, after);
-    logger.info("Shipping the log", { folder: folder.name, clusterId, after });
+    logger.info("Shipping the log", { event: "shipping.started", folder: folder.name, clusterId, after });
     return this.#tail;
   }
 
@@ -259,7 +273,7 @@ export class Shipper {
     const sealKeyId = keyFile?.keys[0].id ?? UNENCRYPTED;
     if (this.#neededKeys.some((id) => id !== sealKeyId)) {
       [this.#full, this.#gapless] = [undefined, tail.index];
-      logger.info("Encrypting with a new key", { sealKeyId });
+      logger.info("Encrypting with a new key", { event: "shipping.key_changed", sealKeyId });
     }
     this.#neededKeys = [sealKeyId];
   }
@@ -286,7 +300,12 @@ export class Shipper {
     // The name contains the cluster's id, so no other cluster's backup can have it.
     const { bytes } = await saveSnapshot(admin, locationFor, { overwrite: true });
     [this.#full, this.#fullAt] = [stored, now];
-    logger.info("Full backup taken", { name: stored?.name, revision: stored?.revision, bytes });
+    logger.info("Full backup taken", {
+      event: "shipping.full_backup_taken",
+      name: stored?.name,
+      revision: stored?.revision,
+      bytes,
+    });
   }
 
   #setRange(archive: Archive | undefined): void {
@@ -302,7 +321,8 @@ export class Shipper {
     this.#setRange(archive?.without(old));
     const names = [...old, ...leftovers(await folder.list(), now)];
     for (const name of names) await folder.location(name).remove();
-    if (names.length > 0) logger.info("Removed expired backup files", { count: names.length });
+    if (names.length > 0)
+      logger.info("Removed expired backup files", { event: "shipping.files_expired", count: names.length });
   }
 }
 
