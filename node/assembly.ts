@@ -61,6 +61,8 @@ export interface AssemblyOptions {
 export interface Assembled {
   readonly member: Member;
   readonly node: ConcordNode;
+  /** Removes compacted history from the disk. See `Purger`. */
+  readonly purge: (done: (error: Error | undefined) => void) => void;
   /** Returns traffic statistics for each of the other members. */
   readonly peerStatistics: () => readonly PeerStatistics[];
   readonly peers: Peers;
@@ -132,6 +134,10 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   return {
     member,
     node: new ConcordNode(member, new ValueCompression(options)),
+    purge: (done) => {
+      if (member.replica === undefined) done(new ConcordError("CONCORD_STOPPED"));
+      else member.replica.checkpointer.purger.purge(done);
+    },
     peerStatistics: () => transport?.statistics() ?? [],
     peers,
     close,

@@ -59,6 +59,7 @@ export class Concord extends Store {
   readonly failed: Promise<Error>;
   /** The URLs that this member serves for `listenClientUrls`, with the assigned port in place of port 0. */
   readonly clientUrls: readonly string[];
+  readonly #purge: Assembled["purge"];
 
   private constructor(
     assembled: Assembled,
@@ -82,6 +83,17 @@ export class Concord extends Store {
     });
     this.failed = failed;
     this.clientUrls = listeners?.urls ?? [];
+    this.#purge = assembled.purge;
+  }
+
+  /**
+   * Removes the history that has been compacted from this member's disk, so that no file has a deleted or replaced value
+   * from before the compaction. It writes the whole store once. Without this call, a member does so once an hour.
+   *
+   * @throws ConcordError `CONCORD_STORAGE_FAILED` if the disk has no space for a second checkpoint
+   */
+  purge(): Promise<void> {
+    return new Promise((resolve, reject) => this.#purge((error) => (error === undefined ? resolve() : reject(error))));
   }
 
   /**

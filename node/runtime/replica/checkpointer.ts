@@ -8,6 +8,7 @@ import { paced } from "./checkpoint-pace.ts";
 import type { CheckpointSlot, CheckpointSlots } from "./checkpoint-slots.ts";
 import { writeFrozen, writeFullCheckpoint } from "./checkpoint-writing.ts";
 import { membersConfiguration } from "./members-configuration.ts";
+import { Purger } from "./purger.ts";
 import type { Replica } from "./replica.ts";
 import { WriteLoad } from "./write-load.ts";
 
@@ -60,6 +61,7 @@ interface LoggedGroup {
 /** Writes the machine's changed pages to the checkpoint store as the log grows, and releases the log before it. */
 export class Checkpointer {
   readonly load: WriteLoad;
+  readonly purger: Purger;
   readonly #replica: Replica;
   readonly #slots: CheckpointSlots;
   readonly #log: LogStore;
@@ -83,11 +85,13 @@ export class Checkpointer {
   #retryAt = 0;
   /** The current checkpoint is unusable, so the next one is written in full to a new directory. */
   #damaged = false;
+  #rewritten: ((index: number | undefined) => void) | undefined;
   #stopped = false;
 
   /** @param switching - whether a snapshot from the leader is about to replace the state */
   constructor(replica: Replica, slots: CheckpointSlots, log: LogStore, switching: () => boolean) {
     this.load = new WriteLoad(replica.environment);
+    this.purger = new Purger(replica, log);
     this.#recoveredIndex = replica.status.lastIndex;
     this.#replica = replica;
     this.#slots = slots;
@@ -121,15 +125,22 @@ export class Checkpointer {
       (this.#bytes >= QUIET_LOG_BYTES && this.load.idleMs >= QUIET_MS);
     // A checkpoint would delay the end of a restart, and would not cover the rest of the log.
     const isReplaying = machine.appliedIndex < Math.min(this.#recoveredIndex, core.commit);
-    const due = this.#damaged || (this.#log.full && machine.appliedIndex > this.#index) || (isLong && !isReplaying);
+    const isRequested = this.#damaged || this.#rewritten !== undefined;
+    const due = isRequested || (this.#log.full && machine.appliedIndex > this.#index) || (isLong && !isReplaying);
     if (!due || environment.now() < this.#retryAt) return;
     // Release 0.1.0 deletes a checkpoint that it cannot read, so the log must stop it first.
     if (this.#log.format < machine.logFormat) this.#log.raiseFormat(machine.logFormat);
     else this.#start();
   }
 
+  /** Writes a full checkpoint to a new directory. `done` gets its index, or undefined if it has not replaced the old. */
+  rewrite(done: (index: number | undefined) => void): void {
+    this.#rewritten = done;
+  }
+
   stop(): void {
     this.#stopped = true;
+    this.purger.stop();
   }
 
   /** Waits briefly for a running checkpoint to finish, since that shortens the replay after a restart. */
@@ -172,6 +183,8 @@ export class Checkpointer {
     const [bytes, entries] = [this.#bytes, this.#entries];
     this.#running = true;
     const { frozen, isFull, costBytes } = this.#freeze(current);
+    const rewritten = this.#rewritten;
+    this.#rewritten = undefined;
     const over = this.#replica.events.checkpoint(meta.index);
     const finish = (error: Error | undefined, commitMs?: number): void => {
       frozen.close();
@@ -185,6 +198,7 @@ export class Checkpointer {
         this.#entries -= entries;
         this.#index = meta.index;
       } else this.#failed(error);
+      rewritten?.(error === undefined && this.#slots.current !== current ? meta.index : undefined);
     };
     const pace = this.#pace(costBytes);
     const environment = { now: () => this.#replica.environment.now(), pace };
@@ -214,7 +228,8 @@ export class Checkpointer {
     // Changed pages coexist with those they replace until LevelDB merges them, which costs time and disk space.
     const isCrowded = freeBytes < 2 * changed + 2 * stored;
     const isMostlyChanged = includedBytes > Math.max(totalBytes, store.bytes(), this.#logBytes / 4) / 2;
-    const isFull = this.#damaged || ((isCrowded || isMostlyChanged) && freeBytes > 1.5 * stored);
+    const isBetterFull = isCrowded || isMostlyChanged || this.#rewritten !== undefined;
+    const isFull = this.#damaged || (isBetterFull && freeBytes > 1.5 * stored);
     const costBytes = (isFull ? totalBytes : includedBytes) + READ_COST * totalBytes;
     if (!isFull) return { frozen: changes, isFull, costBytes };
     changes.close();
