@@ -46,7 +46,9 @@ export async function listen(
       cause,
     });
   }
-  server.on("error", ({ message }) => logger.error("A connection could not be accepted", { detail: message }));
+  server.on("error", ({ message }) =>
+    logger.error("A connection could not be accepted", { event: "api.accept_failed", detail: message }),
+  );
   const detachTls = tls?.attach({
     setSecureContext: (material) => {
       if (server instanceof SecureServer) server.setSecureContext({ ...material, minVersion: "TLSv1.3" });

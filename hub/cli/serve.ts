@@ -116,9 +116,12 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
       reloading = reloading
         .then(() => hub.configure(readConfigFile(flags.configFile)))
         .then(
-          () => logger.info("Applied the configuration file"),
+          () => logger.info("Applied the configuration file", { event: "hub.config_applied" }),
           (error: unknown) =>
-            logger.error("The configuration file was not applied", { detail: (error as Error).message }),
+            logger.error("The configuration file was not applied", {
+              event: "hub.config_rejected",
+              detail: (error as Error).message,
+            }),
         );
     };
   io.stdout(startMessage(hub, flags, io));
@@ -127,11 +130,16 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
   const failure = await Promise.race([hub.failed, interrupted.then(() => undefined)]);
   const code = ConcordError.is(failure) ? failure.code : "CONCORD_INTERNAL";
   const status = failure === undefined ? 0 : exitStatus(code);
-  if (failure === undefined) logger.info("Stopping");
-  else logger.error("The hub cannot continue, because its store failed", { code, reason: failure.message });
+  if (failure === undefined) logger.info("Stopping", { event: "hub.stopping" });
+  else
+    logger.error("The hub cannot continue, because its store failed", {
+      event: "hub.store_failed",
+      code,
+      reason: failure.message,
+    });
   manager.stopping();
   const exit = (): void => {
-    logger.warn("Graceful shutdown was interrupted");
+    logger.warn("Graceful shutdown was interrupted", { event: "hub.shutdown_interrupted" });
     process.exit(status);
   };
   io.interrupted().addEventListener("abort", exit);

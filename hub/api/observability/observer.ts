@@ -38,7 +38,9 @@ export class Observer {
     if (event.result === "ok") return;
     const { step, target, reason, code, durationMs, waitedMs } = event;
     const fields = { step, target, reason, code, durationMs: Math.round(durationMs), waitedMs, ...traceFields };
-    this.#logger.warn(event.result === "retry" ? "Delivery step will be retried" : "Delivery step failed", fields);
+    if (event.result === "retry")
+      this.#logger.warn("Delivery step will be retried", { event: "delivery.step_retried", ...fields });
+    else this.#logger.warn("Delivery step failed", { event: "delivery.step_failed", ...fields });
   };
 
   private constructor(options: ObserverOptions, tracing: HubTracing | undefined) {
@@ -89,7 +91,12 @@ export class Observer {
         this.#metrics.requestFinished(event, route.isStream === true);
         span?.end(event);
         const level = status === 500 ? "error" : status > 500 ? "warn" : route.isProbe === true ? "debug" : "info";
-        this.#logger[level]("Request finished", { ...event, ...span?.logFields, ...safeDetails(error) });
+        this.#logger[level]("Request finished", {
+          event: "api.request_finished",
+          ...event,
+          ...span?.logFields,
+          ...safeDetails(error),
+        });
       },
     };
     return observation;

@@ -100,19 +100,23 @@ export class Flusher {
   #isDue(person: Person, nowMs: number): boolean {
     const { flushAfterMs } = this.#people.services.settings;
     const { needs, tail, lastChangeMs } = person;
+    // A time in the future means that the clock was set back, which must not postpone a flush.
+    const since = (timeMs: number): number => Math.abs(nowMs - timeMs);
     return (
       this.#failures.has(person) ||
       person.waiting >= WAITING_CHANGES ||
-      (tail.copies.length > 0 && nowMs - lastChangeMs >= RETRY_MS) ||
-      (tail.rows.size > 0 && nowMs - lastChangeMs >= flushAfterMs) ||
-      nowMs - (needs?.timeMs ?? nowMs) >= Math.max(OLDEST_CHANGE_MS, flushAfterMs) ||
+      (tail.copies.length > 0 && since(lastChangeMs) >= RETRY_MS) ||
+      (tail.rows.size > 0 && since(lastChangeMs) >= flushAfterMs) ||
+      since(needs?.timeMs ?? nowMs) >= Math.max(OLDEST_CHANGE_MS, flushAfterMs) ||
       this.#abandoned(person, nowMs).length > 0
     );
   }
 
   #abandoned({ tail }: Person, nowMs: number): number[] {
     const { interruptAfterMs } = this.#people.services.settings;
-    return [...tail.open].flatMap(([position, timeMs]) => (nowMs - timeMs >= interruptAfterMs ? position : []));
+    return [...tail.open].flatMap(([position, timeMs]) =>
+      Math.abs(nowMs - timeMs) >= interruptAfterMs ? position : [],
+    );
   }
 
   /** Closes the open messages whose writer has gone. */
@@ -163,7 +167,10 @@ export class Flusher {
 
   async #failed(person: Person, error: Error): Promise<void> {
     this.#failures.set(person, (this.failure = error));
-    this.#people.services.logger?.error("A flush failed and will be retried", { detail: error.message });
+    this.#people.services.logger?.error("A flush failed and will be retried", {
+      event: "history.flush_failed",
+      detail: error.message,
+    });
     this.#progress.emit("flushed");
     await sleep(RETRY_MS, undefined, { ref: false });
   }

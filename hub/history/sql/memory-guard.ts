@@ -1,15 +1,37 @@
 import { Worker } from "node:worker_threads";
-import { OUT_OF_MEMORY } from "./protocol.ts";
+import { MEMORY_BYTES } from "../model/memory.ts";
+import { HUB_OUT_OF_MEMORY, OUT_OF_MEMORY } from "./protocol.ts";
+
+/** The rest is for the kernel, for program code, and for growth between two checks. */
+export const MEMORY_SHARE = 0.8;
 
 const WATCH = `
+  const { readFileSync } = require("node:fs");
   const ceiling = require("node:worker_threads").workerData;
+  const read = (path) => {
+    try {
+      return readFileSync("/proc/" + path, "latin1");
+    } catch {
+      return "";
+    }
+  };
+  const bytesOf = (pid) => 1024 * Number(/RssAnon:\\s*(\\d+)/.exec(read(pid + "/status"))?.[1] ?? 0);
+  const isTooMuch = ({ pid, ppid }) => {
+    const siblings = read(ppid + "/task/" + ppid + "/children").split(" ").filter((each) => each && +each !== pid);
+    const [own, others] = [bytesOf(pid), siblings.filter((each) => read(each + "/cmdline") === command).map(bytesOf)];
+    const total = others.reduce((sum, bytes) => sum + bytes, own + bytesOf(ppid));
+    return total > ${MEMORY_SHARE * MEMORY_BYTES} && others.every((bytes) => bytes <= own);
+  };
+  const command = read("self/cmdline");
   setInterval(() => {
     if (ceiling[0] < Infinity && process.memoryUsage.rss() > ceiling[0]) process.kill(process.pid, "${OUT_OF_MEMORY}");
+    if (${process.constrainedMemory() === MEMORY_BYTES} && isTooMuch(process)) process.kill(process.pid, "${HUB_OUT_OF_MEMORY}");
   }, 20);`;
 
 /**
  * Ends this process when its resident memory passes a ceiling. DuckDB's `memory_limit` counts neither large strings and
  * lists nor their JavaScript copies. The guard has its own thread, because converting a value blocks the main thread.
+ * In a container, it also ends the largest SQL process before the kernel would end the hub.
  */
 export class MemoryGuard {
   readonly #ceiling = new Float64Array(new SharedArrayBuffer(8)).fill(Infinity);

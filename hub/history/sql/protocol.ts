@@ -8,10 +8,17 @@ export type SqlRequest =
   | { readonly kind: "query"; readonly key: string; readonly query: SqlQuery; readonly format: SqlFormat }
   | { readonly kind: "drop"; readonly key: string };
 
+/** A piece of a result. The pieces of a query come before its response. */
+export interface SqlPiece {
+  readonly kind: "piece";
+  readonly bytes: Uint8Array;
+}
+
 /** A process responds once when it has started, and then to each request except `drop`. */
 export type SqlResponse =
-  | { readonly kind: "done"; readonly bytes: Uint8Array }
-  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string };
+  { readonly kind: "done" } | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string };
 
 /** A SQL process ends itself with this signal when a query needs too much memory. It causes no core dump. */
 export const OUT_OF_MEMORY = "SIGUSR2";
+/** It ends itself with this one when the hub and its SQL processes together are about to run out of memory. */
+export const HUB_OUT_OF_MEMORY = "SIGALRM";

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { MessageSource, SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
+import { type Hold, Pool } from "../model/pool.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import { SqlWorker, type WorkerLimits } from "./worker.ts";
 
@@ -13,17 +14,35 @@ export const DEFAULT_LIMITS: WorkerLimits = { queryMs: LIMITS.sqlMs, keepMs: 60_
 export class SqlRunner {
   readonly #limits: WorkerLimits;
   readonly #workers = new Set<SqlWorker>();
+  readonly #slots = new Pool(LIMITS.queries, "SQL queries");
   #closed = false;
 
   constructor(limits: Partial<WorkerLimits> = {}) {
     this.#limits = { ...DEFAULT_LIMITS, ...limits };
   }
 
-  /** Returns the JSON of a `SqlResult`, or an Arrow IPC stream. */
-  async query(source: MessageSource, query: SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
+  /**
+   * Returns the JSON of a `SqlResult`, or an Arrow IPC stream.
+   *
+   * @param caller - may lose a running query to a caller who has fewer
+   */
+  async query(
+    source: MessageSource,
+    query: SqlQuery,
+    format: SqlFormat,
+    signal?: AbortSignal,
+    caller = "library",
+  ): Promise<Uint8Array> {
     const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The query was cancelled");
     if (this.#closed) throw closedError();
     if (signal?.aborted) throw cancelled();
+    const slot: Hold = { caller, amount: 0, evict: (reason) => worker.stop(reason) };
+    if (!this.#slots.take(slot, 1))
+      throw new ConcordError(
+        "CONCORD_TOO_MANY_REQUESTS",
+        `${LIMITS.queries} SQL queries are running, which is the limit. Retry when one has finished`,
+      );
+    using _slot = { [Symbol.dispose]: () => this.#slots.release(slot) };
     const worker = this.#idleWorker(source.cacheKey);
     const cancel = (): void => worker.stop(cancelled());
     signal?.addEventListener("abort", cancel);
@@ -47,15 +66,9 @@ export class SqlRunner {
   }
 
   #idleWorker(cacheKey: string): SqlWorker {
-    const running = [...this.#workers].filter(({ stopped }) => !stopped);
-    const idle = running.filter(({ busy }) => !busy);
+    const idle = [...this.#workers].filter(({ stopped, busy }) => !stopped && !busy);
     const found = idle.find((worker) => worker.has(cacheKey)) ?? idle[0];
     if (found !== undefined) return found;
-    if (running.length >= LIMITS.queries)
-      throw new ConcordError(
-        "CONCORD_TOO_MANY_REQUESTS",
-        `${LIMITS.queries} SQL queries are running, which is the limit. Retry when one has finished`,
-      );
     const worker = new SqlWorker(this.#limits);
     this.#workers.add(worker);
     void worker.exited.then(() => this.#workers.delete(worker));

@@ -2,11 +2,12 @@ import { ConcordError } from "../../../common/errors.ts";
 import { LIMITS } from "../model/limits.ts";
 import { Database } from "./database.ts";
 import { MemoryGuard } from "./memory-guard.ts";
-import type { SqlRequest, SqlResponse } from "./protocol.ts";
+import type { SqlPiece, SqlRequest, SqlResponse } from "./protocol.ts";
 
 // The entry file of a SQL process. It handles the requests of its parent in order, and never writes a log.
 
-const NOTHING = new Uint8Array();
+/** A result travels in pieces, so that neither process holds a second copy of it. */
+const PIECE_BYTES = 256 * 1024;
 const databases = new Map<string, Database>();
 const guard = new MemoryGuard();
 
@@ -20,7 +21,8 @@ async function handle(request: SqlRequest): Promise<void> {
     const database = databases.get(request.key) ?? (await Database.create());
     databases.set(request.key, database);
     if (request.kind === "load") await database.load(request.lines, request.replace);
-    respond({ kind: "done", bytes: request.kind === "query" ? await run(database, request) : NOTHING });
+    else await run(database, request);
+    respond({ kind: "done" });
   } catch (error) {
     // Other errors can quote messages, and the text of an internal error may be logged.
     const { code, message } = ConcordError.is(error)
@@ -30,20 +32,21 @@ async function handle(request: SqlRequest): Promise<void> {
   }
 }
 
-async function run(database: Database, { query, format }: SqlRequest & { kind: "query" }): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
+async function run(database: Database, { query, format }: SqlRequest & { kind: "query" }): Promise<void> {
   // Sorting or returning a whole history takes a copy of it, however simple the query is.
   guard.limitGrowth(LIMITS.sqlBytes + 2 * database.size);
   try {
     for await (const part of database.query(query, format)) {
       // A part of the result also leaves garbage behind.
       guard.allow(3 * part.length);
-      parts.push(part);
+      for (let at = 0; at < part.length; at += PIECE_BYTES) {
+        const piece: SqlPiece = { kind: "piece", bytes: part.subarray(at, at + PIECE_BYTES) };
+        await new Promise((resolve) => process.send?.(piece, resolve));
+      }
     }
   } finally {
     guard.limitGrowth(Infinity);
   }
-  return Buffer.concat(parts);
 }
 
 function respond(response: SqlResponse): void {
@@ -63,4 +66,4 @@ let queue = Promise.resolve();
 process.on("message", (request: SqlRequest) => {
   queue = queue.then(() => handle(request));
 });
-respond({ kind: "done", bytes: NOTHING });
+respond({ kind: "done" });

@@ -5,7 +5,8 @@ import type { MessageSource, SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import { evenBatches } from "./batches.ts";
-import { OUT_OF_MEMORY, type SqlRequest, type SqlResponse } from "./protocol.ts";
+import { HUB_OUT_OF_MEMORY, OUT_OF_MEMORY, type SqlPiece, type SqlRequest, type SqlResponse } from "./protocol.ts";
+import { ResultBuffer } from "./result-buffer.ts";
 
 export interface WorkerLimits {
   /** How long a query may run. Loading the messages does not count, or a large history could never be queried. */
@@ -37,7 +38,7 @@ export class SqlWorker {
   #started = false;
   #failure: ConcordError | undefined;
   /** The running query. Its database is out of the cache meanwhile, so that it cannot expire. */
-  #active: { readonly key: string; keep: boolean } | undefined;
+  #active: { readonly key: string; readonly result: ResultBuffer; keep: boolean } | undefined;
 
   constructor(limits: WorkerLimits) {
     this.#limits = limits;
@@ -59,11 +60,12 @@ export class SqlWorker {
     });
     let output = "";
     this.#child.stderr?.on("data", (text: Buffer) => (output += text.toString()));
-    this.#child.on("message", (response: SqlResponse) => {
+    this.#child.on("message", (response: SqlResponse | SqlPiece) => {
       // Later output could quote a query.
       this.#child.stderr?.destroy();
       this.#started = true;
-      this.#respond(response);
+      if (response.kind === "piece") this.#active?.result.add(response.bytes);
+      else this.#respond(response);
     });
     this.#child.on("error", ({ message }) => this.stop(internal(`The SQL process failed: ${message}`)));
     this.exited = new Promise((resolve) => {
@@ -88,7 +90,7 @@ export class SqlWorker {
 
   async query(source: MessageSource, query: SqlQuery, format: SqlFormat): Promise<Uint8Array> {
     const key = source.cacheKey;
-    const active = { key, keep: true };
+    const active = { key, result: new ResultBuffer(), keep: true };
     this.#active = active;
     this.#keepProgramAlive("ref");
     const loaded = this.#databases.peek(key, { allowStale: true }) ?? { changed: 0, bytes: 0 };
@@ -100,8 +102,8 @@ export class SqlWorker {
         throw error;
       });
       this.#send({ kind: "query", key, query, format });
-      // The copy is aligned for Arrow, and shares no memory with other responses.
-      return new Uint8Array(await this.#receive());
+      await this.#receive();
+      return active.result.bytes();
     } finally {
       this.#active = undefined;
       if (active.keep && !this.stopped) this.#databases.set(key, loaded);
@@ -151,7 +153,7 @@ export class SqlWorker {
     this.#child.send(request, () => undefined);
   }
 
-  async #receive(): Promise<Uint8Array> {
+  async #receive(): Promise<void> {
     const { queryMs } = this.#limits;
     const timer = setTimeout(() => {
       const message = `The query ran for more than ${queryMs / 1000} seconds. Filter earlier or simplify its joins`;
@@ -159,7 +161,7 @@ export class SqlWorker {
     }, queryMs);
     const response = await this.#response;
     clearTimeout(timer);
-    if (response.kind === "done") return response.bytes;
+    if (response.kind === "done") return;
     const error = new ConcordError(response.code, response.message);
     if (error.code === "CONCORD_INTERNAL") this.stop(error);
     throw error;
@@ -195,6 +197,11 @@ function exitError(ending: string, startupOutput: string): ConcordError {
     return new ConcordError(
       "CONCORD_REQUEST_TOO_LARGE",
       `The query needs more than ${LIMITS.sqlBytes / 2 ** 20} MiB of memory. Filter earlier or select less data`,
+    );
+  if (ending === HUB_OUT_OF_MEMORY)
+    return new ConcordError(
+      "CONCORD_TOO_MANY_REQUESTS",
+      "The query needs more memory than the hub has free. Select less data, or retry when other queries have finished",
     );
   const cause = /^\w*Error.*/m.exec(startupOutput)?.[0];
   if (cause?.includes("@duckdb/"))

@@ -1,0 +1,90 @@
+import { ConcordError } from "../../../common/errors.ts";
+
+/** Stands for all clients that have not authenticated. */
+export const ANONYMOUS = "";
+/** When a pool is full, what anonymous clients hold counts this many times. */
+const ANONYMOUS_WEIGHT = 16;
+
+/** The part of a pool that one request or connection uses. */
+export interface Hold {
+  readonly caller: string;
+  amount: number;
+  /** Ends the work, because another caller needs its place. The hold has been released. */
+  evict: (reason: ConcordError) => void;
+}
+
+interface Holdings {
+  amount: number;
+  /** From the oldest to the newest. */
+  readonly holds: Set<Hold>;
+}
+
+/**
+ * A resource that callers share. One caller may use all of it. When it is full, the caller who holds the most loses
+ * their oldest holds to callers who hold less. Anonymous clients cannot be told apart, so their new holds replace their
+ * old ones.
+ */
+export class Pool {
+  readonly capacity: number;
+  readonly #what: string;
+  readonly #callers = new Map<string, Holdings>();
+  #amount = 0;
+
+  /** @param what - names the resource in errors, in the plural */
+  constructor(capacity: number, what: string) {
+    this.capacity = capacity;
+    this.#what = what;
+  }
+
+  heldBy(caller: string): number {
+    return this.#callers.get(caller)?.amount ?? 0;
+  }
+
+  /** Sets the amount of a hold. Returns false, and leaves the hold as it is, if no room can be made. */
+  take(hold: Hold, amount: number): boolean {
+    if (amount > hold.amount && !this.#makeRoom(hold, amount - hold.amount, 1)) return false;
+    this.#set(hold, amount);
+    return true;
+  }
+
+  /** Sets the amount of a hold for memory that is already in use, and so cannot be refused. */
+  record(hold: Hold, amount: number): void {
+    if (amount > hold.amount) this.#makeRoom(hold, amount - hold.amount, 0);
+    this.#set(hold, amount);
+  }
+
+  release(hold: Hold): void {
+    this.#set(hold, 0);
+  }
+
+  /** @param lead - how much more another caller must hold to lose a hold */
+  #makeRoom(hold: Hold, more: number, lead: number): boolean {
+    while (this.#amount + more > this.capacity) {
+      let [loser, most] = [hold.caller, weighted(hold.caller, this.heldBy(hold.caller) + more) + lead - 1];
+      for (const [caller, { amount }] of this.#callers)
+        if (weighted(caller, amount) > most) [loser, most] = [caller, weighted(caller, amount)];
+      if (loser === hold.caller && loser !== ANONYMOUS) return false;
+      const [first, second] = this.#callers.get(loser)?.holds ?? [];
+      const oldest = first === hold ? second : first;
+      if (oldest === undefined) return false;
+      this.release(oldest);
+      const message = `This caller had most of the hub's ${this.#what}, and another needed room. Retry with fewer at once`;
+      oldest.evict(new ConcordError("CONCORD_TOO_MANY_REQUESTS", message));
+    }
+    return true;
+  }
+
+  #set(hold: Hold, amount: number): void {
+    if (amount === hold.amount) return;
+    const holdings = this.#callers.get(hold.caller) ?? { amount: 0, holds: new Set() };
+    holdings.amount += amount - hold.amount;
+    this.#amount += amount - hold.amount;
+    hold.amount = amount;
+    if (amount > 0) holdings.holds.add(hold);
+    else holdings.holds.delete(hold);
+    if (holdings.holds.size > 0) this.#callers.set(hold.caller, holdings);
+    else this.#callers.delete(hold.caller);
+  }
+}
+
+const weighted = (caller: string, amount: number): number => (caller === ANONYMOUS ? ANONYMOUS_WEIGHT : 1) * amount;
