@@ -83,7 +83,7 @@ export async function startHub(
   await using parts = new AsyncDisposableStack();
   const tls = parts.adopt(openTls(settings, logger), (source) => source?.close());
 
-  const { store, address, rootTokenFile, failed } = await openStore(settings, logger, parts);
+  const { store, address, rootTokenFile, failed, space } = await openStore(settings, logger, parts);
   const engine = closedBy(
     parts,
     await openEngine(
@@ -108,7 +108,7 @@ export async function startHub(
   const isOnLoopback = openAddress(settings) === undefined;
   const delivery = closedBy(
     parts,
-    await Delivery.open({ engine, store, prefix, connectors, publicUrl, allowAddresses, isOnLoopback, logger }),
+    await Delivery.open({ engine, store, prefix, connectors, publicUrl, allowAddresses, isOnLoopback, logger, space }),
   );
   const auditDir = settings.auditSink === "stdout" ? undefined : await auditDirOf(settings, parts);
   const access = closedBy(

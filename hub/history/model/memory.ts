@@ -1,7 +1,7 @@
-import { availableMemory } from "../../../node/config/memory.ts";
+import { totalmem } from "node:os";
 
 /** The memory that this process and its SQL processes may use together. */
-export const MEMORY_BYTES = availableMemory();
+export const MEMORY_BYTES = Math.min(process.constrainedMemory() || Infinity, totalmem());
 /** With this much memory, caches and buffers have their full size. */
 export const AMPLE_MEMORY_BYTES = 2 * 1024 ** 3;
 
