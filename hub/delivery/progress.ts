@@ -55,12 +55,12 @@ const NO_CAUSE: Failure = { reason: "channel" };
 /** Commits a new version of a message. The caller holds `person.writing`. */
 export function commitStep(
   person: Person,
-  row: Pick<Row, "origin">,
+  row: Pick<Row, "origin" | "mark">,
   step: Step,
   released?: readonly string[],
 ): Message {
   const message = { ...step.message, changed: person.nextChange };
-  person.commit({ type: step.type, message, origin: row.origin, timeMs: Date.now(), released });
+  person.commit({ type: step.type, message, origin: row.origin, mark: row.mark, timeMs: Date.now(), released });
   return message;
 }
 

@@ -1,10 +1,7 @@
-import { op, when } from "../../../node/client/store/operations.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import {
   attachmentsOf,
-  changeIn,
   deletedMessage,
-  encrypt,
   type ForPerson,
   isDamaged,
   isLive,
@@ -16,7 +13,8 @@ import {
 import { personAt } from "../accounts/directory.ts";
 import { type Context, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
-import { type Backlog, type Changed, encodeTask, type Task, tasksBetween } from "../queue/backlog.ts";
+import type { Backlog, Changed } from "../queue/backlog.ts";
+import { editFailed, editWaiting } from "./events.ts";
 import { channelOf, Mentions, type Wanted } from "./mentions.ts";
 import { readableBlocks } from "./rows.ts";
 
@@ -69,7 +67,7 @@ export class SharedHistories {
   /** Removes a person from the histories of their channel and from their events. Counts the changed messages. */
   async search(wanted: Wanted): Promise<number> {
     const { engine, store } = this.#context;
-    const keys = new Map<string, PersonKey>();
+    const keys: PersonKey[] = [];
     const partitions = new Set<number>();
     let total = 0;
     await mapInParallel(await store.list({ prefix: this.#prefix }), async (row) => {
@@ -77,7 +75,7 @@ export class SharedHistories {
       try {
         const key = await engine.keyOf(pseudonym);
         if (key === undefined || this.#prefix + key.id !== row.key || !this.#mayName(key.name, wanted)) return;
-        keys.set(key.id, key);
+        keys.push(key);
         const { changed, isInJournal } = await this.#searchOne(pseudonym, wanted);
         total += changed;
         if (isInJournal) partitions.add(engine.hubs.partitionOf(pseudonym));
@@ -86,7 +84,8 @@ export class SharedHistories {
         if (!isDamaged(error)) throw error;
       }
     });
-    if (keys.size > 0) await this.#searchFailed(keys, new Mentions(engine, wanted));
+    const mentions = new Mentions(engine, wanted);
+    await editFailed(this.#context, keys, (message) => mentions.removedFrom(message));
     await mapInParallel([...partitions], (partition) => engine.flushPartition(partition));
     return total;
   }
@@ -103,10 +102,10 @@ export class SharedHistories {
   }
 
   async #search(person: Person, wanted: Wanted): Promise<Searched> {
-    const { engine, backlogs, queues } = this.#context;
+    const { engine } = this.#context;
     const { key, pseudonym } = person;
     if (key === undefined) return { changed: 0, isInJournal: false };
-    const [backlog, mentions] = [backlogs.of(pseudonym), new Mentions(engine, wanted)];
+    const mentions = new Mentions(engine, wanted);
     let changed = 0;
     for await (const rows of readableBlocks(person)) {
       const found = new Map<number, "deleted" | "updated">();
@@ -118,40 +117,10 @@ export class SharedHistories {
       if (found.size > 0) await engine.runner.write(pseudonym, (locked) => commitAll(locked, key.id, found));
       changed += found.size;
     }
-    await backlog.feed.caughtUp();
-    for (const queue of queues.names("webhook").map((name) => queues.get(`webhook/${name}`)))
-      for (const task of queue.tasksOf(key.id)) {
-        const payload = queue.has(task) ? await backlog.payloadOf(task) : undefined;
-        const rest = await eventWithout(mentions, key, payload);
-        if (rest === payload || !queue.has(task)) continue;
-        queues.drop(task);
-        if (rest !== undefined) queues.add({ ...task, payload: rest, bytes: rest.length });
-      }
-    // The journal is trimmed only up to the last checkpoint.
-    await backlog.checkpoint();
+    // This also saves the feed's position, without which the journal cannot be trimmed.
+    await editWaiting(this.#context, pseudonym, key, (message) => mentions.removedFrom(message));
     return { changed, isInJournal: changed > 0 || person.needs !== undefined };
   }
-
-  /** @param keys - the keys of the searched histories, by id */
-  async #searchFailed(keys: ReadonlyMap<string, PersonKey>, mentions: Mentions): Promise<void> {
-    const { store, prefix } = this.#context;
-    for await (const { key: row, task } of tasksBetween(store, `${prefix}failed-events/`)) {
-      const key = keys.get(task.personId);
-      const rest = key === undefined ? task.payload : await eventWithout(mentions, key, task.payload);
-      if (rest === task.payload) continue;
-      const then = [rest === undefined ? op.delete(row) : op.put(row, encodeTask(task, rest))];
-      await store.txn({ if: [when.exists(row)], then });
-    }
-  }
-}
-
-/** Does for the payload of an event what `Mentions.removedFrom` does for a message. */
-async function eventWithout(mentions: Mentions, key: PersonKey, payload: Task["payload"]): Promise<Task["payload"]> {
-  const change = payload && changeIn(key, payload);
-  if (change === undefined) return payload;
-  const message = await mentions.removedFrom(change.message);
-  if (message === change.message) return payload;
-  return message && encrypt(key.cipher, "journal", JSON.stringify({ ...change, message }));
 }
 
 /** The caller holds the person's lock. */

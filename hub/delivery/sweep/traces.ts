@@ -7,6 +7,7 @@ import type { Dependents, ForPerson, Person, Removed } from "../../history/inter
 import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import { slicer } from "../slices.ts";
+import { editFailed, editWaiting, withoutName } from "./events.ts";
 import { channelOf, Mentions, type Wanted } from "./mentions.ts";
 import type { SharedHistories } from "./shared-histories.ts";
 import type { Survey } from "./survey.ts";
@@ -27,6 +28,7 @@ export class Traces implements Dependents {
   readonly #context: Context;
   readonly #parts: TracesParts;
   readonly #dropTasks: ForPerson<string, void>;
+  readonly #editEvents: ForPerson<string, void>;
   readonly #prepare: AtOwner<Wanted & { readonly partition: number }, void>;
   readonly #scanning = new Mutex();
   /** The next search of the failed messages and events, which serves all who wait for it. */
@@ -38,6 +40,7 @@ export class Traces implements Dependents {
     const { runner, hubs } = context.engine;
     const routing = { isRepeatable: true };
     this.#dropTasks = runner.define("dropTasks", (pseudonym, id) => this.#dropTasksHere(pseudonym, id), routing);
+    this.#editEvents = runner.define("editEvents", (pseudonym, name) => this.#editEventsHere(pseudonym, name), routing);
     this.#prepare = hubs.atOwner("prepareSearch", (wanted) => this.#prepareHere(wanted.partition, wanted), routing);
   }
 
@@ -52,12 +55,13 @@ export class Traces implements Dependents {
     return !backlog.claim.isValid || has("webhook", person.key?.id) || has("early", person.pseudonym);
   }
 
-  async forget({ name, personId, isExpired }: Removed): Promise<number> {
+  async forget({ name, personId, isExpired, mentionedIn = [] }: Removed): Promise<number> {
     const { engine, directory } = this.#context;
     if (personId !== undefined) {
       await this.#dropTasks(engine.pseudonymOf(name), personId);
       await Promise.all([this.#removeFailed(personId), this.#parts.shared.remove(personId)]);
     }
+    await this.#removeFromGroups(name, mentionedIn);
     this.hasExpiredAliases ||= isExpired;
     if (isExpired || channelOf(name) === "") return 0;
     const wanted = { name, aliases: personId === undefined ? [] : await directory.aliasesOf(personId) };
@@ -66,6 +70,20 @@ export class Traces implements Dependents {
     // The aliases go last, because a repeat needs them.
     if (personId !== undefined) await directory.unlink(name, personId, wanted.aliases);
     return changed;
+  }
+
+  /** Removes a name from the events of groups and their members. The history has done so for their messages. */
+  async #removeFromGroups(name: string, pseudonyms: readonly string[]): Promise<void> {
+    const keys = await mapInParallel(pseudonyms, async (pseudonym) => {
+      await this.#editEvents(pseudonym, name);
+      return (await this.#context.engine.keyOf(pseudonym)) ?? [];
+    });
+    await editFailed(this.#context, keys.flat(), (message) => withoutName(message, name));
+  }
+
+  async #editEventsHere(pseudonym: string, name: string): Promise<void> {
+    const key = await this.#context.engine.keyOf(pseudonym);
+    if (key !== undefined) await editWaiting(this.#context, pseudonym, key, (message) => withoutName(message, name));
   }
 
   async #dropTasksHere(pseudonym: string, personId: string): Promise<void> {

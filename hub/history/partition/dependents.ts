@@ -7,6 +7,8 @@ export interface Removed {
   readonly personId: string | undefined;
   /** The retention has removed them, so what other histories have about them expires in its own time. */
   readonly isExpired: boolean;
+  /** The pseudonyms of the groups and members whose messages named them. */
+  readonly mentionedIn?: readonly string[];
 }
 
 /** What the delivery keeps about people outside their own histories. A library has none. */
