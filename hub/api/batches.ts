@@ -1,8 +1,10 @@
 import { type TSchema, Type } from "typebox";
+import { mapInParallel } from "../../common/concurrency.ts";
 import { invalidArgument } from "../../common/errors.ts";
 import type { Appended } from "../history/model/backend.ts";
+import { checkedMessages } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
-import { Message } from "../history/model/schema.ts";
+import { Message, type NewMessage } from "../history/model/schema.ts";
 import { decodeUtf8 } from "./json.ts";
 import { type Call, json } from "./route.ts";
 
@@ -13,7 +15,7 @@ export const batchSchemaOf = (message: TSchema): TSchema =>
 
 /** The parts of a route's description that `addMessages` implements. */
 export const addsMessages = (message: TSchema) => ({
-  headers: { "Idempotency-Key": "Derives the ids of messages that have none, so that a retry adds nothing." },
+  headers: { "Idempotency-Key": "Makes a retry add nothing, even if its messages have no ids or new ones." },
   body: Type.Union([message, batchSchemaOf(message)]),
   response: json(Type.Union([Message, batchSchemaOf(Message)])),
   responseHeaders: {
@@ -33,6 +35,26 @@ export async function addMessages(
   if (added === 0 && messages.length > 0) exchange.setHeader("Concord-Replayed", "true");
   const visible = added === messages.length ? messages : messages.map((each) => access.visible(admission, each));
   return batch === undefined ? visible[0] : { messages: visible };
+}
+
+/** Returns the messages with the names of the people whom their `copyTo` stands for, if the caller may write to them. */
+export async function withMembers(
+  { access, admission }: Pick<Call, "access" | "admission">,
+  given: unknown[],
+): Promise<NewMessage[]> {
+  const typed = namesIn(given, "copyTo");
+  // An address has a channel or a plus sign. A person's token may copy to nobody.
+  if (admission.caller.person !== undefined || !typed.some((name) => /[:+＋]/.test(name))) {
+    access.checkCopies(admission, typed);
+    return given as NewMessage[];
+  }
+  const messages = checkedMessages(given);
+  const resolve = async (name: string) => [name, await access.memberNamed(admission, name)] as const;
+  const members = new Map(await mapInParallel([...new Set(typed)], resolve));
+  access.checkCopies(admission, [...members.values()]);
+  return messages.map((message) =>
+    message.copyTo ? { ...message, copyTo: message.copyTo.map((name) => members.get(name) ?? name) } : message,
+  );
 }
 
 /** Collects the names in one field of unvalidated requests. Validation will reject whatever this skips. */

@@ -86,7 +86,10 @@ export interface PublicRoute extends Description {
 
 export type Route = ProtectedRoute | PublicRoute;
 
-/** Derives the types of a handler's names and query from its path and schema. */
+/**
+ * Derives the types of a handler's names and query from its path and schema. The handler gets the person whom `Access`
+ * has admitted, whatever address the request has used.
+ */
 export function route<Path extends string, Query extends QuerySchema>(
   definition: Omit<ProtectedRoute, "handle" | "query"> & {
     readonly path: Path;
@@ -94,7 +97,35 @@ export function route<Path extends string, Query extends QuerySchema>(
     handle(call: Call<Path, Static<Query>>): unknown;
   },
 ): Route {
-  return definition;
+  const declared: ProtectedRoute = definition;
+  if (!declared.path.includes("{person}")) return declared;
+  return {
+    ...declared,
+    responseHeaders: { ...declared.responseHeaders, ...PERSON_HEADERS },
+    handle: (call: Call) => declared.handle(withAdmittedPerson(call)),
+  };
 }
+
+const PERSON_HEADERS = {
+  "Concord-Person": "The person's percent-encoded name, if the request has another address or spelling.",
+  "Concord-Others": "Other people who have the same address, as a percent-encoded JSON list.",
+};
+/** Keeps the header small enough for proxies. */
+const OTHERS_MAX = 5;
+
+function withAdmittedPerson(call: Call): Call {
+  const { exchange, admission, names } = call;
+  const { person = "", others = [] } = admission;
+  if (others.length > 0) {
+    exchange.setHeader("Concord-Others", encodeURIComponent(JSON.stringify(others.slice(0, OTHERS_MAX))));
+    warn(exchange, "Other histories have this address. Use the exact names in Concord-Others to reach them");
+  }
+  if (person === (names as Record<string, string>)["person"]) return call;
+  exchange.setHeader("Concord-Person", encodeURIComponent(person));
+  return { ...call, names: { ...names, person } };
+}
+
+/** @param text - printable ASCII without quotation marks */
+export const warn = (exchange: CommonExchange, text: string): void => exchange.setHeader("Warning", `299 - "${text}"`);
 
 export const statusOf = ({ status, response }: Route): number => status ?? (response === undefined ? 204 : 200);

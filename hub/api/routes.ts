@@ -3,8 +3,9 @@ import { ConcordError } from "../../common/errors.ts";
 import { checked, checkedName } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
+import type { Admission } from "./access/access.ts";
 import { PersonToken, TokenRequest } from "./access/person-tokens.ts";
-import { addMessages, addsMessages, namesIn } from "./batches.ts";
+import { addMessages, addsMessages, withMembers } from "./batches.ts";
 import { DELIVERY_ROUTES } from "./delivery-routes.ts";
 import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
 import { HOOK_ROUTES } from "./hook-routes.ts";
@@ -20,12 +21,14 @@ import {
   type PublicRoute,
   type Route,
   route,
+  warn,
 } from "./route.ts";
 
 // The routes of the history and of monitoring, and the table that joins them with those of delivery.
 
 const P = "/v1/people/{person}";
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
+const FOUND_HEADER = { "Concord-Found": "`false` if there is no such person, or if the address fits several." };
 /** The OpenAPI document is built when it is first requested. */
 let description: object | undefined;
 
@@ -50,9 +53,12 @@ export const ROUTES: readonly Route[] = [
     status: 201,
     ...addsMessages(schema.NewMessage),
     handle: (call) =>
-      addMessages(call, (given, idempotencyKey) => {
-        call.access.checkCopies(call.admission, namesIn(given, "copyTo"));
-        return call.engine.append(call.names.person, given as schema.NewMessage[], { ...call.query, idempotencyKey });
+      addMessages(call, async (given, idempotencyKey) => {
+        const { engine, access, admission, names, query } = call;
+        const messages = await withMembers(call, given);
+        return access.acting(admission, (by) =>
+          engine.append(names.person, messages, { ...query, idempotencyKey }, by),
+        );
       }),
   }),
   route({
@@ -87,12 +93,17 @@ export const ROUTES: readonly Route[] = [
     permission: "write",
     priority: "write",
     summary: "Edits a message, or extends or closes an open one",
+    headers: { Prefer: "`return=minimal` leaves the content out of the response, as a stream of deltas should." },
     body: schema.MessagePatch,
     response: json(schema.Message),
-    async handle({ engine, access, admission, names: { person, id }, body }) {
+    async handle({ engine, access, admission, exchange, names: { person, id }, body }) {
+      const isMinimal = prefersMinimal(exchange);
       // An edit of a group's message also changes the copies of its members.
       access.checkCopies(admission, (await engine.get(person, id))?.copyTo ?? []);
-      return access.visible(admission, await engine.update(person, id, body as schema.MessagePatch));
+      const patch = body as schema.MessagePatch;
+      const message = await access.acting(admission, (by) => engine.update(person, id, patch, { ...by, isMinimal }));
+      if (isMinimal) exchange.setHeader("Preference-Applied", "return=minimal");
+      return access.visible(admission, message);
     },
   }),
   route({
@@ -102,7 +113,8 @@ export const ROUTES: readonly Route[] = [
     permission: "delete",
     priority: "write",
     summary: "Deletes a message",
-    handle: ({ engine, names }) => engine.delete(names.person, names.id),
+    handle: ({ engine, access, admission, names }) =>
+      access.acting(admission, (by) => engine.delete(names.person, names.id, by)),
   }),
   route({
     id: "conversations",
@@ -122,7 +134,11 @@ export const ROUTES: readonly Route[] = [
     permission: "delete",
     priority: "write",
     summary: "Deletes the messages of a conversation",
-    handle: ({ engine, names }) => engine.deleteConversation(names.person, names.name),
+    async handle({ engine, access, admission, exchange, names }) {
+      const spared = await access.acting(admission, (by) => engine.deleteConversation(names.person, names.name, by));
+      if (spared > 0)
+        warn(exchange, `A person's token cannot delete the messages of a channel. Messages kept: ${spared}`);
+    },
   }),
   route({
     id: "follow",
@@ -209,7 +225,8 @@ export const ROUTES: readonly Route[] = [
     permission: "delete",
     priority: "write",
     summary: "Deletes an attachment",
-    handle: ({ engine, names }) => engine.deleteFile(names.person, names.id),
+    handle: ({ engine, access, admission, names }) =>
+      access.acting(admission, (by) => engine.deleteFile(names.person, names.id, by)),
   }),
   route({
     id: "export",
@@ -219,8 +236,12 @@ export const ROUTES: readonly Route[] = [
     priority: "query",
     summary: "Returns the history and its attachments as a ZIP archive",
     response: { [BYTES_TYPE]: BYTES, "application/zip": BYTES },
+    responseHeaders: FOUND_HEADER,
     handle: ({ engine, access, admission, exchange, names }) =>
-      access.audited(admission, () => exchange.download(engine.export(names.person), { name: "history.zip" })),
+      access.audited(admission, async () => {
+        reportFound(exchange, admission, (await engine.keyOf(engine.pseudonymOf(names.person))) !== undefined);
+        await exchange.download(engine.export(names.person), { name: "history.zip" });
+      }),
   }),
   route({
     id: "importSalt",
@@ -239,7 +260,23 @@ export const ROUTES: readonly Route[] = [
     permission: "delete",
     priority: "write",
     summary: "Erases the person's messages, attachments and key",
-    handle: ({ engine, access, admission, names }) => access.audited(admission, () => engine.erase(names.person)),
+    responseHeaders: {
+      ...FOUND_HEADER,
+      "Concord-Erased-Messages": "The number of erased messages.",
+      "Concord-Erased-Files": "The number of erased attachments.",
+    },
+    async handle({ engine, access, admission, exchange, names }) {
+      const { found, messages, files } = await access.audited(
+        admission,
+        () => engine.erase(names.person),
+        undefined,
+        (report) => ({ found: report.found, messages: report.messages, files: report.files }),
+      );
+      reportFound(exchange, admission, found);
+      if (messages === undefined) return;
+      exchange.setHeader("Concord-Erased-Messages", String(messages));
+      exchange.setHeader("Concord-Erased-Files", String(files));
+    },
   }),
   route({
     id: "createToken",
@@ -341,6 +378,22 @@ function publicRoute(id: string, path: string, summary: string, handle: PublicRo
     response: json(Type.Object({})),
     handle,
   };
+}
+
+function reportFound(exchange: CommonExchange, { others = [] }: Admission, found: boolean): void {
+  exchange.setHeader("Concord-Found", String(found));
+  if (found) return;
+  const several = "The address fits several people. Use one of the exact names in Concord-Others";
+  warn(exchange, others.length > 0 ? several : "There is no such person. Check the name or the number");
+}
+
+/** A preference is never a reason to reject a request (RFC 7240), so a repeated header counts as none. */
+function prefersMinimal(exchange: CommonExchange): boolean {
+  try {
+    return /(^|,)\s*return\s*=\s*"?minimal"?\s*($|[,;])/i.test(exchange.header("Prefer") ?? "");
+  } catch {
+    return false;
+  }
 }
 
 function fileTypeOf(exchange: CommonExchange): string | undefined {

@@ -8,8 +8,8 @@ import { ConcordError, usageError } from "../../common/errors.ts";
 import type { History } from "../history/history.ts";
 import { DATE_ORDERS } from "../history/transfer/formats/whatsapp-time.ts";
 import type { ImportOptions } from "../history/transfer/import.ts";
-import { clientCommand, type ClientFlags, connectOptions } from "./client.ts";
-import { formatReport, formatResult, oneLine } from "./format.ts";
+import { clientCommand, type ClientFlags, connectOptions, withHub } from "./client.ts";
+import { formatErasure, formatMatches, formatReport, formatResult, oneLine } from "./format.ts";
 import { option, TEXT } from "./options.ts";
 
 /** The commands that query, move and erase histories. */
@@ -41,8 +41,8 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
   ).action(async (person: string, flags: ClientFlags) => {
     await using history = await connect(flags);
     await confirm(`Erase the history of "${oneLine(person)}"? This cannot be undone.`, io);
-    await history.erase(person);
-    print(io, flags.output, { person, erased: true }, () => `Erased the history of "${oneLine(person)}"\n`);
+    const { found, ...report } = await history.erase(person, { report: true });
+    print(io, flags.output, { ...report, erased: found }, () => formatErasure({ found, ...report }));
   });
 }
 
@@ -55,15 +55,19 @@ async function exportTo(person: string, path: string, flags: ClientFlags, io: St
   // The finished file is renamed to this path, which would replace a device or a pipe.
   if (existsSync(path) && !statSync(path).isFile())
     throw usageError(`"${path}" is not a regular file. Name the ZIP file to write`);
-  await using history = await connect(flags);
-  // Closing fails the download, and the partial file with decrypted messages is then removed.
   const interrupted = io.interrupted();
-  interrupted.addEventListener("abort", () => void history.close());
-  await fileLocation(path)
-    .write(history.export(person))
-    .catch((error: unknown) => {
-      throw interrupted.aborted ? new ConcordError("CONCORD_CANCELLED", "The export was interrupted") : error;
-    });
+  await withHub(flags, (hub) => {
+    // Closing fails the download, and the partial file with decrypted messages is then removed.
+    interrupted.addEventListener("abort", () => void hub.close());
+    return fileLocation(path).write(
+      hub.export(person, (subject) => {
+        person = subject.person;
+        if (!subject.found || subject.others.length > 0) io.stderr(`Warning: ${formatMatches(subject, "exported")}`);
+      }),
+    );
+  }).catch((error: unknown) => {
+    throw interrupted.aborted ? new ConcordError("CONCORD_CANCELLED", "The export was interrupted") : error;
+  });
   const { size: bytes } = statSync(path);
   print(io, flags.output, { person, file: path, bytes }, () => `Saved ${bytes} bytes in ${path}\n`);
 }

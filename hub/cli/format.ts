@@ -1,5 +1,6 @@
 import { table } from "../../node/cli/output.ts";
 import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
+import type { ErasureReport } from "../history/model/backend.ts";
 import type { Failure, HistoryEvent, Message, SqlResult } from "../history/model/schema.ts";
 import type { ImportReport } from "../history/transfer/import.ts";
 
@@ -99,4 +100,20 @@ export function formatReport({ format, added, known, skipped, problems, unlisted
     ...(unlisted > 0 ? [`${unlisted} more problems are not listed`] : []),
   ];
   return lines.map((line) => `${oneLine(line)}\n`).join("");
+}
+
+export function formatErasure(report: ErasureReport): string {
+  const { person, found, messages, files = 0, others } = report;
+  if (!found) return formatMatches(report, "erased");
+  const counts = messages === undefined ? "" : `Messages: ${messages}, attachments: ${files}\n`;
+  return `Erased the history of "${oneLine(person)}"\n${counts}${others.length > 0 ? formatMatches(report, "erased") : ""}`;
+}
+
+/** Explains which histories an erasure or an export has not reached. */
+export function formatMatches({ person, found, others }: ErasureReport, done: "erased" | "exported"): string {
+  const [name, ...names] = [person, ...others].map((each) => `"${oneLine(each)}"`);
+  if (found) return `Other histories have this address, and were not ${done}: ${names.join(", ")}. Use their names\n`;
+  return names.length > 0
+    ? `Nothing was ${done}: ${name} fits several people. Use an exact name: ${names.join(", ")}\n`
+    : `Nothing was ${done}: there is no such person as ${name}. Check the name, or use a number with its plus sign\n`;
 }

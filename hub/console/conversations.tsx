@@ -23,7 +23,13 @@ export function Conversations(): VNode {
       <div class={person === "" ? "columns people" : "columns people selected"}>
         <Panel title="People">
           <Form class="composer" onSubmit={() => go(chatLink(typed))}>
-            <Field label="Open by name" placeholder="telegram:4711" value={typed} onInput={setTyped} required />
+            <Field
+              label="Open by name"
+              placeholder="telegram:4711 or +49 151 23456789"
+              value={typed}
+              onInput={setTyped}
+              required
+            />
             <button>Open</button>
           </Form>
           <Paged<PersonInfo> path="v1/people" what="the people" empty={empty}>
@@ -57,7 +63,17 @@ export function Conversations(): VNode {
 
 function Person({ name: person }: { name: string }): VNode {
   const conversation = parameter("conversation");
-  const empty = <Empty title="No messages" children={<p>This person has no history. Check the name.</p>} />;
+  const empty = (
+    <Empty
+      title="No messages"
+      children={
+        <p>
+          This person has no history. Check the name. If a number is known on several channels, put the channel first,
+          as in whatsapp:+49 151 23456789.
+        </p>
+      }
+    />
+  );
   return (
     <Panel title={visible(person)} actions={<a class="back" href="#/conversations" children="All people" />}>
       <Paged<Conversation> path="v1/people/-/conversations" query={{ person }} what="the conversations" empty={empty}>
@@ -70,8 +86,9 @@ function Person({ name: person }: { name: string }): VNode {
 
 function ConversationTabs({ person, current, items }: { person: string; current: string; items: Conversation[] }) {
   // The newest conversation goes into the address, so that a new message elsewhere cannot switch the view.
+  // So does the person's name, which the hub may have found by another address.
   useEffect(() => {
-    if (current === "") setParameters({ conversation: items[0]?.name });
+    if (current === "") setParameters({ person: items[0]?.last.person ?? person, conversation: items[0]?.name });
   }, [current]);
   const tabs = items.map(({ name, count }) => ({
     name: `${visible(name)} (${formatInteger(count)})`,

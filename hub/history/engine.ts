@@ -4,13 +4,16 @@ import type { Hubs } from "../cluster/hubs.ts";
 import type { Claim } from "../cluster/ownership.ts";
 import { type AllEvents, allEventsOf } from "./follow/all-events.ts";
 import type {
+  Acting,
   Appended,
   AppendOptions,
   Backend,
   Download,
+  ErasureReport,
   Following,
   FollowOptions,
   SqlFormat,
+  UpdateOptions,
   UploadOptions,
 } from "./model/backend.ts";
 import { runBackgroundJobs } from "./files/background.ts";
@@ -70,7 +73,12 @@ export class Engine implements Backend {
     this.#background = runBackgroundJobs(people, flusher, this.#stopping.signal);
   }
 
-  async append(name: string, given: readonly schema.NewMessage[], options: AppendOptions = {}): Promise<Appended> {
+  async append(
+    name: string,
+    given: readonly schema.NewMessage[],
+    options: AppendOptions = {},
+    by: Acting = {},
+  ): Promise<Appended> {
     const messages = checkedMessages(given);
     const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
@@ -78,20 +86,26 @@ export class Engine implements Backend {
       throw invalidArgument(
         "copyTo includes the person whose history already stores the message. List only the other members",
       );
-    return this.#owner.append(this.pseudonymOf(name), { name, messages, idempotencyKey, onConflict });
+    return this.#owner.append(this.pseudonymOf(name), { name, messages, idempotencyKey, onConflict, ...by });
   }
 
-  async update(name: string, id: string, given: schema.MessagePatch): Promise<schema.Message> {
-    const change = { patch: checkedPatch(given), id: checkedName("id", id) };
+  async update(
+    name: string,
+    id: string,
+    given: schema.MessagePatch,
+    options: UpdateOptions = {},
+  ): Promise<schema.Message> {
+    const change = { patch: checkedPatch(given), id: checkedName("id", id), ...options };
     return this.#owner.update(this.pseudonymOf(name), change);
   }
 
-  async delete(name: string, id: string): Promise<void> {
-    await this.#owner.delete(this.pseudonymOf(name), checkedName("id", id));
+  async delete(name: string, id: string, by?: Acting): Promise<void> {
+    await this.#deletions(by).delete(this.pseudonymOf(name), checkedName("id", id));
   }
 
-  async deleteConversation(name: string, conversation: string): Promise<void> {
-    await this.#owner.deleteConversation(this.pseudonymOf(name), checkedName("conversation", conversation));
+  /** Returns the number of messages that a person's token may not delete. */
+  async deleteConversation(name: string, conversation: string, by?: Acting): Promise<number> {
+    return this.#deletions(by).deleteConversation(this.pseudonymOf(name), checkedName("conversation", conversation));
   }
 
   async get(name: string, id: string): Promise<schema.Message | undefined> {
@@ -157,8 +171,8 @@ export class Engine implements Backend {
     return this.transfers.download(checkedName("person", name), checkedName("id", id));
   }
 
-  async deleteFile(name: string, id: string): Promise<void> {
-    await this.#owner.deleteFile(this.pseudonymOf(name), checkedName("id", id));
+  async deleteFile(name: string, id: string, by?: Acting): Promise<void> {
+    await this.#deletions(by).deleteFile(this.pseudonymOf(name), checkedName("id", id));
   }
 
   async *export(name: string): AsyncGenerator<Uint8Array> {
@@ -171,8 +185,10 @@ export class Engine implements Backend {
     return createHmac("sha256", this.secret("imports")).update(name).digest("hex");
   }
 
-  async erase(name: string): Promise<void> {
-    await this.#owner.erase(this.pseudonymOf(name), undefined);
+  async erase(name: string): Promise<ErasureReport> {
+    // An owner of version 0.2.0 reports nothing.
+    const erased: { readonly found?: boolean } = await this.#owner.erase(this.pseudonymOf(name), undefined);
+    return { person: name, found: true, ...erased, others: [] };
   }
 
   /** Writes all waiting changes to Parquet files, and trims the journal. */
@@ -236,6 +252,10 @@ export class Engine implements Backend {
     await this.#people.stop();
     await this.#parts[Symbol.asyncDispose]();
     this.runner.checkNoneLost();
+  }
+
+  #deletions(by: Acting | undefined): Operations["byPerson"] {
+    return by?.isByPerson === true ? this.#owner.byPerson : this.#owner;
   }
 
   pseudonymOf(name: string): string {

@@ -1,10 +1,19 @@
+import { ignore } from "../../common/concurrency.ts";
 import { invalidArgument } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
-import type { AppendOptions, Backend, Download, Following, FollowOptions, UploadOptions } from "./model/backend.ts";
+import type {
+  AppendOptions,
+  Backend,
+  Download,
+  ErasureReport,
+  Following,
+  FollowOptions,
+  UploadOptions,
+} from "./model/backend.ts";
 import type { OpenOptions } from "./model/options.ts";
 import { type ConnectOptions, RemoteBackend } from "./client/remote.ts";
 import type * as schema from "./model/schema.ts";
-import { HistorySession } from "./client/session.ts";
+import { HistorySession, type SessionOptions } from "./client/session.ts";
 import { streamMessage } from "./client/stream.ts";
 import { measuredStream, observed } from "./model/telemetry.ts";
 import type { ImportOptions, ImportReport } from "./transfer/import.ts";
@@ -170,7 +179,7 @@ export class History implements AsyncDisposable {
 
   /** Deletes every message of a conversation. It succeeds for an unknown conversation too. */
   deleteConversation(person: string, conversation: string): Promise<void> {
-    return this.#run("deleteConversation", (backend) => backend.deleteConversation(person, conversation));
+    return this.#run("deleteConversation", (backend) => backend.deleteConversation(person, conversation).then(ignore));
   }
 
   /**
@@ -289,15 +298,23 @@ export class History implements AsyncDisposable {
   import(person: string, path: string, options?: ImportOptions): Promise<ImportReport> {
     return observed(this.#logger, "import", async (tally) => {
       const { importFile } = await import("./transfer/import.ts");
-      const report = await importFile(this.#backend, person, path, options);
+      // An upload under another spelling of an address could start a second history in the middle of the import.
+      const name = /:/.test(person) ? await this.#backend.nameOf?.(person) : undefined;
+      const report = await importFile(this.#backend, name ?? person, path, options);
       tally.rows = report.added;
       return report;
     });
   }
 
-  /** Permanently deletes a person's key, messages and attachments. Copies in other people's histories are kept. */
-  erase(person: string): Promise<void> {
-    return this.#run("erase", (backend) => backend.erase(person));
+  /**
+   * Permanently deletes a person's key, messages and attachments. It succeeds for an unknown person too. With `report`,
+   * it returns whether there was a history, and how much it had.
+   */
+  erase(person: string): Promise<void>;
+  erase(person: string, options: { readonly report: true }): Promise<ErasureReport>;
+  async erase(person: string, options?: { readonly report?: boolean }): Promise<unknown> {
+    const report = await this.#run("erase", (backend) => backend.erase(person));
+    return options?.report === true ? report : undefined;
   }
 
   /** Returns a page of the people who have a history, in no particular order. */
@@ -318,8 +335,8 @@ export class History implements AsyncDisposable {
    * const items = await session.getItems();
    * ```
    */
-  session(person: string, conversation: string): HistorySession {
-    return new HistorySession(this.#backend, person, conversation);
+  session(person: string, conversation: string, options?: SessionOptions): HistorySession {
+    return new HistorySession(this.#backend, person, conversation, options);
   }
 
   /** Writes all waiting changes to Parquet files now. They are durable without this. */

@@ -5,7 +5,14 @@
  */
 export { ConcordError, type ErrorCode } from "../../common/errors.ts";
 export type { Journal, JournalEntry } from "../journal/journal.ts";
-export type { AppendOptions, Download, Following, FollowOptions, UploadOptions } from "./model/backend.ts";
+export type {
+  AppendOptions,
+  Download,
+  ErasureReport,
+  Following,
+  FollowOptions,
+  UploadOptions,
+} from "./model/backend.ts";
 export { History, type SqlOptions } from "./history.ts";
 export { LIMITS } from "./model/limits.ts";
 export type { OpenOptions } from "./model/options.ts";
@@ -26,6 +33,6 @@ export type {
   PersonInfo,
   SqlResult,
 } from "./model/schema.ts";
-export type { HistorySession } from "./client/session.ts";
+export type { HistorySession, SessionOptions } from "./client/session.ts";
 export { type OperationEvent, OPERATIONS } from "./model/telemetry.ts";
 export type { ImportOptions, ImportReport } from "./transfer/import.ts";

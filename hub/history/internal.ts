@@ -24,6 +24,7 @@ export { STORAGE_CODES } from "./model/telemetry.ts";
 export { isDamaged } from "./parquet/files.ts";
 export { firstIndex } from "./parquet/layout.ts";
 export type { Dependents, Removed } from "./partition/dependents.ts";
+export { placeOf } from "./partition/own-messages.ts";
 export type { Person } from "./partition/person.ts";
 export { blocksIn, findByChannelId, findRow, newestRows, rowAt } from "./partition/reads.ts";
 export type { ForPerson } from "./partition/runner.ts";

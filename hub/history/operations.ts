@@ -1,19 +1,20 @@
 import { Stream } from "../cluster/stream.ts";
-import type { AppendOptions, SqlFormat } from "./model/backend.ts";
+import { defineDeletions } from "./deletions.ts";
+import type { Acting, AppendOptions, SqlFormat, UpdateOptions } from "./model/backend.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Flusher } from "./files/flusher.ts";
 import type { Groups } from "./partition/groups.ts";
 import type { MessageInput } from "./model/messages.ts";
 import { listConversations, listMessages } from "./partition/pages.ts";
 import type { People } from "./partition/people.ts";
-import { findRow, lacksConversation, sourceOf } from "./partition/reads.ts";
-import { deleteMatching, erase } from "./files/removal.ts";
+import { findRow, sourceOf } from "./partition/reads.ts";
+import { erase } from "./files/removal.ts";
 import { isLive, messageOf } from "./model/row.ts";
 import type { Runner } from "./partition/runner.ts";
 import type { MessagePatch, SqlQuery } from "./model/schema.ts";
 import type { SqlRunner } from "./sql/runner.ts";
 import { exportArchive } from "./transfer/export.ts";
-import { appendMessages, deleteMessage, updateMessage } from "./partition/writes.ts";
+import { appendMessages, updateMessage } from "./partition/writes.ts";
 
 export interface OperationParts {
   readonly people: People;
@@ -24,7 +25,7 @@ export interface OperationParts {
   readonly transfers: FileTransfers;
 }
 
-interface Append extends AppendOptions {
+interface Append extends AppendOptions, Acting {
   readonly name: string;
   readonly messages: readonly MessageInput[];
 }
@@ -33,25 +34,19 @@ export type Operations = ReturnType<typeof defineOperations>;
 
 /** Defines the part of each operation that runs at the person's owner. The arguments have been validated. */
 export function defineOperations({ people, runner, flusher, groups, sql, transfers }: OperationParts) {
-  const { hubs, attachments } = people.services;
+  const { hubs } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
   return {
     append: runner.defineWrite("append", (person, { name, messages, ...options }: Append) =>
       appendMessages(person, name, messages, options),
     ),
-    update: runner.defineWrite("update", (person, { id, patch }: { id: string; patch: MessagePatch }) =>
-      updateMessage(person, id, patch),
+    update: runner.defineWrite(
+      "update",
+      (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
+        updateMessage(person, id, patch, options),
     ),
-    delete: runner.defineWrite("delete", deleteMessage, { isRepeatable: true }),
-    deleteConversation: runner.defineUse("deleteConversation", async (person, conversation: string) => {
-      const skips = lacksConversation(person, conversation);
-      const startOffset = person.partition.writer.offset;
-      try {
-        await deleteMatching(person, flusher, skips, (row) => row.conversation === conversation && isLive(row));
-      } finally {
-        await runner.finishWrite(person, startOffset, false);
-      }
-    }),
+    ...defineDeletions(runner, flusher, false),
+    byPerson: defineDeletions(runner, flusher, true),
     get: runner.defineRead("get", async (person, id: string) => {
       const row = await findRow(person, id);
       return row !== undefined && isLive(row) ? messageOf(row) : undefined;
@@ -63,12 +58,6 @@ export function defineOperations({ people, runner, flusher, groups, sql, transfe
     ),
     sql: runner.defineUse("sql", (person, { query, format }: { query: SqlQuery; format: SqlFormat }, signal) =>
       sql.query(sourceOf(person), query, format, signal),
-    ),
-    deleteFile: runner.defineUse("deleteFile", (person, id: string) =>
-      person.writing.run(async () => {
-        await attachments.find(person.key, id);
-        await attachments.remove(person.existingKey, id);
-      }),
     ),
     export: runner.define(
       "export",
@@ -90,7 +79,7 @@ export function defineOperations({ people, runner, flusher, groups, sql, transfe
     ),
     erase: runner.defineUse("erase", async (person) => {
       const { cacheKey } = person;
-      await erase(groups, person).finally(() => sql.forget(cacheKey));
+      return erase(groups, person).finally(() => sql.forget(cacheKey));
     }),
     flush: hubs.atOwner("flush", flush, { isRepeatable: true }),
   };

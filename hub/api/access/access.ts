@@ -3,6 +3,9 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { isAuthRejection } from "../../../node/service/access/denials.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
+import type { NameUse, PeopleByName } from "../../delivery/people-by-name.ts";
+import type { Acting } from "../../history/model/backend.ts";
+import { withoutContent } from "../../history/model/messages.ts";
 import type { Message } from "../../history/model/schema.ts";
 import { type Action, Audit } from "./audit.ts";
 import { accountKey, ADMIN_KEY, type Caller, type Permission, personKey, type Verb, VERBS } from "./caller.ts";
@@ -23,6 +26,8 @@ export interface AccessOptions {
   /** The folder of the audit log. Without it, the log goes to standard output. */
   readonly auditDir: string | undefined;
   readonly personIssuer?: PersonIssuer | undefined;
+  /** Resolves addresses. Without it, only exact names find a person. */
+  readonly names?: PeopleByName | undefined;
   /** The hubs that share the rate limits. */
   readonly hubs?: Hubs | undefined;
   /** Requests per minute. 0 or undefined means no limit. */
@@ -44,9 +49,17 @@ export interface Demand extends Omit<Action, "caller"> {
 export interface Admission extends Demand {
   readonly caller: Caller;
   readonly headerToken: string | undefined;
+  /** Other people whom the name in the request may mean, as far as the caller has the permission on them. */
+  readonly others?: readonly string[];
 }
 
 const EVERYBODY: Caller = { readsAll: true, may: () => true };
+const NAME_USES: Readonly<Record<string, NameUse>> = {
+  upload: "upload",
+  createToken: "token",
+  erase: "whole",
+  export: "whole",
+};
 const BEARER = /^bearer +([!-~]+)$/i;
 const tokenOf = (authorization = ""): string | undefined => BEARER.exec(authorization)?.[1];
 
@@ -55,6 +68,7 @@ export class Access {
   readonly isOff: boolean;
   readonly audit: Audit;
   readonly #prefix: string;
+  readonly #names: PeopleByName | undefined;
   readonly #users: Users;
   readonly #personTokens: PersonTokens;
   readonly #rates: Readonly<Record<"person" | "user" | "total", Rate>>;
@@ -64,6 +78,7 @@ export class Access {
     this.isOff = options.auth === "off";
     this.audit = new Audit(options.auditDir, secrets.secret("pseudonyms"), logger);
     this.#prefix = options.prefix;
+    this.#names = options.names;
     this.#users = new Users(options.store, options.prefix);
     this.#personTokens = new PersonTokens(secrets.secret("person-tokens"), options.personIssuer, logger);
     this.#rates = {
@@ -75,7 +90,9 @@ export class Access {
 
   /** Authenticates a request, checks its permission, and counts it against the rate limits. */
   async admit(authorization: string | undefined, demand: Demand): Promise<Admission> {
-    const admission = await this.#authorize({ ...demand, headerToken: tokenOf(authorization) });
+    const request = { ...demand, headerToken: tokenOf(authorization) };
+    const admission = await this.#resolved({ ...request, caller: await this.#identify(request) });
+    this.#require(admission, demand.permission);
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
     if (person !== undefined) await this.#rates.person.count(person);
@@ -100,6 +117,11 @@ export class Access {
     await this.#authorize(admission);
   }
 
+  /** Returns the person whom a name in `copyTo` stands for. */
+  async memberNamed(admission: Admission, person: string): Promise<string> {
+    return (await this.#resolved({ ...admission, person })).person ?? person;
+  }
+
   /** Throws unless the caller may write to the history of every member in a `copyTo`. */
   checkCopies(admission: Admission, members: readonly string[]): void {
     for (const person of new Set(members)) {
@@ -116,12 +138,16 @@ export class Access {
 
   /** Removes the content from a stored message unless the caller may read its person. */
   visible({ caller }: Admission, message: Message): Message {
-    if (caller.may("read", personKey(message.person))) return message;
-    const { id, person, conversation, position, changed, time, status, account, direction, error } = message;
-    const delivery = account === undefined || direction === undefined ? {} : { account, direction };
-    // A channel's description of an error can quote the message.
-    const failure = error === undefined ? {} : { error: { reason: error.reason } };
-    return { id, person, conversation, position, changed, time, status, ...delivery, ...failure };
+    return caller.may("read", personKey(message.person)) ? message : withoutContent(message);
+  }
+
+  /** Runs a change in which a person's token may touch no channel's message, and audits a denial. */
+  async acting<Result>(admission: Admission, change: (by: Acting) => Promise<Result>): Promise<Result> {
+    if (admission.caller.person === undefined) return change({});
+    return change({ isByPerson: true }).catch((error: unknown) => {
+      if (ConcordError.is(error) && error.code === "CONCORD_PERMISSION_DENIED") this.audit.denied(admission, error);
+      throw error;
+    });
   }
 
   /** Issues a person's token with no verb that the caller lacks. The request must match `TokenRequest`. */
@@ -156,6 +182,26 @@ export class Access {
 
   async close(): Promise<void> {
     await Promise.all([this.#users.close(), this.audit.close()]);
+  }
+
+  /**
+   * Replaces an address with the name of its person, if it fits only one and the caller has the permission on them.
+   * Otherwise the name stands for itself, so that a denial reveals nothing.
+   */
+  async #resolved(admission: Admission): Promise<Admission> {
+    const { caller, person, permission, operation } = admission;
+    if (this.#names === undefined || person === undefined || person === caller.person) return admission;
+    const { fits, related } = await this.#names.find(person, NAME_USES[operation] ?? "history");
+    const isPermitted = (name: string): boolean => {
+      if (permission === "admin") return caller.may("read", ADMIN_KEY);
+      if (permission === "token" && caller.person !== undefined) return false;
+      return VERBS.some((verb) => [verb, "token"].includes(permission) && caller.may(verb, personKey(name)));
+    };
+    const [only, another] = fits;
+    if (only === undefined) return admission;
+    if (another === undefined && isPermitted(only))
+      return { ...admission, person: only, others: related.filter(isPermitted) };
+    return { ...admission, others: [...fits, ...related].filter(isPermitted) };
   }
 
   async #authorize(request: Omit<Admission, "caller">): Promise<Admission> {

@@ -9,9 +9,11 @@ import type {
   AppendOptions,
   Backend,
   Download,
+  ErasureReport,
   Following,
   FollowOptions,
   SqlFormat,
+  UpdateOptions,
   UploadOptions,
 } from "../model/backend.ts";
 import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "../model/input.ts";
@@ -40,7 +42,8 @@ export class RemoteBackend implements Backend {
     const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
     const path = pathOf(`${P}/messages`, { person }, { onConflict });
     const key = idempotencyKey === undefined ? randomUUID() : checkedName("idempotencyKey", idempotencyKey);
-    const headers = idempotencyHeader(Buffer.from(key));
+    const isKeyNeeded = idempotencyKey !== undefined || messages.some(({ id }) => id === undefined);
+    const headers = isKeyNeeded ? idempotencyHeader(Buffer.from(key)) : {};
     // A retry finds the messages of a lost attempt stored. Those whose ids come from a fresh key are new all the same.
     const certainlyNew = idempotencyKey === undefined ? messages.filter(({ id }) => id === undefined).length : 0;
     const call = { method: "POST", path, headers, json: { messages }, effect: "repeatable" } as const;
@@ -65,14 +68,20 @@ export class RemoteBackend implements Backend {
     return this.#get(pathOf(`${P}/messages`, { person }, checked("options", schema.ListOptions, options)));
   }
 
-  async update(person: string, id: string, patch: schema.MessagePatch): Promise<schema.Message> {
+  async update(
+    person: string,
+    id: string,
+    patch: schema.MessagePatch,
+    options: UpdateOptions = {},
+  ): Promise<schema.Message> {
     const path = pathOf(`${P}/messages/{id}`, { person, id });
     const json = checkedPatch(patch);
     // Repeating a replacement could undo another client's edit.
     const isRepeatable = Object.keys(json).every(
       (field) => ["status", "offset"].includes(field) || (field === "delta" && "offset" in json),
     );
-    return this.json({ method: "PATCH", path, json, effect: isRepeatable ? "repeatable" : "write" });
+    const headers = options.isMinimal === true ? { prefer: "return=minimal" } : {};
+    return this.json({ method: "PATCH", path, headers, json, effect: isRepeatable ? "repeatable" : "write" });
   }
 
   async delete(person: string, id: string): Promise<void> {
@@ -136,16 +145,35 @@ export class RemoteBackend implements Backend {
     await this.send({ method: "DELETE", path: pathOf(`${P}/files/{id}`, { person, id }), effect: "write" });
   }
 
-  async *export(person: string): AsyncGenerator<Uint8Array> {
-    yield* this.#connection.chunks(await this.#open(pathOf(`${P}/export`, { person })));
+  /** @param onStart - learns whose history the archive has */
+  async *export(person: string, onStart?: (subject: Subject) => void): AsyncGenerator<Uint8Array> {
+    const response = await this.#open(pathOf(`${P}/export`, { person }));
+    onStart?.(subjectOf(person, response));
+    yield* this.#connection.chunks(response);
   }
 
   async importSalt(person: string): Promise<string> {
     return (await this.#get<{ salt: string }>(pathOf(`${P}/import-salt`, { person }))).salt;
   }
 
-  async erase(person: string): Promise<void> {
-    await this.send({ method: "DELETE", path: pathOf(P, { person }), effect: "write" });
+  async nameOf(person: string): Promise<string> {
+    const call = { method: "GET", path: pathOf(`${P}/import-salt`, { person }), effect: "read" } as const;
+    return this.#connection.call(call, async (response) => {
+      await this.#connection.bytes(response);
+      return subjectOf(person, response).person;
+    });
+  }
+
+  async erase(person: string): Promise<ErasureReport> {
+    return this.#connection.call(
+      { method: "DELETE", path: pathOf(P, { person }), effect: "write" },
+      async (response) => {
+        await this.#connection.bytes(response);
+        const { "concord-erased-messages": messages, "concord-erased-files": files } = response.headers;
+        const counts = messages !== undefined && { messages: Number(messages), files: Number(files) };
+        return { ...subjectOf(person, response), ...counts };
+      },
+    );
   }
 
   async people(options: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
@@ -231,6 +259,18 @@ export class RemoteBackend implements Backend {
   async #read<Result>(response: IncomingMessage): Promise<Result> {
     return JSON.parse((await this.#connection.bytes(response)).toString()) as Result;
   }
+}
+
+/** The history that a request has reached. */
+export type Subject = Pick<ErasureReport, "person" | "found" | "others">;
+
+function subjectOf(given: string, { headers }: IncomingMessage): Subject {
+  const { "concord-person": person, "concord-found": found, "concord-others": others = "[]" } = headers;
+  return {
+    person: person === undefined ? given : decodeURIComponent(String(person)),
+    found: found !== "false",
+    others: JSON.parse(decodeURIComponent(String(others))) as string[],
+  };
 }
 
 /** Fills in a route. A name that a proxy could change goes into the query, with `-` in the path (node/adr/0035). */

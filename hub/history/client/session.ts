@@ -7,6 +7,17 @@ import type { Message, NewMessage } from "../model/schema.ts";
 const LARGE_ITEM_BYTES = LIMITS.messageBytes / 3;
 const PREVIEW_LENGTH = 500;
 
+export interface SessionOptions {
+  /**
+   * Makes `clearSession` start the session anew without deleting a message. `OpenAIResponsesCompactionSession` needs
+   * this, because it clears its underlying session for each compaction. @default false
+   */
+  readonly keepMessages?: boolean | undefined;
+}
+
+/** A message with this in its `content` is the oldest one of the session. Earlier ones stay in the conversation. */
+const START = { startsSession: true } as const;
+
 /**
  * One conversation as a `Session` of OpenAI's Agents SDK. Each item is a message whose `content` is `{ agentItem }`.
  * The methods are generic so that the class matches the SDK's interface without importing its types.
@@ -15,10 +26,12 @@ export class HistorySession {
   readonly #backend: Backend;
   readonly #person: string;
   readonly #conversation: string;
+  readonly #keepsMessages: boolean;
 
   /** @internal Use `history.session`. */
-  constructor(backend: Backend, person: string, conversation: string) {
+  constructor(backend: Backend, person: string, conversation: string, options?: SessionOptions) {
     this.#backend = backend;
+    this.#keepsMessages = options?.keepMessages === true;
     this.#person = person;
     // Without a name, `list` would return the messages of all conversations.
     this.#conversation = checkedName("conversation", conversation);
@@ -44,10 +57,19 @@ export class HistorySession {
 
   /** Adds the items in order, in as many batches as the limits require. */
   async addItems(items: readonly object[]): Promise<void> {
+    await this.#append(items.map((item) => toMessage(item)));
+  }
+
+  /** Continues the session with a compaction item and what follows it. Without this, the SDK would clear the session. */
+  async replaceHistoryWithCompaction(items: readonly object[]): Promise<void> {
+    await this.#append(items.map((item, at) => toMessage(item, at === 0)));
+  }
+
+  async #append(messages: readonly NewMessage[]): Promise<void> {
     let batch: NewMessage[] = [];
     let batchBytes = 0;
-    for (const item of items) {
-      const message = { conversation: this.#conversation, ...toMessage(item) };
+    for (const each of messages) {
+      const message = { conversation: this.#conversation, ...each };
       const bytes = jsonBytes(message);
       if (batch.length === LIMITS.batchMessages || (batch.length > 0 && batchBytes + bytes > LIMITS.requestBytes / 2)) {
         await this.#backend.append(this.#person, batch);
@@ -68,9 +90,10 @@ export class HistorySession {
     return undefined;
   }
 
-  /** Deletes the conversation. */
-  clearSession(): Promise<void> {
-    return this.#backend.deleteConversation(this.#person, this.#conversation);
+  /** Deletes the conversation, unless the session has the option `keepMessages`. */
+  async clearSession(): Promise<void> {
+    if (this.#keepsMessages) await this.#append([{ role: "system", content: START }]);
+    else await this.#backend.deleteConversation(this.#person, this.#conversation);
   }
 
   async *#newestFirst(expected: number): AsyncGenerator<{ message: Message; item: unknown }> {
@@ -81,6 +104,7 @@ export class HistorySession {
       for (const message of page.items) {
         const item = toItem(message);
         if (item !== undefined) yield { message, item };
+        if ((message.content as Partial<typeof START> | null | undefined)?.startsSession === true) return;
       }
       cursor = page.cursor;
     } while (cursor !== undefined);
@@ -93,7 +117,7 @@ const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(v
  * Converts an item of the SDK to a message. The item's `id` is not used as the message's id, because providers repeat
  * ids.
  */
-function toMessage(item: object): NewMessage {
+function toMessage(item: object, isStart = false): NewMessage {
   const { type, role, content, output, name, arguments: input } = item as Record<string, unknown>;
   const isResult = /_(result|output)$/.test(String(type));
   const isCall = typeof name === "string" && typeof input === "string";
@@ -102,7 +126,7 @@ function toMessage(item: object): NewMessage {
   return {
     role: typeof role === "string" ? role : isResult ? "tool" : type === "reasoning" ? type : "assistant",
     ...(text === "" ? {} : { text }),
-    content: { agentItem: item },
+    content: { agentItem: item, ...(isStart && START) },
   };
 }
 

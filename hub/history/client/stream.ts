@@ -30,7 +30,7 @@ export async function streamMessage(
     try {
       for (let delta = sendable(); delta !== ""; delta = sendable()) {
         state.text = state.text.slice(delta.length);
-        await backend.update(person, id, { delta, offset: state.offset });
+        await backend.update(person, id, { delta, offset: state.offset }, { isMinimal: true });
         state.offset += Buffer.byteLength(delta);
       }
       writing = undefined;

@@ -21,6 +21,30 @@ export interface AppendOptions {
   readonly onConflict?: "reject" | "skip" | undefined;
 }
 
+export interface Acting {
+  /** The caller has a person's token, which must leave the messages of channels as they are. */
+  readonly isByPerson?: boolean | undefined;
+}
+
+export interface UpdateOptions extends Acting {
+  /** The result may lack the content, which would make each delta as large as the whole text. */
+  readonly isMinimal?: boolean | undefined;
+}
+
+/** What an erasure has removed. */
+export interface ErasureReport {
+  /** The name of the history. It differs from the given name if a hub has resolved an address. */
+  readonly person: string;
+  /** False if there was no such history. */
+  readonly found: boolean;
+  /** The number of messages. Hubs of version 0.2.0 report no numbers. */
+  readonly messages?: number;
+  /** The number of attachments. */
+  readonly files?: number;
+  /** Other histories that have the same address. They were not erased. */
+  readonly others: readonly string[];
+}
+
 export interface Appended {
   /** One for each input, in order. For a known id, this is the message as it is now. */
   readonly messages: Message[];
@@ -61,11 +85,11 @@ export interface Backend {
   /** Returns undefined for an unknown or deleted message. */
   get(person: string, id: string): Promise<Message | undefined>;
   list(person: string, options?: ListOptions): Promise<MessagePage>;
-  update(person: string, id: string, patch: MessagePatch): Promise<Message>;
+  update(person: string, id: string, patch: MessagePatch, options?: UpdateOptions): Promise<Message>;
   /** Succeeds for a message that is already deleted, and rejects an unknown one. */
   delete(person: string, id: string): Promise<void>;
   conversations(person: string, options?: PageOptions): Promise<Page<Conversation>>;
-  deleteConversation(person: string, conversation: string): Promise<void>;
+  deleteConversation(person: string, conversation: string): Promise<unknown>;
   follow(person: string, options?: FollowOptions): Following;
   /** Returns the encoded result: the JSON of `SqlResult`, or an Arrow IPC stream. */
   sql(person: string, query: SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array>;
@@ -76,7 +100,9 @@ export interface Backend {
   export(person: string): AsyncIterable<Uint8Array>;
   /** Returns a stable secret for this person, with which an import derives ids from content. */
   importSalt(person: string): Promise<string>;
-  erase(person: string): Promise<void>;
+  /** Returns the history that a write under this name reaches. Only a hub resolves addresses. */
+  nameOf?(person: string): Promise<string>;
+  erase(person: string): Promise<ErasureReport>;
   people(options?: PageOptions): Promise<Page<PersonInfo>>;
   flush(): Promise<void>;
   backup(target: string): Promise<BackupReport>;

@@ -23,7 +23,19 @@ export const DEFAULT_CONVERSATION = "default";
 
 export function newMessage(person: string, id: string, number: number, now: string, input: MessageInput): Message {
   const { conversation = DEFAULT_CONVERSATION, time = now, status = "complete" } = input;
-  return { id, person, conversation, position: number, changed: number, time, status, ...input };
+  const message = { id, person, conversation, position: number, changed: number, time, status, ...input };
+  // A send can get another id than it asked for.
+  message.id = id;
+  return message;
+}
+
+/** Returns the fields that identify a message and its state. */
+export function withoutContent(message: Message): Message {
+  const { id, person, conversation, position, changed, time, status, account, direction, error } = message;
+  const delivery = account === undefined || direction === undefined ? {} : { account, direction };
+  // A channel's description of an error can quote the message.
+  const failure = error === undefined ? {} : { error: { reason: error.reason } };
+  return { id, person, conversation, position, changed, time, status, ...delivery, ...failure };
 }
 
 /** Returns the same text for two inputs that mean the same, whatever the order of their fields. */

@@ -19,7 +19,7 @@ const BY_PERSON = "person:";
 /**
  * Records how a message was added.
  *
- * @param keyId - the id that its idempotency key stands for, if the caller gave an id too
+ * @param keyId - a digest of its idempotency key and content, if the caller gave an id too
  */
 export const markOf = (keyId: string | undefined, isByPerson: boolean): string | undefined =>
   isByPerson ? BY_PERSON + (keyId ?? "") : keyId;

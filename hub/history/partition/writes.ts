@@ -1,12 +1,20 @@
 import { randomUUID } from "node:crypto";
 import { ConcordError } from "../../../common/errors.ts";
-import type { Appended, AppendOptions } from "../model/backend.ts";
+import type { Acting, Appended, AppendOptions, UpdateOptions } from "../model/backend.ts";
 import type { PersonKey } from "../keys/keys.ts";
-import { canonicalText, deletedMessage, type MessageInput, newMessage, patchedMessage } from "../model/messages.ts";
+import {
+  canonicalText,
+  deletedMessage,
+  type MessageInput,
+  newMessage,
+  patchedMessage,
+  withoutContent,
+} from "../model/messages.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
+import { checkChangeable, checkNoDotSegments, checkNotOfChannel, placeOf } from "./own-messages.ts";
 import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
-import { attachmentsOf, isLive, messageOf, type Row } from "../model/row.ts";
+import { attachmentsOf, isLive, markOf, messageOf, type Row } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
 
 // Checks a write against the history and commits it. The caller holds `person.writing` and waits for durability.
@@ -28,11 +36,12 @@ export async function appendMessages(
   person: Person,
   name: string,
   inputs: readonly MessageInput[],
-  { idempotencyKey, onConflict, accept, isDryRun }: AppendOptions & Sending,
+  { idempotencyKey, onConflict, accept, isDryRun, isByPerson = false }: AppendOptions & Sending & Acting,
 ): Promise<Appended> {
   if (inputs.length === 0) return { messages: [], added: 0 };
   // An unknown person has no attachments. Checking first keeps a rejected request from creating a key.
   const completed = async (given: MessageInput, index: number, newBefore: number): Promise<MessageInput> => {
+    if (isByPerson) await checkNoDotSegments(person, given);
     const input = await withAttachments(person, given);
     return accept === undefined ? input : accept(input, index, newBefore);
   };
@@ -41,35 +50,71 @@ export async function appendMessages(
     if (isDryRun === true) return { messages: [], added: 0 };
   }
   const key = await keyForWriting(person, name);
-  const requests = inputs.map((input, at) => {
-    if (input.id !== undefined) return { input, id: input.id, origin: key.hash(canonicalText(input)) };
-    if (idempotencyKey === undefined) return { input, id: `ms_${randomUUID().replaceAll("-", "")}`, origin: undefined };
-    const id = idOfKey(key, idempotencyKey, at);
-    return { input, id, origin: key.hash(`${inputs.length} ${canonicalText(input)}`) };
-  });
-  const repeatable = requests.flatMap(({ id, origin }) => (origin === undefined ? [] : id));
+  const requests = inputs.map((input, at) => ({ input, ...identityOf(key, input, idempotencyKey, at, inputs.length) }));
+  const repeatable = requests.flatMap(({ input, keyed }) =>
+    [input.id, keyed?.id, keyed?.tag].flatMap((id) => id ?? []),
+  );
   const rows = repeatable.length === 0 ? new Map<string, Row>() : await findRows(person, repeatable);
 
-  const fresh = new Map<string, { readonly input: MessageInput; readonly origin: string | undefined }>();
-  for (const [index, { input, id, origin }] of requests.entries()) {
-    const known = rows.get(id) ?? fresh.get(id);
-    if (known === undefined) fresh.set(id, { input: await completed(input, index, fresh.size), origin });
-    else if (known.origin !== origin && onConflict !== "skip") throw conflict(input.id);
+  const ids: string[] = [];
+  const fresh = new Map<string, { readonly input: MessageInput } & Pick<Row, "origin" | "mark">>();
+  for (const [index, { input, id: requested, origin, keyed }] of requests.entries()) {
+    const place = { id: requested, row: rows.get(requested) };
+    const { id, row } = accept === undefined ? place : await placeOf(person, place.id, place.row);
+    const known = row ?? fresh.get(id);
+    if (known !== undefined && known.origin !== origin && onConflict !== "skip") throw conflict(input.id);
+    const stored = known === undefined ? keyed && storedWith(keyed, rows) : row;
+    ids.push(stored?.id ?? id);
+    if (stored !== undefined) rows.set(stored.id, stored);
+    else if (known === undefined) {
+      const mark = markOf(input.id === undefined ? undefined : keyed?.tag, isByPerson);
+      fresh.set(id, { input: await completed(input, index, fresh.size), origin, mark });
+    }
   }
   if (isDryRun === true) return { messages: [], added: 0 };
   const timeMs = Date.now();
   const now = new Date(timeMs).toISOString();
   person.partition.writer.keepTogether();
-  for (const [id, { input, origin }] of fresh) {
+  for (const [id, { input, origin, mark }] of fresh) {
     const message = newMessage(name, id, person.nextChange, now, input);
     const type = accept === undefined ? "stored" : "accepted";
-    rows.set(id, person.commit({ type, message, origin, timeMs, copyTo: message.copyTo }));
+    rows.set(id, person.commit({ type, message, origin, mark, timeMs, copyTo: message.copyTo }));
   }
-  return { messages: requests.flatMap(({ id }) => rows.get(id) ?? []).map(messageOf), added: fresh.size };
+  return { messages: ids.flatMap((id) => rows.get(id) ?? []).map(messageOf), added: fresh.size };
 }
 
 export const idOfKey = (key: PersonKey, idempotencyKey: string, at: number): string =>
   `ms_${key.hash(`id ${at} ${idempotencyKey}`)}`;
+
+/** Identifies a message by its idempotency key and by all of its content except the id, which a retry may renew. */
+interface Keyed {
+  /** The id and the origin that the message has if the caller gave no id. */
+  readonly id: string;
+  readonly origin: string;
+  /** Both together. A message with an id of its own is found under this too. */
+  readonly tag: string;
+}
+
+function identityOf(
+  key: PersonKey,
+  input: MessageInput,
+  idempotencyKey: string | undefined,
+  at: number,
+  count: number,
+): { readonly id: string; readonly origin: string | undefined; readonly keyed: Keyed | undefined } {
+  const { id: given, ...content } = input;
+  let keyed: Keyed | undefined;
+  if (idempotencyKey !== undefined) {
+    const [id, origin] = [idOfKey(key, idempotencyKey, at), key.hash(`${count} ${canonicalText(content)}`)];
+    keyed = { id, origin, tag: `${id}.${origin}` };
+  }
+  if (given !== undefined) return { id: given, origin: key.hash(canonicalText(input)), keyed };
+  return { id: keyed?.id ?? `ms_${randomUUID().replaceAll("-", "")}`, origin: keyed?.origin, keyed };
+}
+
+/** Returns the message that an earlier attempt has added with the same key and content, whatever its id. */
+const storedWith = ({ id, origin, tag }: Keyed, rows: ReadonlyMap<string, Row>): Row | undefined =>
+  rows.get(id)?.origin === origin ? rows.get(id) : rows.get(tag);
 
 /** Completes each reference to an attachment with its name, type and size. */
 async function withAttachments(person: Person, input: MessageInput): Promise<MessageInput> {
@@ -82,22 +127,37 @@ async function withAttachments(person: Person, input: MessageInput): Promise<Mes
   return { ...input, files: await mapInParallel(input.files, complete) };
 }
 
-export async function updateMessage(person: Person, id: string, patch: MessagePatch): Promise<Message> {
+export async function updateMessage(
+  person: Person,
+  id: string,
+  patch: MessagePatch,
+  { isByPerson, isMinimal }: UpdateOptions = {},
+): Promise<Message> {
   const row = await findRow(person, id);
   if (row === undefined || !isLive(row)) throw unknownMessage(id);
-  return messageOf(commitPatch(person, row, patch));
+  if (isByPerson === true) checkChangeable(row);
+  const message = messageOf(commitPatch(person, row, patch));
+  return isMinimal === true ? withoutContent(message) : message;
 }
 
 export function commitPatch(person: Person, row: Row, patch: MessagePatch): Row {
   const timeMs = Date.now();
   const edit = patchedMessage(messageOf(row), patch, person.nextChange, new Date(timeMs).toISOString());
   if (edit === undefined) return row;
-  return person.commit({ type: "updated", ...edit, origin: row.origin, timeMs, copyTo: edit.message.copyTo });
+  return person.commit({
+    type: "updated",
+    ...edit,
+    origin: row.origin,
+    mark: row.mark,
+    timeMs,
+    copyTo: edit.message.copyTo,
+  });
 }
 
-export async function deleteMessage(person: Person, id: string): Promise<void> {
+export async function deleteMessage(person: Person, id: string, isByPerson = false): Promise<void> {
   const row = await findRow(person, id);
   if (row === undefined) throw unknownMessage(id);
+  if (isByPerson) checkNotOfChannel(row, "delete");
   if (isLive(row)) commitDeletion(person, row);
 }
 
@@ -105,7 +165,7 @@ export function commitDeletion(person: Person, row: Row, origin = row.origin): v
   const old = messageOf(row);
   const message = deletedMessage(old, person.nextChange);
   const released = attachmentsOf(old);
-  person.commit({ type: "deleted", message, origin, timeMs: Date.now(), copyTo: old.copyTo, released });
+  person.commit({ type: "deleted", message, origin, mark: row.mark, timeMs: Date.now(), copyTo: old.copyTo, released });
 }
 
 /** Removes the attachments of deleted messages, unless another message has them. It takes `person.writing` itself. */

@@ -1,0 +1,47 @@
+import type { Flusher } from "./files/flusher.ts";
+import { deleteMatching } from "./files/removal.ts";
+import { isLive, type Row } from "./model/row.ts";
+import { channelDenial, checkAttachmentNotOfChannel, isOfChannel } from "./partition/own-messages.ts";
+import { lacksConversation } from "./partition/reads.ts";
+import type { Runner } from "./partition/runner.ts";
+import { deleteMessage } from "./partition/writes.ts";
+
+/**
+ * Defines the deletions that run at a person's owner.
+ *
+ * @param isByPerson - spares the messages of channels. This work has names of its own, so that an older hub refuses it.
+ */
+export function defineDeletions(runner: Runner, flusher: Flusher, isByPerson: boolean) {
+  const suffix = isByPerson ? "ByPerson" : "";
+  return {
+    delete: runner.defineWrite(`delete${suffix}`, (person, id: string) => deleteMessage(person, id, isByPerson), {
+      isRepeatable: true,
+    }),
+    /** Returns the number of messages that were spared. */
+    deleteConversation: runner.defineUse(`deleteConversation${suffix}`, async (person, conversation: string) => {
+      const startOffset = person.partition.writer.offset;
+      let spared = 0;
+      const matches = (row: Row): boolean => {
+        if (row.conversation !== conversation || !isLive(row)) return false;
+        const isSpared = isByPerson && isOfChannel(row);
+        if (isSpared) spared += 1;
+        return !isSpared;
+      };
+      try {
+        const deleted = await deleteMatching(person, flusher, lacksConversation(person, conversation), matches);
+        if (deleted === 0 && spared > 0) throw channelDenial(`The conversation "${conversation}"`, "delete");
+        return spared;
+      } finally {
+        await runner.finishWrite(person, startOffset, false);
+      }
+    }),
+    deleteFile: runner.defineUse(`deleteFile${suffix}`, (person, id: string) =>
+      person.writing.run(async () => {
+        const { attachments } = person.partition.services;
+        await attachments.find(person.key, id);
+        if (isByPerson) await checkAttachmentNotOfChannel(person, id);
+        await attachments.remove(person.existingKey, id);
+      }),
+    ),
+  };
+}
