@@ -17,7 +17,7 @@ import type {
   UploadOptions,
 } from "./model/backend.ts";
 import { runBackgroundJobs } from "./files/background.ts";
-import { backUp } from "./files/backup.ts";
+import { defineBackup } from "./backup/save.ts";
 import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
 import { Flusher } from "./files/flusher.ts";
@@ -49,6 +49,7 @@ export class Engine implements Backend {
   readonly #flusher: Flusher;
   readonly #followers: Followers;
   readonly #owner: Operations;
+  readonly #backUp: (target: string) => Promise<schema.BackupReport>;
   readonly #sql = new SqlRunner();
   readonly #stopping = new AbortController();
   readonly #background: Promise<void>;
@@ -70,6 +71,7 @@ export class Engine implements Backend {
     this.#parts = parts;
     this.#followers = new Followers(people, runner);
     this.#owner = defineOperations({ people, runner, flusher, groups, sql: this.#sql, transfers: this.transfers });
+    this.#backUp = defineBackup(people, runner);
     this.#background = runBackgroundJobs(people, flusher, this.#stopping.signal);
   }
 
@@ -113,11 +115,24 @@ export class Engine implements Backend {
   }
 
   async list(name: string, given: schema.ListOptions = {}): Promise<schema.MessagePage> {
-    return this.#owner.list(this.pseudonymOf(name), checked("options", schema.ListOptions, given));
+    const options = checked("options", schema.ListOptions, given);
+    return this.#owner.list(this.pseudonymOf(name), options) as Promise<schema.MessagePage>;
+  }
+
+  /** Like `list`, but an item can be JSON text, which a server need not parse. */
+  async listJson(name: string, given: schema.ListOptions): ReturnType<Operations["list"]> {
+    return this.#owner.list(this.pseudonymOf(name), { ...checked("options", schema.ListOptions, given), asJson: true });
   }
 
   async conversations(name: string, given: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
-    return this.#owner.conversations(this.pseudonymOf(name), checked("options", schema.PageOptions, given));
+    const options = checked("options", schema.PageOptions, given);
+    return this.#owner.conversations(this.pseudonymOf(name), options) as Promise<schema.Page<schema.Conversation>>;
+  }
+
+  /** Like `conversations`, but an item can be JSON text. */
+  async conversationsJson(name: string, given: schema.PageOptions): ReturnType<Operations["conversations"]> {
+    const options = checked("options", schema.PageOptions, given);
+    return this.#owner.conversations(this.pseudonymOf(name), { ...options, asJson: true });
   }
 
   async people(given: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
@@ -158,9 +173,15 @@ export class Engine implements Backend {
     return this.#people.keyOf(pseudonym);
   }
 
-  async sql(name: string, given: schema.SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
+  async sql(
+    name: string,
+    given: schema.SqlQuery,
+    format: SqlFormat,
+    signal?: AbortSignal,
+    caller?: string,
+  ): Promise<Uint8Array> {
     const query = checked("query", schema.SqlQuery, given);
-    return this.#owner.sql(this.pseudonymOf(name), { query, format }, signal);
+    return this.#owner.sql(this.pseudonymOf(name), { query, format, caller }, signal);
   }
 
   async upload(name: string, content: AsyncIterable<Uint8Array>, given: UploadOptions): Promise<schema.FileInfo> {
@@ -197,8 +218,7 @@ export class Engine implements Backend {
   }
 
   async backup(target: string): Promise<schema.BackupReport> {
-    await Promise.all(this.#people.partitions.map(({ writer }) => writer.durable));
-    return backUp(this.#people, checked("backup", schema.BackupRequest, { target }).target);
+    return this.#backUp(checked("backup", schema.BackupRequest, { target }).target);
   }
 
   /** Returns a stable key that is derived from the history's root key. */

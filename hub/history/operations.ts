@@ -30,6 +30,12 @@ interface Append extends AppendOptions, Acting {
   readonly messages: readonly MessageInput[];
 }
 
+interface Sql {
+  readonly query: SqlQuery;
+  readonly format: SqlFormat;
+  readonly caller: string | undefined;
+}
+
 export type Operations = ReturnType<typeof defineOperations>;
 
 /** Defines the part of each operation that runs at the person's owner. The arguments have been validated. */
@@ -56,8 +62,8 @@ export function defineOperations({ people, runner, flusher, groups, sql, transfe
     describe: runner.defineRead("describe", ({ key, tail }) =>
       Promise.resolve(key === undefined ? [] : [{ name: key.name, changed: tail.changed }]),
     ),
-    sql: runner.defineUse("sql", (person, { query, format }: { query: SqlQuery; format: SqlFormat }, signal) =>
-      sql.query(sourceOf(person), query, format, signal),
+    sql: runner.defineUse("sql", (person, { query, format, caller }: Sql, signal) =>
+      sql.query(sourceOf(person), query, format, signal, caller),
     ),
     export: runner.define(
       "export",

@@ -310,6 +310,9 @@ export const BackupReport = Type.Object({
   people: count("The number of people in the backup."),
   files: count("The number of copied files."),
   bytes: count("The size of the backup."),
+  damagedFiles: Type.Array(Type.String(), {
+    description: "The files of the history that are damaged or missing. The backup has everything else.",
+  }),
 });
 export type BackupReport = Static<typeof BackupReport>;
 

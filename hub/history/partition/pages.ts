@@ -5,7 +5,8 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "./person.ts";
 import { newestRows, tallyAll } from "./reads.ts";
-import { messageOf } from "../model/row.ts";
+import { messageOf, type Row } from "../model/row.ts";
+import { personTurn } from "../model/turns.ts";
 import type {
   Conversation,
   ListOptions,
@@ -17,45 +18,67 @@ import type {
 } from "../model/schema.ts";
 
 export const DEFAULT_LIMIT = 50;
+/** A long page lets other work run after this many bytes. */
+const TURN_BYTES = 256 * 1024;
+
+export interface AsJson {
+  /** Asks for each item as JSON text. A hub of 0.2.0 ignores this. */
+  readonly asJson?: true;
+}
 
 /** Returns a page of a person's messages, newest first. */
-export async function listMessages(person: Person, options: ListOptions): Promise<MessagePage> {
+export async function listMessages(
+  person: Person,
+  options: ListOptions & AsJson,
+): Promise<Page<Message | string> & Pick<MessagePage, "changed">> {
   const { conversation, cursor, limit = DEFAULT_LIMIT, wholeTurns = false } = options;
   const { changed } = person.tail;
-  const items: Message[] = [];
+  const items: (Message | string)[] = [];
+  let last: Pick<Row, "json" | "position"> | undefined;
   let bytes = 0;
-  const isFull = (): boolean =>
+  const isFull = (): boolean => {
+    if (items.length < limit && bytes < LIMITS.pageBytes) return false;
     // Whole turns may exceed the limits of a page, but not without bound in a history that has no turns.
-    wholeTurns && items.at(-1)?.role !== "user"
-      ? items.length >= limit + LIMITS.pageItems || bytes >= 4 * LIMITS.pageBytes
-      : items.length >= limit || bytes >= LIMITS.pageBytes;
+    if (!wholeTurns || items.length >= limit + LIMITS.pageItems || bytes >= 4 * LIMITS.pageBytes) return true;
+    return last !== undefined && messageOf(last).role === "user";
+  };
   try {
     for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation)) {
       if (isFull()) return { items, cursor: String(row.position), changed };
-      const { json } = row;
-      items.push(messageOf({ json }));
+      const { json, position } = row;
+      last = { json, position };
+      items.push(options.asJson ? json : messageOf(last));
+      if ((bytes % TURN_BYTES) + json.length >= TURN_BYTES) await personTurn(person.pseudonym);
       bytes += json.length;
     }
     return { items, changed };
   } catch (error) {
     // The damaged file was read only to see whether more follows, so the next page reports it.
-    if (isDamaged(error) && isFull()) return { items, cursor: String((items.at(-1)?.position ?? 0) - 1), changed };
+    if (isDamaged(error) && isFull()) return { items, cursor: String((last?.position ?? 0) - 1), changed };
     throw error;
   }
 }
 
 /** Lists the conversations with the newest last message first. */
-export async function listConversations(person: Person, options: PageOptions): Promise<Page<Conversation>> {
+export async function listConversations(
+  person: Person,
+  options: PageOptions & AsJson,
+): Promise<Page<Conversation | string>> {
   const { cursor, limit = DEFAULT_LIMIT } = options;
   const upTo = positionOf(cursor);
   const tallies = [...(await tallyAll(person))].filter(([, [, last]]) => last <= upTo);
-  const items: Conversation[] = [];
+  const items: (Conversation | string)[] = [];
   let bytes = 0;
   for (const [name, [count, position]] of tallies.sort(([, [, a]], [, [, b]]) => b - a)) {
     if (items.length >= limit || bytes >= LIMITS.pageBytes) return { items, cursor: String(position) };
+    await personTurn(person.pseudonym);
     // The message at this position may have been deleted since it was counted.
     for await (const { json } of newestRows(person, position, name)) {
-      items.push({ name, count, last: messageOf({ json }) });
+      items.push(
+        options.asJson
+          ? `{"name":${JSON.stringify(name)},"count":${count},"last":${json}}`
+          : { name, count, last: messageOf({ json }) },
+      );
       bytes += json.length;
       break;
     }
