@@ -109,7 +109,7 @@ describe.each(Object.entries(WAYS))("%s", (_, open) => {
     ]);
     await history.erase("live");
     await history.append("live", { text: "again" });
-    expect([await next(), await next()]).toMatchObject([{ type: "person.erased" }, { data: { changed: 1 } }]);
+    expect([await next(), await next()]).toMatchObject([{ type: "person.erased" }, { data: { changed: 6 } }]);
     const waiting = iterator.next();
     await iterator.return?.();
     expect(await waiting).toMatchObject({ done: true });

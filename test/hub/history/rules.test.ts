@@ -212,7 +212,7 @@ describe("order is kept", () => {
     expect(await take(1)).toEqual(["1 message.stored a"]);
     await rig.engine.erase("ann");
     await report(rig.engine, "ann", "new");
-    expect(await take(2)).toEqual(["0 person.erased", "1 message.stored new"]);
+    expect(await take(2)).toEqual(["0 person.erased", "3 message.stored new"]);
   });
 });
 
@@ -442,7 +442,7 @@ describe("an erasure is final", () => {
     await rig.engine.erase("ann");
     await report(rig.engine, "ann", "new");
     await crashAndRestart(rig);
-    expect(await rig.engine.list("ann")).toMatchObject({ changed: 1, items: [{ text: "new" }] });
+    expect(await rig.engine.list("ann")).toMatchObject({ changed: 3, items: [{ text: "new" }] });
   });
 
   test("when a group repeats its copies after a crash", async () => {

@@ -15,7 +15,7 @@ export interface Request {
 }
 
 export class PersonModel {
-  /** The version of a message that each change produced. Change 1 is at index 0. */
+  /** The version of a message that each change produced. The first is at index 0. */
   readonly versions: Message[] = [];
   /** The newest versions by id, in the order of their positions. */
   readonly messages = new Map<string, Message>();
@@ -24,9 +24,19 @@ export class PersonModel {
   /** The appends that can be repeated. */
   readonly requests: Request[] = [];
   exists = false;
+  /** The last number that an erased history of the same name has used. */
+  readonly floor: number;
+
+  constructor(floor = 0) {
+    this.floor = floor;
+  }
 
   get changed(): number {
-    return this.versions.length;
+    return this.versions.at(-1)?.changed ?? 0;
+  }
+
+  get nextChange(): number {
+    return this.floor + this.versions.length + 1;
   }
 
   get live(): Message[] {
@@ -46,7 +56,7 @@ export class Model {
   }
 
   append(person: string, id: string, input: Input): Message {
-    const position = this.of(person).changed + 1;
+    const position = this.of(person).nextChange;
     const defaults = { conversation: "default", status: "complete" } as const;
     return this.#change({ ...defaults, ...input, id, person, position, changed: position }, true);
   }
@@ -75,12 +85,12 @@ export class Model {
 
   erase(person: string): void {
     this.of(person).files.clear();
-    this.#people.delete(person);
+    this.#people.set(person, new PersonModel(this.of(person).nextChange - 1));
   }
 
   #change(version: Message, isNew: boolean): Message {
     const history = this.of(version.person);
-    const message = { ...version, changed: history.changed + 1 };
+    const message = { ...version, changed: history.nextChange };
     history.exists = true;
     history.versions.push(message);
     history.messages.set(message.id, message);
@@ -90,7 +100,7 @@ export class Model {
       const member = this.of(person);
       const old = member.messages.get(message.id);
       if (!isNew && (old === undefined || old.status === "deleted")) continue;
-      this.#change({ ...shared, person, position: old?.position ?? member.changed + 1, group: message.person }, isNew);
+      this.#change({ ...shared, person, position: old?.position ?? member.nextChange, group: message.person }, isNew);
       if (isNew) for (const { id } of message.files ?? []) member.files.set(id!, history.files.get(id!)!);
     }
     return message;

@@ -163,7 +163,7 @@ export class ModelFollower {
     this.#person = person;
     this.#after = after;
     this.#mayOverflow = mayOverflow;
-    this.#view = new Map(person.versions.slice(0, after).map((message) => [message.id, message]));
+    this.#view = new Map(person.versions.filter(({ changed }) => changed <= after).map((message) => [message.id, message]));
   }
 
   disconnect(): void {
@@ -208,8 +208,8 @@ export class ModelFollower {
     assert.ok(type !== "person.erased" && data.changed > this.#after, `${type} ${data.changed} after ${this.#after}`);
     const { liveAfter } = this.#subscription!;
     if (data.changed > liveAfter && !this.#mayOverflow)
-      assert.equal(data.changed, Math.max(this.#after, liveAfter) + 1);
-    const expected = this.#person.versions[data.changed - 1]!;
+      assert.equal(data.changed, Math.max(this.#after, liveAfter, this.#person.floor) + 1);
+    const expected = this.#person.versions[data.changed - this.#person.floor - 1]!;
     if (type === "message.delta") {
       const old = this.#view.get(data.id);
       assert.ok(old, "A delta arrived before its message");

@@ -43,6 +43,11 @@ export class Run implements AsyncDisposable {
   static async start(seed: number, profile: Profile): Promise<Run> {
     const random = new Prng(seed);
     const rig = await Rig.open({ partitions: random.pick([1, 1, 3]), encryption: random.chance(0.7) });
+    // People whose pseudonyms end alike share a floor, which the model does not know.
+    if (new Set(PEOPLE.map((name) => rig.engine.pseudonymOf(name).slice(-4))).size < PEOPLE.length) {
+      await rig[Symbol.asyncDispose]();
+      return Run.start(seed, profile);
+    }
     const delays = random.fork("delays");
     rig.intercept = async (_, perform) => {
       if (delays.chance(0.5)) await (delays.chance(0.1) ? sleep(delays.below(5)) : nextIteration());
@@ -263,8 +268,9 @@ export class Run implements AsyncDisposable {
   }
 
   async #follow(person: string): Promise<void> {
-    const { changed } = this.model.of(person);
-    const follower = this.#follower(person, this.#random.pick([0, changed, this.#random.between(0, changed)]));
+    const { changed, floor } = this.model.of(person);
+    const between = changed === 0 ? 0 : this.#random.between(floor + 1, changed);
+    const follower = this.#follower(person, this.#random.pick([0, changed, between]));
     if (this.#followers.push(follower) > 6) this.#followers.shift()?.disconnect();
     await this.attempt((engine) => follower.read(engine, 0));
   }
