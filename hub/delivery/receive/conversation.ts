@@ -24,6 +24,7 @@ import {
   newestRows,
   newMessage,
   type Person,
+  placeOf,
   type Row,
   rowAt,
 } from "../../history/internal.ts";
@@ -166,8 +167,10 @@ export class Conversation {
   ): Promise<void> {
     const { address, channelId, timeMs } = event;
     const { key = channelId, replyTo } = event as Partial<MessageReceived>;
-    const id = await this.#idFor(address, key);
-    if ((await findRow(this.#person, id)) !== undefined) return;
+    const derived = await this.#idFor(address, key);
+    // A person can know this id in advance, from the `replyTo` of a message that has overtaken this one.
+    const { id, row } = await placeOf(this.#person, derived, await findRow(this.#person, derived));
+    if (row !== undefined) return;
     const time = timeOf(timeMs);
     const input: MessageInput = {
       status: type,
