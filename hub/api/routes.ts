@@ -12,17 +12,9 @@ import { HOOK_ROUTES } from "./hook-routes.ts";
 import { Status } from "./observability/status.ts";
 import { openApiDocument } from "./openapi.ts";
 import { readInteger } from "./parameters.ts";
-import {
-  BYTES,
-  BYTES_TYPE,
-  type CommonExchange,
-  json,
-  JSON_TYPE,
-  type PublicRoute,
-  type Route,
-  route,
-  warn,
-} from "./route.ts";
+import { PROBE_ROUTES, publicRoute } from "./probe-routes.ts";
+import { BYTES, BYTES_TYPE, type CommonExchange, json, JSON_TYPE, type Route, route, warn } from "./route.ts";
+import { callerKey } from "./shares/caller-key.ts";
 
 // The routes of the history and of monitoring, and the table that joins them with those of delivery.
 
@@ -178,9 +170,15 @@ export const ROUTES: readonly Route[] = [
     summary: "Runs one SELECT over the person's messages. Accept chooses between JSON and Arrow",
     body: schema.SqlQuery,
     response: { ...json(schema.SqlResult), [ARROW_TYPE]: BYTES },
-    async handle({ engine, exchange, names, body }) {
+    async handle({ engine, admission, exchange, names, body }) {
       const format = exchange.accepts(JSON_TYPE, ARROW_TYPE) === ARROW_TYPE ? "arrow" : "json";
-      const result = await engine.sql(names.person, body as schema.SqlQuery, format, exchange.signal);
+      const result = await engine.sql(
+        names.person,
+        body as schema.SqlQuery,
+        format,
+        exchange.signal,
+        callerKey(admission.caller),
+      );
       exchange.send(result, format === "arrow" ? ARROW_TYPE : JSON_TYPE);
     },
   }),
@@ -348,37 +346,9 @@ export const ROUTES: readonly Route[] = [
       return access.audited(admission, () => engine.backup(target), { location: target });
     },
   }),
-  ...["livez", "health"].map((id) =>
-    publicRoute(id, `/${id}`, "Responds with 200 while the hub is running", () => ({ status: "ok" })),
-  ),
-  ...["readyz", "ready"].map((id) =>
-    publicRoute(id, `/${id}`, "Responds with 200 while the hub is ready for requests", ({ engine }) => {
-      if (engine.hubs.ownership.isActive) return { status: "ok" };
-      throw new ConcordError("CONCORD_UNHEALTHY", "The hub is starting, stopping or isolated. Use another hub");
-    }),
-  ),
-  {
-    ...publicRoute("metrics", "/metrics", "Returns Prometheus metrics", async ({ observer, exchange }) => {
-      const { text, contentType } = await observer.metrics();
-      exchange.send(text, contentType);
-    }),
-    response: { "text/plain": Type.String() },
-  },
+  ...PROBE_ROUTES,
   publicRoute("openapi", "/openapi.json", "Returns this description", () => (description ??= openApiDocument(ROUTES))),
 ];
-
-function publicRoute(id: string, path: string, summary: string, handle: PublicRoute["handle"]): PublicRoute {
-  return {
-    id,
-    method: "GET",
-    path,
-    permission: "public",
-    priority: "probe",
-    summary,
-    response: json(Type.Object({})),
-    handle,
-  };
-}
 
 function reportFound(exchange: CommonExchange, { others = [] }: Admission, found: boolean): void {
   exchange.setHeader("Concord-Found", String(found));

@@ -102,8 +102,8 @@ export class Access {
   }
 
   /** Checks only the token, for a transport that must read the request to learn what `admit` needs. */
-  async authenticate(authorization: string | undefined, demand: Demand): Promise<void> {
-    await this.#identify({ ...demand, headerToken: tokenOf(authorization) });
+  async authenticate(authorization: string | undefined, demand: Demand): Promise<Caller> {
+    return this.#identify({ ...demand, headerToken: tokenOf(authorization) });
   }
 
   /** Admits the hook of an account whose channel does not sign. Like any hook, it counts against no rate limit. */

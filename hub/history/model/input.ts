@@ -1,6 +1,7 @@
 import type { Static, TObject, TSchema } from "typebox";
 import { firstMismatch, matches } from "../../../common/schema-check.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { DECODED } from "./decoded.ts";
 import { LIMITS } from "./limits.ts";
 import { type FileReference, type Message, MessagePatch, NewMessage, UploadOptions } from "./schema.ts";
 
@@ -173,6 +174,7 @@ class JsonCopier {
   }
 
   #value(value: unknown): unknown {
+    if (typeof value === "object" && value !== null && DECODED.has(value)) return value;
     this.#bytes += 2 + (typeof value === "string" ? Buffer.byteLength(value) : 0);
     if (this.#bytes > LIMITS.requestBytes)
       throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);

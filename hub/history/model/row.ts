@@ -14,20 +14,20 @@ export interface Row {
   readonly json: string;
 }
 
-const BY_PERSON = "person:";
+const BY_PERSON = ":";
 
 /**
  * Records how a message was added.
  *
- * @param keyId - a digest of its idempotency key and content, if the caller gave an id too
+ * @param tag - a digest of its idempotency key and content, if the caller gave an id too
  */
-export const markOf = (keyId: string | undefined, isByPerson: boolean): string | undefined =>
-  isByPerson ? BY_PERSON + (keyId ?? "") : keyId;
+export const markOf = (tag: string | undefined, isByPerson: boolean): string | undefined =>
+  isByPerson ? BY_PERSON + (tag ?? "") : tag;
 
 /** Returns whether a person's token added the message. */
 export const isPersonsOwn = ({ mark }: Pick<Row, "mark">): boolean => mark?.startsWith(BY_PERSON) === true;
 
-/** Returns the ids under which a row is found: its own, and that of its idempotency key. */
+/** Returns the ids under which a row is found: its own, and the tag in its mark. */
 export function idsOf({ id, mark }: Pick<Row, "id" | "mark">): string[] {
   return mark === undefined || mark === BY_PERSON ? [id] : [id, mark.replace(BY_PERSON, "")];
 }

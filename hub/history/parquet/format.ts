@@ -36,10 +36,10 @@ export function footerBytes(end: Buffer): number {
 }
 
 export function readSummary(end: Buffer, name: string, key: KeyObject): Summary {
-  return summaryIn(parquetMetadata(arrayBufferOf(end)), name, key);
+  return new Summary(summaryIn(parquetMetadata(arrayBufferOf(end)), name, key));
 }
 
-function summaryIn({ key_value_metadata: entries }: FileMetaData, name: string, key: KeyObject): Summary {
+function summaryIn({ key_value_metadata: entries }: FileMetaData, name: string, key: KeyObject): SummaryJson {
   const entry = (entryName: string): string => entries?.find((each) => each.key === entryName)?.value ?? "";
   if (Number(entry(FOOTER.format)) > Number(FORMAT))
     throw new ConcordError(
@@ -48,7 +48,7 @@ function summaryIn({ key_value_metadata: entries }: FileMetaData, name: string, 
     );
   const json = decrypt(key, summaryPurpose(name), Buffer.from(entry(FOOTER.summary), "base64"));
   if (json === undefined) throw new Error("its footer was changed or belongs to another file");
-  return new Summary(JSON.parse(json) as SummaryJson);
+  return JSON.parse(json) as SummaryJson;
 }
 
 /** A whole file in memory. Blocks are decoded when they are first read, and messages are decrypted one by one. */
@@ -57,6 +57,7 @@ export class ParquetFile {
   readonly summary: Summary;
   readonly #metadata: FileMetaData;
   readonly #key: KeyObject;
+  readonly #marks: ReadonlyMap<number, string>;
   readonly #blocks: Promise<Row[]>[] = [];
 
   /** Throws an error with the cause if the file is damaged. */
@@ -66,7 +67,9 @@ export class ParquetFile {
     if (file.toString("latin1", at, at + CHECKSUM_DIGITS) !== digits) throw new Error("its checksum does not match");
     this.bytes = arrayBufferOf(file);
     this.#metadata = parquetMetadata(this.bytes);
-    this.summary = summaryIn(this.#metadata, name, key);
+    const summary = summaryIn(this.#metadata, name, key);
+    this.summary = new Summary(summary);
+    this.#marks = new Map(summary.marks);
     this.#key = key;
   }
 
@@ -75,19 +78,19 @@ export class ParquetFile {
   }
 
   async #decode(number: number): Promise<Row[]> {
-    const varying = ["encrypted", "message", "mark"].filter((column) =>
-      this.#metadata.schema.some(({ name }) => name === column),
-    );
+    const isEncrypted = this.#metadata.schema.some(({ name }) => name === "encrypted");
     const rows = await parquetReadObjects({
       file: this.bytes,
       metadata: this.#metadata,
-      columns: ["id", "conversation", "position", "changed", "status", "origin", ...varying],
+      columns: ["id", "conversation", "position", "changed", "status", "origin", isEncrypted ? "encrypted" : "message"],
       rowStart: number * BLOCK_ROWS,
       rowEnd: Math.min((number + 1) * BLOCK_ROWS, this.summary.size.rows),
       utf8: false,
       parsers: { stringFromBytes: textOf, jsonFromBytes: textOf },
     });
-    return (rows as Columns[]).map((columns) => new FileRow(columns, this.#key));
+    return (rows as Columns[]).map(
+      (columns) => new FileRow(columns, this.#marks.get(Number(columns.position)), this.#key),
+    );
   }
 }
 
@@ -95,7 +98,6 @@ interface Columns extends Pick<Row, "id" | "conversation" | "status"> {
   readonly position: bigint;
   readonly changed: bigint;
   readonly origin: string | null | undefined;
-  readonly mark?: string | null;
   readonly encrypted?: Uint8Array;
   readonly message?: string;
 }
@@ -111,14 +113,14 @@ class FileRow implements Row {
   readonly #content: Uint8Array | string;
   readonly #key: KeyObject;
 
-  constructor(columns: Columns, key: KeyObject) {
+  constructor(columns: Columns, mark: string | undefined, key: KeyObject) {
     this.id = columns.id;
     this.conversation = columns.conversation;
     this.position = Number(columns.position);
     this.changed = Number(columns.changed);
     this.status = columns.status;
     this.origin = columns.origin ?? undefined;
-    this.mark = columns.mark ?? undefined;
+    this.mark = mark;
     this.#content = columns.encrypted ?? columns.message ?? "";
     this.#key = key;
   }

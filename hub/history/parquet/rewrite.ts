@@ -1,7 +1,7 @@
 import type { KeyObject } from "node:crypto";
 import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
 import { encrypt } from "../keys/cipher.ts";
-import { idsOf, isLive, messageOf, type Row } from "../model/row.ts";
+import { isLive, messageOf, type Row } from "../model/row.ts";
 import { contentColumns, publicColumns, schemaOf } from "./columns.ts";
 import { checksumOf, CHECKSUM_DIGITS, FOOTER, FORMAT, ParquetFile, summaryPurpose } from "./format.ts";
 import { packed, type Range, type StoredFile, storedFile } from "./layout.ts";
@@ -36,7 +36,7 @@ export async function rewrite(job: Rewrite): Promise<Rewritten> {
   }
   for (const row of job.rows) byPosition.set(row.position, row);
   const rows = [...byPosition.values()]
-    .map(({ id, position, status, origin, mark, json }) => ({ id, position, status, origin, mark, json }))
+    .map(({ position, status, origin, mark, json }) => ({ position, status, origin, mark, json }))
     .filter((row) => isLive(row) || Date.parse(messageOf(row).time) >= job.expiredBeforeMs)
     .sort((a, b) => a.position - b.position);
 
@@ -51,14 +51,11 @@ export async function rewrite(job: Rewrite): Promise<Rewritten> {
   return { files, rows: rows.length, expired: byPosition.size - rows.length };
 }
 
-function encodeFile(
-  name: string,
-  rows: readonly Pick<Row, "id" | "origin" | "mark" | "json">[],
-  job: Rewrite,
-): Uint8Array {
+function encodeFile(name: string, rows: readonly Pick<Row, "origin" | "mark" | "json">[], job: Rewrite): Uint8Array {
   const messages = rows.map(messageOf);
   const bytes = rows.reduce((sum, { json }) => sum + Buffer.byteLength(json), 0);
-  const summary = encrypt(job.key, summaryPurpose(name), JSON.stringify(summarize(messages, bytes, rows.map(idsOf))));
+  const marks = rows.map(({ mark }) => mark);
+  const summary = encrypt(job.key, summaryPurpose(name), JSON.stringify(summarize(messages, bytes, marks)));
   const opaque = { statistics: false, offsetIndex: false, encoding: "PLAIN", codec: "UNCOMPRESSED" } as const;
   const encrypted = (): ColumnSource => ({
     name: "encrypted",
@@ -71,8 +68,6 @@ function encodeFile(
     ...(job.isEncrypted ? [encrypted()] : contentColumns(messages)),
     { name: "origin", type: "STRING", data: rows.map(({ origin }) => origin ?? null), ...opaque },
   ];
-  if (rows.some(({ mark }) => mark !== undefined))
-    columnData.push({ name: "mark", type: "STRING", data: rows.map(({ mark }) => mark ?? null), ...opaque });
   const kvMetadata = [
     { key: FOOTER.format, value: FORMAT },
     { key: FOOTER.summary, value: summary.toString("base64") },

@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import { attachmentsOf, channelIdsOf, isLive, type Row } from "../model/row.ts";
+import { attachmentsOf, channelIdsOf, idsOf, isLive, type Row } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
 import { firstIndex, type Size } from "./layout.ts";
 
@@ -24,6 +24,11 @@ export interface SummaryJson extends Size {
   readonly ids: string;
   /** Indexes the ids that channels gave to messages. Absent if there are none. */
   readonly channelIds?: string | undefined;
+  /**
+   * The position and the mark of each row that has one. They are not a column, because a query over many files fails
+   * unless all have the same columns.
+   */
+  readonly marks?: readonly (readonly [number, string])[] | undefined;
 }
 
 /** An index of a file. It is stored in the footer, so most lookups need only the end of a file. */
@@ -87,10 +92,13 @@ function valuesWith(index: Buffer, entryBytes: number, hash: number): number[] {
 
 export const hashOfId = (id: string): number => crc32(id);
 
-/** @param rowIds - the result of `idsOf` for each message */
-export function summarize(messages: readonly Message[], bytes: number, rowIds: readonly string[][]): SummaryJson {
-  const ids = rowIds.flatMap((all, at) =>
-    all.map((id) => ({ hash: hashOfId(id), value: Math.floor(at / BLOCK_ROWS) })),
+/** @param marks - the mark of each message's row */
+export function summarize(messages: readonly Message[], bytes: number, marks: readonly Row["mark"][]): SummaryJson {
+  const ids = messages.flatMap(({ id }, at) =>
+    idsOf({ id, mark: marks[at] }).map((each) => ({ hash: hashOfId(each), value: Math.floor(at / BLOCK_ROWS) })),
+  );
+  const marked = messages.flatMap(({ position }, at) =>
+    marks[at] === undefined ? [] : [[position, marks[at]] as const],
   );
   const channelIds = messages.flatMap((message) =>
     channelIdsOf(message).map((id) => ({ hash: hashOfId(id), value: message.position })),
@@ -104,6 +112,7 @@ export function summarize(messages: readonly Message[], bytes: number, rowIds: r
     attachments: messages.flatMap((message) => attachmentsOf(message).map((id) => [id, message.position] as const)),
     ids: encodeIndex(ids, ENTRY_BYTES),
     channelIds: channelIds.length === 0 ? undefined : encodeIndex(channelIds, CHANNEL_ENTRY_BYTES),
+    marks: marked.length === 0 ? undefined : marked,
   };
 }
 

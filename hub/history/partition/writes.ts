@@ -16,6 +16,7 @@ import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
 import { attachmentsOf, isLive, markOf, messageOf, type Row } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
+import { personTurn } from "../model/turns.ts";
 
 // Checks a write against the history and commits it. The caller holds `person.writing` and waits for durability.
 
@@ -50,7 +51,13 @@ export async function appendMessages(
     if (isDryRun === true) return { messages: [], added: 0 };
   }
   const key = await keyForWriting(person, name);
-  const requests = inputs.map((input, at) => ({ input, ...identityOf(key, input, idempotencyKey, at, inputs.length) }));
+  // A large batch would otherwise keep every other request waiting.
+  const pause = (): Promise<void> | undefined => (inputs.length > 1 ? personTurn(person.pseudonym) : undefined);
+  const requests: (ReturnType<typeof identityOf> & { readonly input: MessageInput })[] = [];
+  for (const [at, input] of inputs.entries()) {
+    await pause();
+    requests.push({ input, ...identityOf(key, input, idempotencyKey, at, inputs.length) });
+  }
   const repeatable = requests.flatMap(({ input, keyed }) =>
     [input.id, keyed?.id, keyed?.tag].flatMap((id) => id ?? []),
   );
@@ -72,6 +79,7 @@ export async function appendMessages(
     }
   }
   if (isDryRun === true) return { messages: [], added: 0 };
+  await pause();
   const timeMs = Date.now();
   const now = new Date(timeMs).toISOString();
   person.partition.writer.keepTogether();
@@ -80,11 +88,19 @@ export async function appendMessages(
     const type = accept === undefined ? "stored" : "accepted";
     rows.set(id, person.commit({ type, message, origin, mark, timeMs, copyTo: message.copyTo }));
   }
-  return { messages: ids.flatMap((id) => rows.get(id) ?? []).map(messageOf), added: fresh.size };
+  const messages: Message[] = [];
+  for (const row of ids.flatMap((id) => rows.get(id) ?? [])) {
+    await pause();
+    messages.push(messageOf(row));
+  }
+  return { messages, added: fresh.size };
 }
 
 export const idOfKey = (key: PersonKey, idempotencyKey: string, at: number): string =>
   `ms_${key.hash(`id ${at} ${idempotencyKey}`)}`;
+
+/** The characters that a tag takes from each of its two digests. Every tag is stored in the footer of a file. */
+const TAG_HALF = 11;
 
 /** Identifies a message by its idempotency key and by all of its content except the id, which a retry may renew. */
 interface Keyed {
@@ -106,7 +122,7 @@ function identityOf(
   let keyed: Keyed | undefined;
   if (idempotencyKey !== undefined) {
     const [id, origin] = [idOfKey(key, idempotencyKey, at), key.hash(`${count} ${canonicalText(content)}`)];
-    keyed = { id, origin, tag: `${id}.${origin}` };
+    keyed = { id, origin, tag: id.slice(-TAG_HALF) + origin.slice(-TAG_HALF) };
   }
   if (given !== undefined) return { id: given, origin: key.hash(canonicalText(input)), keyed };
   return { id: keyed?.id ?? `ms_${randomUUID().replaceAll("-", "")}`, origin: keyed?.origin, keyed };
