@@ -119,6 +119,7 @@ export async function startHub(
       prefix,
       secrets: engine,
       hubs: engine.hubs,
+      names: delivery.names,
       auditDir,
       personIssuer,
       personRate,
