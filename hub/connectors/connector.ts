@@ -192,9 +192,11 @@ export interface Received {
   readonly events: readonly ChannelEvent[];
   /** These requests are sent once the events are durable, without a queue or a retry. */
   readonly requests?: readonly HttpRequest[] | undefined;
+  /** Translates the next part of a hook that has very many events. The hub serves other requests in between. */
+  readonly more?: (() => Received) | undefined;
 }
 
-export interface Polled extends Received {
+export interface Polled extends Omit<Received, "more"> {
   readonly result: "polled";
   /** Passed to the next poll once the events are durable. */
   readonly after: string;

@@ -9,6 +9,8 @@ import { fieldsOf, idOf, isFields, present } from "./content.ts";
 /** These channels have no rate limit of their own. An account can set one with `perSecond`. */
 export const UNPACED: Limits = { perSecond: 1e6, perSecondInConversation: 1e6, burstInConversation: 1 };
 
+const PART_EVENTS = 1024;
+
 const Id = Type.Union([Type.String({ minLength: 1 }), Type.Integer()]);
 const Text = optional(Type.String());
 
@@ -41,15 +43,23 @@ const withoutNulls = (item: unknown): object =>
 
 export function receivePlain({ json, headers }: Hook): Received {
   if (!isFields(json)) throw new Error("The body is not a JSON object. Send `messages` or `receipts` in one");
-  const delivery = headers["webhook-id"];
-  const eventsOf = ([name, list]: [string, unknown]): ChannelEvent[] => {
-    // Without a `channelId`, the position in the delivery identifies a repeated message.
+  return nextPart(eventsIn(withoutNulls(json), headers["webhook-id"]));
+}
+
+function nextPart(rest: Iterator<ChannelEvent, void>): Received {
+  const events: ChannelEvent[] = [];
+  for (let next = rest.next(); next.done !== true; next = rest.next())
+    if (events.push(next.value) === PART_EVENTS) return { events, more: () => nextPart(rest) };
+  return { events };
+}
+
+function* eventsIn(lists: object, delivery: string | undefined): Generator<ChannelEvent, void> {
+  for (const [name, list] of Object.entries(lists) as [string, unknown][])
     if (name === "messages" && Array.isArray(list))
-      return list.map((item, at) => messageOf(item, delivery && `${delivery}/${at}`));
-    if (name === "receipts" && Array.isArray(list)) return list.map(receiptOf);
-    return [{ kind: "notice", native: { [name]: list } }];
-  };
-  return { events: Object.entries(withoutNulls(json)).flatMap(eventsOf) };
+      // Without a `channelId`, the position in the delivery identifies a repeated message.
+      for (const [at, item] of list.entries()) yield messageOf(item, delivery && `${delivery}/${at}`);
+    else if (name === "receipts" && Array.isArray(list)) for (const item of list) yield receiptOf(item);
+    else yield { kind: "notice", native: { [name]: list } };
 }
 
 function messageOf(native: unknown, position: string | undefined): ChannelEvent {

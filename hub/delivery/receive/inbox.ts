@@ -109,7 +109,14 @@ export class Inbox {
         "CONCORD_TOKEN_INVALID",
         `The signature is missing or wrong. Check that the account "${name}" has the channel's current secret`,
       );
-    const { events, requests } = translated(account, hook);
+    for (let next: Received["more"] = () => connector.receive(hook, account); next !== undefined;) {
+      const part = translated(next, hook);
+      await this.#distribute(account, hook, part);
+      if ((next = part.more) !== undefined) await nextIteration();
+    }
+  }
+
+  async #distribute(account: ActiveAccount, hook: Hook, { events, requests }: Received): Promise<void> {
     const owners = new Map<string | undefined, ActiveAccount | undefined>([[undefined, account]]);
     for (const { accountId } of events)
       if (!owners.has(accountId)) owners.set(accountId, this.#ownerOf(account, accountId, hook));
@@ -310,9 +317,9 @@ function forAccount(event: ChannelEvent, problem?: string): ChannelEvent {
 }
 
 /** Translates an authentic hook into events. If the connector cannot read it, it is kept as a notice. */
-function translated(account: ActiveAccount, hook: Hook): Received {
+function translated(translate: () => Received, hook: Hook): Received {
   try {
-    const received = account.connector.receive(hook, account);
+    const received = translate();
     // The history cannot encode JSON that is nested thousands of levels deep.
     JSON.stringify(received.events);
     return received;
