@@ -13,6 +13,7 @@ interface Parts {
   readonly $defs?: Named;
   readonly $ref?: string;
   readonly properties?: Named;
+  readonly additionalProperties?: unknown;
   readonly items?: Parts;
 }
 
@@ -36,16 +37,25 @@ function visit(schema: Parts, value: unknown, known: Named): Mismatch | undefine
   if (named !== undefined) return visit(named, value, definitions);
   const surface = surfaceCheck(schema);
   if (!surface.Check(value)) {
-    const [first] = surface.Errors(value)[1];
+    const [first] = surface.Errors(withOneUnknownField(schema, value))[1];
     return first && { ...first, fields: Object.keys(schema.properties ?? {}) };
   }
   if (typeof value !== "object" || value === null) return undefined;
-  for (const [name, part] of Object.entries(value)) {
-    const expected = Array.isArray(value) ? schema.items : propertyOf(schema, name);
-    const found = expected && visit(expected, part, definitions);
+  for (const name of Array.isArray(value) ? value.keys() : Object.keys(value)) {
+    const expected = typeof name === "number" ? schema.items : propertyOf(schema, name);
+    const found = expected && visit(expected, Reflect.get(value, name), definitions);
     if (found !== undefined) return { ...found, instancePath: `/${name}${found.instancePath}` };
   }
   return undefined;
+}
+
+/** Only the first error is reported, and describing each of thousands of unknown fields would take seconds. */
+function withOneUnknownField(schema: Parts, value: unknown): unknown {
+  if (schema.additionalProperties !== false || typeof value !== "object" || value === null || Array.isArray(value))
+    return value;
+  let unknown = 0;
+  const names = Object.keys(value).filter((name) => propertyOf(schema, name) !== undefined || (unknown += 1) === 1);
+  return Object.fromEntries(names.map((name) => [name, Reflect.get(value, name)]));
 }
 
 const propertyOf = ({ properties = {} }: Parts, name: string): Parts | undefined =>

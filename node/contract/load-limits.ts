@@ -14,10 +14,11 @@ export const SLOW_RESPONSES_BYTES = 512 * MIB;
 export const RESPONSE_BYTES_LEAST = 128 * MIB;
 
 /**
- * The lowest limit on the fields in a protobuf message, or the values in a JSON body. A put has about four. Every member
- * decodes and checks a write in one step, so twice as many can delay the leader's heartbeats until there is an election.
+ * The lowest limit on the fields in a protobuf message, or the values in a JSON body. A put has about four, so puts of
+ * 18 bytes or more reach the default `--max-request-bytes` first. Each stage of such a request takes up to a quarter of
+ * a second, which must stay well below the election timeout.
  */
-export const FIELDS_LEAST = 65_536;
+export const FIELDS_LEAST = 262_144;
 /** A higher `--max-request-bytes` allows one field for this many bytes. */
 export const BYTES_PER_FIELD = 24;
 /** Each unit of `--max-txn-ops` allows a compare and two operations, with up to eight fields each. */

@@ -1,4 +1,5 @@
 import { invariant } from "../../common/assert.ts";
+import type { DeferredReads } from "./deferred-reads.ts";
 import { ReplyMeter } from "./reply-meter.ts";
 
 /**
@@ -8,10 +9,13 @@ import { ReplyMeter } from "./reply-meter.ts";
 export class Budget {
   /** Counts the rows that the work returns, across all slices. */
   reply: ReplyMeter;
+  /** Takes the long ranges of a write. Undefined for a read. */
+  readonly deferred: DeferredReads | undefined;
   #left = 0;
 
-  constructor(reply = new ReplyMeter()) {
+  constructor(reply = new ReplyMeter(), deferred?: DeferredReads) {
     this.reply = reply;
+    this.deferred = deferred;
   }
 
   /** Returns an unlimited budget, for work that is known to be short. */

@@ -10,6 +10,7 @@ import type {
   RangeOperation,
   TxnOperation,
 } from "../contract/operations.ts";
+import type { PinnedTask } from "./pinned-task.ts";
 import type { AccessCommand, AccessObject } from "./access/objects.ts";
 
 /** An operation that can be served without the log. A txn must be read-only. */
@@ -187,6 +188,8 @@ export type Outcome =
       readonly replayed?: true;
       /** The command was applied, but its reply was too large and lacks rows. Clients never receive such a reply. */
       readonly isIncomplete?: true;
+      /** The reply's long ranges are still empty. This task returns the complete outcome, or must be closed. */
+      readonly deferred?: PinnedTask<Outcome>;
     }
   | {
       readonly ok: false;

@@ -2,7 +2,7 @@ import type { Compare, CompareResult } from "../contract/operations.ts";
 import { unreachable } from "../../common/assert.ts";
 import type { Budget, Sliced } from "./budget.ts";
 import { isSingleKey } from "./key-range.ts";
-import { countRange, rangeVersions } from "./range.ts";
+import { countRange, cursorOf } from "./range.ts";
 import type { Store, View } from "./store.ts";
 import { compareValue } from "./value-order.ts";
 
@@ -19,13 +19,15 @@ export function* evaluateCompare(store: Store, view: View, compare: Compare, bud
     if (budget.spend()) yield;
     return holds(store, store.find(view, compare.key), compare, budget);
   }
-  const versions = yield* rangeVersions(store, view, compare, budget);
-  if (versions.length === 0) return holds(store, 0, compare, budget);
-  for (const version of versions) {
-    if (!holds(store, version, compare, budget)) return false;
+  const cursor = cursorOf(store, view, compare);
+  let isEmpty = true;
+  for (let slot = cursor.next(); slot !== 0; slot = cursor.next()) {
+    const version = store.versionOf(view, slot);
+    if (version !== 0 && !holds(store, version, compare, budget)) return false;
+    isEmpty &&= version === 0;
     if (budget.spend()) yield;
   }
-  return true;
+  return !isEmpty || holds(store, 0, compare, budget);
 }
 
 function holds(store: Store, version: number, compare: Exclude<Compare, { target: "count" }>, budget: Budget): boolean {

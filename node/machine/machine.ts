@@ -8,6 +8,7 @@ import { atOnce, Budget, type Sliced } from "./budget.ts";
 import { ChangeHistory } from "./changes.ts";
 import { isReadOnly, versionOf } from "./command-kind.ts";
 import type { Command, Member, Outcome, RejectionReason, Reply, ReadOperation } from "./commands.ts";
+import { completed, DeferredReads } from "./deferred-reads.ts";
 import { type EndedRow, endedRows, expireRows } from "./expire-rows.ts";
 import { ALL_CLEAN, FrozenStore, hasLargePages, laterEpochs, NOTHING_CLEAN } from "./pages/frozen.ts";
 import { hashTask } from "./hash.ts";
@@ -61,7 +62,8 @@ export class Machine {
   #version = 1;
   #current:
     { readonly context: EntryContext; readonly command: Command; work: Sliced<Outcome> | undefined } | undefined;
-  readonly #budget = new Budget();
+  readonly #deferred = new DeferredReads();
+  readonly #budget = new Budget(undefined, this.#deferred);
   /** Changes up to these epochs are in the checkpoint. */
   #checkpointed = ALL_CLEAN;
   /** A command threw. The previous state remains visible, and nothing more is applied. */
@@ -129,20 +131,17 @@ export class Machine {
       const step = current.work.next();
       if (step.done !== true) return undefined;
       this.#applied(current.context);
-      return step.value.ok && this.#budget.reply.isIncomplete ? { ...step.value, isIncomplete: true } : step.value;
+      return step.value.ok ? this.#deferred.finish(this.#store, step.value, this.#budget.reply) : step.value;
     } catch (error) {
       this.#broken = true;
       throw error;
     }
   }
 
-  /** Runs `start` and `advance` to completion. */
+  /** Runs `start`, `advance` and any deferred reads to completion. */
   apply(context: EntryContext, command: Command): Outcome {
     this.start(context, command);
-    for (;;) {
-      const outcome = this.advance(Number.MAX_SAFE_INTEGER);
-      if (outcome !== undefined) return outcome;
-    }
+    return completed(this);
   }
 
   /** An entry without a command: moves the applied index. */

@@ -2,33 +2,34 @@ import type { Bytes, KeyRange, KeyValue, RangeOperation } from "../contract/oper
 import type { Budget, Sliced } from "./budget.ts";
 import type { Reply } from "./commands.ts";
 import { EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
-import { COLLECTED_BYTES, rowBytes } from "./reply-meter.ts";
-import { sortSlots } from "./tables/slot-sort.ts";
+import { rowBytes } from "./reply-meter.ts";
+import { firstSlots, sortSlots } from "./tables/slot-sort.ts";
 import type { Store, View } from "./store.ts";
 import { countBetween, KeyCursor } from "./tables/tree-node.ts";
 import { ValueOrder } from "./value-order.ts";
 
 export type RangeReply = Extract<Reply, { type: "range" }>;
 
-/** Reads a range from a view. The view's root must not change meanwhile. */
+/** Reads a range from a view, or defers it if it is a long one in a write. The root must not change meanwhile. */
 export function* readRange(store: Store, view: View, operation: RangeOperation, budget: Budget): Sliced<RangeReply> {
   if (budget.reply.skipsRows) return { type: "range", rows: [], count: 0, more: false };
   if (isSingleKey(operation)) return readSingle(store, view, operation, budget);
+  if (budget.deferred !== undefined && scansAllKeys(operation)) return budget.deferred.add(store, view, operation);
   if (operation.countOnly) {
     const count = yield* countRange(store, view, operation, budget);
     return { type: "range", rows: [], count, more: false };
   }
-  const inKeyOrder = isInKeyOrder(operation);
-  const all = !inKeyOrder || hasFilters(operation);
-  // Sorting and filtering need the entire range. Otherwise one key beyond the limit is enough to set `more`.
-  const requested = all || operation.limit <= 0 ? Infinity : operation.limit + 1;
+  // One key beyond the limit is enough to set `more`.
+  const requested = collectsAllKeys(operation) || operation.limit <= 0 ? Infinity : operation.limit + 1;
   const found = yield* collectRange(store, view, operation, requested, budget);
   let { versions } = found;
   if (budget.reply.isIncomplete) return { type: "range", rows: [], count: found.count, more: false };
   if (hasFilters(operation)) versions = versions.filter((version) => passes(store, version, operation));
-  if (!inKeyOrder) {
+  if (!isInKeyOrder(operation)) {
     const isLong = operation.sortTarget === "value" && versions.some((version) => store.versions.isCompressed(version));
-    yield* sortSlots(versions, comparison(store, operation, budget), budget, isLong);
+    const compare = comparison(store, operation, budget);
+    if (operation.limit > 0) versions = yield* firstSlots(versions, operation.limit + 1, compare, budget, isLong);
+    else yield* sortSlots(versions, compare, budget, isLong);
   }
   const more = operation.limit > 0 && versions.length > operation.limit;
   if (more) versions.length = operation.limit;
@@ -76,19 +77,17 @@ function* collectRange(
   requested: number,
   budget: Budget,
 ): Sliced<{ versions: number[]; count: number }> {
-  const end = endOf(range);
-  const cursor = new KeyCursor(view.root, store.keys, range.key);
+  const cursor = cursorOf(store, view, range);
   const versions: number[] = [];
   let count = 0;
   for (let slot = cursor.next(); slot !== 0; slot = cursor.next()) {
-    if (end !== undefined && store.keys.compare(slot, end) >= 0) break;
     const version = store.versionOf(view, slot);
     if (version !== 0) {
       count += 1;
       // A write needs all versions regardless of the meter, so only a read's driver acts on it here.
       if (versions.length < requested) {
         versions.push(version);
-        budget.reply.add(COLLECTED_BYTES);
+        budget.reply.collected(versions.length);
       } else if (view.counted) return { versions, count: countLive(store, view, range) };
     }
     if (budget.spend()) yield;
@@ -103,21 +102,32 @@ export function* countRange(store: Store, view: View, range: KeyRange, budget: B
   return (yield* collectRange(store, view, range, 0, budget)).count;
 }
 
-function countLive(store: Store, view: View, range: KeyRange): number {
+export function countLive(store: Store, view: View, range: KeyRange): number {
   const isLive = (slot: number): boolean => store.versionOf(view, slot) !== 0;
   return countBetween(view.root, store.keys, { start: range.key, end: endOf(range) }, isLive);
+}
+
+/** Walks the key slots of a range that is not a single key. */
+export function cursorOf(store: Store, view: View, range: KeyRange): KeyCursor {
+  return new KeyCursor(view.root, store.keys, range.key, endOf(range));
 }
 
 function endOf(range: KeyRange): Bytes | undefined {
   return isOpenEnd(range.rangeEnd) ? undefined : range.rangeEnd;
 }
 
-/** Whether a range must scan all its keys even if it returns few. Counts exist only for the newest revision. */
-export function passesAllKeys(operation: RangeOperation): boolean {
-  return operation.revision > 0 || (!operation.countOnly && (!isInKeyOrder(operation) || hasFilters(operation)));
+/** Whether a range visits each of its keys. Counts exist only for the newest revision. */
+export function scansAllKeys(operation: RangeOperation): boolean {
+  if (operation.revision > 0) return true;
+  return !operation.countOnly && (operation.limit <= 0 || collectsAllKeys(operation));
 }
 
-export function isInKeyOrder({ sortTarget, sortOrder }: RangeOperation): boolean {
+/** Sorting and filtering need the entire range. */
+export function collectsAllKeys(operation: RangeOperation): boolean {
+  return !isInKeyOrder(operation) || hasFilters(operation);
+}
+
+function isInKeyOrder({ sortTarget, sortOrder }: RangeOperation): boolean {
   return sortTarget === "key" && sortOrder !== "descend";
 }
 

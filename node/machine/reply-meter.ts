@@ -17,6 +17,7 @@ export class ReplyMeter {
   isIncomplete = false;
   /** Nobody will read the reply, so it gets no rows and its ranges are not read. */
   skipsRows = false;
+  #collectedMax = 0;
   readonly #allows: (bytes: number) => boolean;
 
   /** @param allows - decides whether the reply may grow to this size */
@@ -30,6 +31,13 @@ export class ReplyMeter {
     this.bytes += bytes;
     this.isIncomplete ||= !this.#allows(this.bytes);
     return !this.isIncomplete;
+  }
+
+  /** Counts a range's list of `count` keys. Only the longest list counts, because each is dropped before the next. */
+  collected(count: number): void {
+    if (count <= this.#collectedMax) return;
+    this.add(COLLECTED_BYTES * (count - this.#collectedMax));
+    this.#collectedMax = count;
   }
 }
 

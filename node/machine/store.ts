@@ -38,6 +38,8 @@ export interface View {
   /** Values are truncated to this length, and truncated rows report their full length. Never set for a command. */
   readonly valueBytesMax?: number | undefined;
   readonly arena?: ByteArena | undefined;
+  /** Returns a version's expiry, for a view that must not show the current ones. */
+  readonly endOf?: ((version: number) => number) | undefined;
 }
 
 export const ALL_CHANGES = Infinity;
@@ -127,6 +129,11 @@ export class Store {
 
   get isWriting(): boolean {
     return this.#writerEpoch !== 0;
+  }
+
+  /** Number of changes that the active writer has made. */
+  get changeCount(): number {
+    return this.#sub;
   }
 
   get bytes(): number {
@@ -284,7 +291,7 @@ export class Store {
   }
 
   #withTtl(view: View, version: number, row: KeyValue): KeyValue {
-    const endMs = this.#endOf(view, version);
+    const endMs = view.endOf?.(version) ?? this.#endOf(view, version);
     return endMs === 0 ? row : { ...row, ttlMs: Math.max(0, endMs - STAMP_GRAIN_MS - this.nowMs) };
   }
 

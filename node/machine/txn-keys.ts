@@ -9,7 +9,35 @@ import { compareBytes, isOpenEnd, isSingleKey } from "./key-range.ts";
  * checks them in one order only and accepts them.
  */
 export function hasDuplicateKey(txn: TxnOperation): boolean {
-  return collectTouched(txn) === undefined;
+  return mayRepeatKey(txn) && collectTouched(txn) === undefined;
+}
+
+/** Rules out most txns by the hashes of their keys, which is many times faster than sorting the keys at each level. */
+function mayRepeatKey(txn: TxnOperation): boolean {
+  const hashes: number[] = [];
+  if (!pushHashes(txn, hashes)) return true;
+  return hashes.length > 1 && new Float64Array(hashes).sort().some((hash, at, sorted) => hash === sorted[at + 1]);
+}
+
+/** Returns false if the operation deletes a range, which no hash can stand for. */
+function pushHashes(operation: Operation, hashes: number[]): boolean {
+  if (operation.type === "txn") {
+    const push = (inner: Operation): boolean => pushHashes(inner, hashes);
+    return operation.success.every(push) && operation.failure.every(push);
+  }
+  if (operation.type === "delete" && !isSingleKey(operation)) return false;
+  if (operation.type !== "range" && operation.type !== "touch") hashes.push(hashOf(operation.key));
+  return true;
+}
+
+/** Joins two multiplicative hashes to 53 bits, so that different keys rarely collide even in the largest txn. */
+function hashOf(key: Bytes): number {
+  let [low, high] = [key.length, 1];
+  for (const byte of key) {
+    low = Math.imul(low ^ byte, 0x01000193);
+    high = Math.imul(high + byte + (low >>> 16), 0x9e3779b1);
+  }
+  return (high >>> 11) * 2 ** 32 + (low >>> 0);
 }
 
 interface Touched {
@@ -40,6 +68,7 @@ function collectTouched(txn: TxnOperation): Touched | undefined {
   const success = collectBranch(txn.success);
   const failure = success === undefined ? undefined : collectBranch(txn.failure);
   if (success === undefined || failure === undefined) return undefined;
+  if (txn.failure.length === 0) return success;
   return {
     puts: dropRepeated([...success.puts, ...failure.puts].sort(compareBytes)),
     deletes: joinIntervals([...success.deletes, ...failure.deletes].sort(byStart)),

@@ -1,4 +1,4 @@
-import type { AddOperation, Bytes, KeyRange, Operation, PutOperation } from "../contract/operations.ts";
+import type { AddOperation, Bytes, KeyRange, Operation, PutOperation, RangeOperation } from "../contract/operations.ts";
 import { NO_USAGE, plus, type Usage } from "./access/ledger.ts";
 import { growthBy } from "./access/tenant-limits.ts";
 import type { Budget, Sliced } from "./budget.ts";
@@ -10,22 +10,22 @@ import { isRecorded } from "./idempotent.ts";
 import { compareBytes, EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import type { Idempotency } from "./machine-types.ts";
 import { PinnedTask } from "./pinned-task.ts";
-import { isInKeyOrder, passesAllKeys } from "./range.ts";
-import { replyBytesMax, ROW_BYTES, rowBytes } from "./reply-meter.ts";
+import { collectsAllKeys, countLive, cursorOf, scansAllKeys } from "./range.ts";
+import { replyBytesMax, ReplyMeter, ROW_BYTES, rowBytes } from "./reply-meter.ts";
 import { VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import type { Store, View } from "./store.ts";
 import { KeyCursor } from "./tables/tree-node.ts";
 
-/** Keys that a write may visit in addition to its passes over the whole store. They take about a quarter of a second. */
+/** Keys that a write may visit in addition to its passes over the whole store. */
 export const REPEATED_VISITS_MAX = 2_000_000;
+/** A write may scan the whole store this often. */
+export const STORE_PASSES_MAX = 16;
 /** Sorting a key takes about as long as scanning this many. */
-export const SORTED_VISITS = 8;
-/** A write may scan the whole store this often, which allows it to sort every key twice. */
-export const STORE_PASSES_MAX = 2 * SORTED_VISITS;
+const SORTED_VISITS = 8;
 
 /** The estimated cost of applying a write, along its most expensive branches. */
 export interface WriteCost {
-  /** Number of keys that its ranges scan. All later writes wait for the scan. */
+  /** Number of keys that it scans while all later writes wait. Deferred ranges do not count. */
   readonly visits: number;
   readonly replyBytes: number;
 }
@@ -124,6 +124,8 @@ class Estimate {
   readonly #view: View;
   readonly #budget: Budget;
   readonly #max: WriteCost;
+  /** Counts the memory of the lists of keys that ranges sort or filter. */
+  readonly #lists = new ReplyMeter();
   /** The write's own puts by key, which its reads can return, each with the bytes of all rows up to it. */
   readonly #puts: readonly { readonly key: Bytes; readonly bytesUpTo: number }[];
 
@@ -149,14 +151,8 @@ class Estimate {
         return operation.previous ? yield* this.#stored({ key: operation.key, rangeEnd: EMPTY }, Infinity) : FREE;
       case "delete":
         return yield* this.#stored(operation, operation.previous ? Infinity : 0);
-      case "range": {
-        const { countOnly, limit, keysOnly } = operation;
-        const rows = countOnly ? 0 : limit > 0 ? limit : Infinity;
-        const own = this.#own(operation);
-        const stored = yield* this.#stored(operation, rows, keysOnly ? 0 : Infinity, !passesAllKeys(operation));
-        const cost = sum(stored, countOnly || keysOnly ? { visits: own.visits, replyBytes: 0 } : own);
-        return isInKeyOrder(operation) ? cost : { ...cost, visits: SORTED_VISITS * cost.visits };
-      }
+      case "range":
+        return yield* this.#range(operation);
       case "txn": {
         const compares = yield* this.#all(operation.compares, (compare) =>
           this.#stored(compare, 0, 0, compare.target === "count"),
@@ -169,6 +165,18 @@ class Estimate {
       default:
         return FREE;
     }
+  }
+
+  *#range(range: RangeOperation): Sliced<WriteCost> {
+    const { countOnly, limit, keysOnly } = range;
+    const rows = countOnly ? 0 : limit > 0 ? limit : Infinity;
+    const own = this.#own(range);
+    const stored = yield* this.#stored(range, rows, keysOnly ? 0 : Infinity, true);
+    const cost = sum(stored, countOnly || keysOnly ? { visits: own.visits, replyBytes: 0 } : own);
+    if (isSingleKey(range) || !scansAllKeys(range)) return cost;
+    const before = this.#lists.bytes;
+    if (!countOnly && collectsAllKeys(range)) this.#lists.collected(countLive(this.#store, this.#view, range));
+    return { visits: 0, replyBytes: cost.replyBytes + this.#lists.bytes - before };
   }
 
   *#all<T>(parts: readonly T[], costOf: (part: T) => Sliced<WriteCost>): Sliced<WriteCost> {
@@ -185,10 +193,10 @@ class Estimate {
     const store = this.#store;
     const view = this.#view;
     const isSingle = isSingleKey(range);
-    const cursor = new KeyCursor(view.root, store.keys, range.key);
+    const cursor = isSingle ? new KeyCursor(view.root, store.keys, range.key) : cursorOf(store, view, range);
     let [visits, rows, replyBytes] = [0, 0, 0];
     for (let slot = cursor.next(); slot !== 0; slot = cursor.next()) {
-      if (isSingle ? store.keys.compare(slot, range.key) > 0 : this.#isAfter(slot, range)) break;
+      if (isSingle && store.keys.compare(slot, range.key) > 0) break;
       if (stopsEarly && rows >= rowsMax) break;
       visits += 1;
       const version = rows < rowsMax ? store.versionOf(view, slot) : 0;
@@ -199,10 +207,6 @@ class Estimate {
       if (this.#budget.spend()) yield;
     }
     return { visits, replyBytes };
-  }
-
-  #isAfter(slot: number, { rangeEnd }: KeyRange): boolean {
-    return !isOpenEnd(rangeEnd) && this.#store.keys.compare(slot, rangeEnd) >= 0;
   }
 
   #own(range: KeyRange): WriteCost {

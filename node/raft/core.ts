@@ -86,7 +86,7 @@ export class RaftCore {
     const { leadership } = state;
     switch (input.type) {
       case "tick":
-        this.#tick();
+        this.#tick(input.missed ?? 0);
         return;
       case "message":
         this.#receive(input.from, input.message);
@@ -259,11 +259,11 @@ export class RaftCore {
     invariant(!durable || this.#state.hardStateIsDurable(), "Hard state is neither durable nor being persisted");
   }
 
-  #tick(): void {
+  #tick(missed: number): void {
     const state = this.#state;
     state.now += 1;
     if (state.leadership !== undefined) {
-      tickLeader(state, state.leadership);
+      tickLeader(state, state.leadership, missed);
       return;
     }
     for (const context of state.forwarded.takeExpired(state.now))

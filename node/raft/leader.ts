@@ -72,7 +72,7 @@ export function stepLeader(state: CoreState, from: MemberId, message: Message): 
   }
 }
 
-export function tickLeader(state: CoreState, leadership: Leadership): void {
+export function tickLeader(state: CoreState, leadership: Leadership, missed: number): void {
   const { electionTimeoutTicks, heartbeatTicks } = state.options;
   if (state.now - leadership.since >= electionTimeoutTicks && !hasActiveQuorum(state, leadership)) {
     // CheckQuorum: another member may be leader by now, so step down and let clients find it.
@@ -82,7 +82,8 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
   for (const [id, progress] of leadership.peers) tickPeer(state, leadership, id, progress);
   for (const read of leadership.reads.takeExpired(state.now)) failRead(state, read);
   if (leadership.transferee !== NONE && state.now >= leadership.transferDeadline) leadership.transferee = NONE;
-  state.heartbeatElapsed += 1;
+  // The followers' clocks keep running while the leader is busy.
+  state.heartbeatElapsed += 1 + missed;
   if (state.heartbeatElapsed >= heartbeatTicks) {
     state.heartbeatElapsed = 0;
     // All peers compete again, because another one may be faster by now.

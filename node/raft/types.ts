@@ -183,7 +183,8 @@ export interface Outgoing {
 
 /** An event that drives the core. */
 export type Input =
-  | { readonly type: "tick" }
+  /** `missed` counts the ticks that a busy process skipped before this one. They bring only heartbeats forward. */
+  | { readonly type: "tick"; readonly missed?: number }
   | { readonly type: "message"; readonly from: MemberId; readonly message: Message }
   /** The group of the `ready()` with this number, and all before it, are durable. */
   | { readonly type: "persisted"; readonly ready: number }

@@ -168,7 +168,9 @@ function responseTooLarge(bytesMax: number): ConcordError {
 }
 
 function tooManyVisits(visitsMax: number): ConcordError {
-  return tooLarge(`The transaction's ranges cover more than ${visitsMax} keys in total; use fewer or narrower ranges`);
+  return tooLarge(
+    `The transaction's compares and deletes cover more than ${visitsMax} keys in total; use fewer or narrower ranges`,
+  );
 }
 
 function tooLarge(message: string): ConcordError {

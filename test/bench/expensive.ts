@@ -7,16 +7,18 @@ import { parseArgs } from "node:util";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { type Api, APIS, joined, list, nested, post, type Result } from "../support/expensive-requests.ts";
-import { sender, sendGrpc, times, txn, withWrite } from "../support/expensive-requests.ts";
+import { sender, sendGrpc, times, txn, withCompares, withWrite } from "../support/expensive-requests.ts";
 import { get, put } from "../support/session-tester.ts";
 
 /**
  * Sends the most expensive requests of each API to the leader of three members, four at a time, while another client
  * writes and reads. With `--cgroup DIRECTORY`, each member runs in a new memory cgroup of 512 MiB below that one.
- * The exit status is 1 if a figure misses its goal.
+ * It ends with the table of docs/operate/performance.md. The exit status is 1 if a figure misses its goal.
  */
 const AT_ONCE = 4;
 const WAIT_MS_MAX = 250;
+/** All writes share one log, so a write waits until the bulk writes ahead of it are replicated and applied. */
+const BULK_WAIT_MS_MAX = 2000;
 const MEMORY_BYTES = 512 * 2 ** 20;
 const KEYS = 50_000;
 const VALUE_BYTES = 1_400_000;
@@ -25,32 +27,26 @@ interface EtcdResponse {
   readonly header: { readonly revision: string; readonly raft_term: string };
 }
 
+interface Measured {
+  readonly api: Api;
+  readonly name: string;
+  readonly waitMs: number;
+  readonly peakBytes: number;
+  readonly elections: number;
+}
+
 type Case = (api: Api, url: string) => (() => Promise<Result>) | undefined;
+
+const puts = (widths: readonly number[]) => nested(widths, (at) => put(`many/${at}`, "v"));
+const MOST_PUTS = "most puts";
 
 const CASES: Readonly<Record<string, Case>> = {
   "1.4 MB of tiny reads": (api, url) => {
-    const widths = api === "gRPC" ? [21, 21, 21, 21] : [36, 36, 36];
-    return api === "session"
-      ? sender(
-          api,
-          url,
-          nested([90, 90], () => get("k")),
-          28,
-        )
-      : sender(
-          api,
-          url,
-          nested(widths, () => get("k")),
-        );
+    const widths = { gRPC: [21, 21, 21, 21], gateway: [36, 36, 36], REST: [36, 36, 36], session: [90, 90] }[api];
+    const reads = nested(widths, () => get("k"));
+    return sender(api, url, reads, api === "session" ? 28 : 1);
   },
-  "most puts": (api, url) => {
-    const widths = { gRPC: [25, 25, 25], gateway: [25, 25, 25], REST: [25, 25, 25], session: [90, 90] }[api];
-    return sender(
-      api,
-      url,
-      nested(widths, (at) => put(`many/${at}`, "v")),
-    );
-  },
+  "thousands of puts": (api, url) => sender(api, url, puts(api === "session" ? [90, 90] : [25, 25, 25])),
   "4,096 reads of 1.4 MB": (api, url) =>
     sender(
       api,
@@ -73,8 +69,9 @@ const CASES: Readonly<Record<string, Case>> = {
     ),
   "a write with most keys": (api, url) =>
     sender(api, url, withWrite(nested(api === "REST" ? [118] : [2], () => list("small/")))),
-  "a write with most sorting": (api, url) =>
-    sender(api, url, withWrite(nested([6], () => list("small/", { sortTarget: "value", limit: 1 })))),
+  "a write with 30 sorts": (api, url) =>
+    sender(api, url, withWrite(nested([30], () => list("small/", { sortTarget: "value", limit: 1 })))),
+  "a write with most compares": (api, url) => sender(api, url, withCompares("small/", 56)),
   "100 reads of 1.4 MB at once": (api, url) => sender(api, url, txn([get("large")]), 100),
   "100 gzip messages of 2 MB": (api, url) => {
     const unknownFields = Buffer.alloc(2_000_000, Buffer.of(0x78, 0));
@@ -87,7 +84,10 @@ const CASES: Readonly<Record<string, Case>> = {
 };
 
 /** Each of these gets a new cluster, because a member keeps the memory that its values took. */
-const STORING_CASES: Readonly<Record<string, Case>> = {
+const BULK_CASES: Readonly<Record<string, Case>> = {
+  // REST reaches the limit on bytes first, and a session has a limit on operations.
+  [MOST_PUTS]: (api, url) =>
+    api === "session" ? undefined : sender(api, url, puts([api === "REST" ? 30 : 40, 40, 40])),
   "25 puts of 1 MB to one key": (api, url) => {
     const send = sender(api, url, txn([put("many/one", randomBytes(1_000_000))]));
     // The puts are sequential, so that none is rejected and the history reaches 100 MB.
@@ -108,7 +108,7 @@ if (isMainThread) await main();
 else {
   // The load has a thread of its own, so that encoding and decoding it do not delay the client that is measured.
   const { name, api, url } = workerData as { name: string; api: Api; url: string };
-  const send = (CASES[name] ?? STORING_CASES[name]!)(api, url);
+  const send = (CASES[name] ?? BULK_CASES[name]!)(api, url);
   parentPort!.postMessage(send !== undefined);
   if (send !== undefined) parentPort!.postMessage(joined(await Promise.all(times(AT_ONCE, send))));
 }
@@ -116,22 +116,45 @@ else {
 async function main(): Promise<void> {
   const { values } = parseArgs({ options: { cgroup: { type: "string" }, only: { type: "string", default: "" } } });
   const only = new RegExp(values.only);
-  const groups = [Object.keys(CASES), ...Object.keys(STORING_CASES).map((name) => [name])];
+  const groups = [Object.keys(CASES), ...Object.keys(BULK_CASES).map((name) => [name])];
+  const all: Measured[] = [];
   for (const api of APIS)
     for (const group of groups) {
       const names = group.filter((name) => only.test(`${api} ${name}`));
-      if (names.length > 0) await measureAll(api, names, values.cgroup);
+      if (names.length > 0) all.push(...(await measureAll(api, names, values.cgroup)));
     }
+  printTable(all);
 }
 
-async function measureAll(api: Api, names: readonly string[], cgroup: string | undefined): Promise<void> {
+function printTable(all: readonly Measured[]): void {
+  const worst = (some: readonly Measured[], figure: (each: Measured) => number, unit: string): string =>
+    some.length === 0 ? "-" : `${Math.round(Math.max(...some.map(figure))).toLocaleString("en")}${unit}`;
+  console.log("\n| API | Requests | Largest transaction | 100 MB burst | Peak memory | Elections |");
+  console.log(`|${" --- |".repeat(6)}`);
+  for (const api of APIS) {
+    const own = all.filter((each) => each.api === api);
+    const columnOf = ({ name }: Measured): number => (name in CASES ? 0 : name === MOST_PUTS ? 1 : 2);
+    const waits = times(3, (column) => own.filter((each) => columnOf(each) === column)).map((some) =>
+      worst(some, ({ waitMs }) => waitMs, " ms"),
+    );
+    const rest = [
+      worst(own, ({ peakBytes }) => peakBytes / 2 ** 20, " MiB"),
+      worst(own, ({ elections }) => elections, ""),
+    ];
+    console.log(`| ${[api, ...waits, ...rest].join(" | ")} |`);
+  }
+}
+
+async function measureAll(api: Api, names: readonly string[], cgroup: string | undefined): Promise<Measured[]> {
   const cluster = await ProcessCluster.start(3);
   const groups: string[] = [];
   try {
     await cluster.healthy();
     if (cgroup !== undefined) await confine(cluster, cgroup, groups);
     await fill((await cluster.leader()).clientUrl);
-    for (const name of names) await measure(cluster, api, name);
+    const all: (Measured | undefined)[] = [];
+    for (const name of names) all.push(await measure(cluster, api, name));
+    return all.filter((each) => each !== undefined);
   } finally {
     await cluster.stop();
     for (const group of groups) rmdirSync(group);
@@ -166,7 +189,7 @@ async function fill(url: string): Promise<void> {
   }
 }
 
-async function measure(cluster: ProcessCluster, api: Api, name: string): Promise<void> {
+async function measure(cluster: ProcessCluster, api: Api, name: string): Promise<Measured | undefined> {
   const url = (await cluster.leader()).clientUrl;
   const pids = cluster.members.map((member) => cluster.processOf(member).pid ?? 0);
   const before = await etcd(url, "maintenance/status");
@@ -174,7 +197,7 @@ async function measure(cluster: ProcessCluster, api: Api, name: string): Promise
   let result: Result | undefined;
   worker.on("message", (message: Result | boolean) => typeof message === "object" && (result = message));
   const [applies] = (await once(worker, "message")) as [boolean];
-  if (!applies) return;
+  if (!applies) return undefined;
   for (const pid of pids) writeFileSync(`/proc/${pid}/clear_refs`, "5");
   let waitMs = 0;
   for (let round = 0; result === undefined; round += 1) {
@@ -188,7 +211,7 @@ async function measure(cluster: ProcessCluster, api: Api, name: string): Promise
   const peak = Math.max(...pids.map(peakBytesOf));
   const after = await etcd(url, "maintenance/status");
   const elections = Number(after.header.raft_term) - Number(before.header.raft_term);
-  const isMissed = waitMs > WAIT_MS_MAX || peak > MEMORY_BYTES || elections > 0;
+  const isMissed = waitMs > (name in CASES ? WAIT_MS_MAX : BULK_WAIT_MS_MAX) || peak > MEMORY_BYTES || elections > 0;
   if (isMissed) process.exitCode = 1;
   const figures = `${waitMs.toFixed(0).padStart(4)} ms ${(peak / 2 ** 20).toFixed(0).padStart(4)} MiB  ${elections} elections`;
   const outcome = result.outcome === "ok" ? `ok, ${(result.bytes / 1e6).toFixed(0)} MB` : result.outcome.slice(0, 70);
@@ -197,6 +220,7 @@ async function measure(cluster: ProcessCluster, api: Api, name: string): Promise
   await etcd(url, "kv/deleterange", { key: btoa("many/"), range_end: btoa("many0") });
   await etcd(url, "kv/compaction", { revision: (await etcd(url, "maintenance/status")).header.revision });
   await delay(500);
+  return { api, name, waitMs, peakBytes: peak, elections };
 }
 
 async function etcd(url: string, path: string, body = {}): Promise<EtcdResponse> {

@@ -10,7 +10,19 @@ import type { OperationReply } from "../../node/contract/operations.ts";
 import { encodeServerMessages } from "../support/wire.ts";
 import { encodeResponseInSteps } from "../../node/contract/wire/large-responses.ts";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
-import { APIS, list, nested, sender, sendGrpc, times, txn, withWrite } from "../support/expensive-requests.ts";
+import {
+  APIS,
+  list,
+  nested,
+  post,
+  sender,
+  sendGrpc,
+  times,
+  txn,
+  withCompares,
+  withWrite,
+} from "../support/expensive-requests.ts";
+import { RUNS_SLOW } from "../support/depth.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { get, put, SessionTester, utf8 } from "../support/session-tester.ts";
 
@@ -41,7 +53,16 @@ describe("a member", () => {
       (await sender(api, url, request)()).outcome;
 
     test("rejects a request with too many parts [C85]", async () => {
-      expect(await outcomeOf(nested([29, 29, 29], () => get("k")))).toMatch(/more than (65536 fields|8192 operations)/);
+      // In JSON, only a list of empty objects has too many fields before it has too many bytes.
+      const path = { gateway: "/v3/kv/txn", REST: "/api/v1/txn", gRPC: undefined, session: undefined }[api];
+      const { outcome } = await (path === undefined
+        ? sender(
+            api,
+            url,
+            nested([30, 30, 30, 5], () => txn([])),
+          )()
+        : post(url + path, Buffer.from(JSON.stringify({ success: times(270_000, () => ({})) }))));
+      expect(outcome).toMatch(/more than (262144 fields|8192 operations)/);
     });
 
     test("applies thousands of nested puts at one revision", async () => {
@@ -52,7 +73,7 @@ describe("a member", () => {
     });
 
     test("applies a write that sorts a prefix many times", async () => {
-      const sorts = nested([30], () => list("small/", { sortTarget: "value", limit: 1 }));
+      const sorts = nested([20, 20], () => list("small/", { sortTarget: "value", limit: 1 }));
       expect(await outcomeOf(withWrite(sorts))).toBe("ok");
     });
 
@@ -63,10 +84,10 @@ describe("a member", () => {
     test("rejects a write that returns or scans too many keys, and changes nothing", async () => {
       const before = await revision();
       const rereads = txn([put("new", randomBytes(100_000)), nested([40, 40], () => get("new"))]);
-      const sorts = nested([20, 20], () => list("small/", { sortTarget: "value", limit: 1 }));
+      const compares = txn(times(50, () => ({ ...withCompares("small/", 60), success: [] })));
       expect(await outcomeOf(withWrite(nested([60, 60], () => get("large"))))).toMatch(/would exceed/);
       expect(await outcomeOf(rereads)).toMatch(/would exceed/);
-      expect(await outcomeOf(withWrite(sorts))).toMatch(/cover more than \d+ keys in total/);
+      expect(await outcomeOf(withWrite(compares))).toMatch(/cover more than \d+ keys in total/);
       expect(await revision()).toBe(before);
     });
 
@@ -75,6 +96,25 @@ describe("a member", () => {
       expect(outcome).toBe("ok");
       expect(bytes).toBeGreaterThan(27 * LARGE_BYTES);
     });
+  });
+
+  test("applies a later write while it sorts for an earlier one", async () => {
+    const sorts = withWrite(nested([20, 20], () => list("small/", { sortTarget: "value", limit: 1 })));
+    const before = await revision();
+    const id = session.id();
+    session.send({ type: "request", id, request: sorts, settings: {} });
+    let isSorted = false;
+    const sorted = session.take(id, "answer").finally(() => (isSorted = true));
+    const later = await session.response(put("later", "v"));
+    expect([isSorted, later.revision]).toEqual([false, before + 2]);
+    expect((await sorted).revision).toBe(before + 1);
+  });
+
+  test.runIf(RUNS_SLOW)("applies 51,200 puts at one revision", async () => {
+    const puts = nested([32, 40, 40], (at) => put(`most/${at}`, "v"));
+    expect((await sender("gRPC", url, puts)()).outcome).toBe("ok");
+    const remove = { type: "delete", key: utf8("most/"), rangeEnd: utf8("most0"), previous: false } as const;
+    expect((await session.response(remove)).reply).toMatchObject({ deleted: 51_200 });
   });
 
   test("retries reads that were denied memory until all are complete", async () => {
@@ -88,9 +128,9 @@ describe("a member", () => {
   });
 
   test("counts the fields of a compressed message, and of a message in a stream", async () => {
-    const unknownFields = Buffer.alloc(200_000, Buffer.of(0x78, 0));
+    const unknownFields = Buffer.alloc(600_000, Buffer.of(0x78, 0));
     for (const path of ["/etcdserverpb.KV/Range", "/etcdserverpb.Watch/Watch"])
-      expect((await sendGrpc(url, path, unknownFields, { gzip: true })).outcome).toMatch(/more than 65536 fields/);
+      expect((await sendGrpc(url, path, unknownFields, { gzip: true })).outcome).toMatch(/more than 262144 fields/);
   });
 
   test("keeps the order of a session's writes when an earlier one must be estimated first", async () => {

@@ -12,6 +12,8 @@ import {
   type MachineOptions,
   type ReadTask,
 } from "../../node/machine/machine.ts";
+import type { PinnedTask } from "../../node/machine/pinned-task.ts";
+import { completed } from "../../node/machine/deferred-reads.ts";
 import { isPart } from "../../node/machine/pages/page-parts.ts";
 import {
   add as addOf,
@@ -275,7 +277,7 @@ class Pair {
   #frozen: FrozenState | undefined;
   #frozenDirty = false;
   #frozenEnds = new Map<string, number>();
-  #reads: { readonly task: ReadTask; readonly expected: unknown }[] = [];
+  #reads: { readonly task: ReadTask | PinnedTask<Outcome>; readonly expected: unknown }[] = [];
   #index = 0;
   /** The client of each session has received the responses to all writes below this number. */
   readonly #acknowledgedBelow = [10, 10, 10];
@@ -448,7 +450,10 @@ class Pair {
       idempotency === undefined
         ? this.model.apply(command, this.#nowMs)
         : this.model.applyNumbered(command, this.#nowMs, idempotency);
-    expect(plain(outcome)).toEqual(expected);
+    const task = outcome.ok ? outcome.deferred : undefined;
+    // Half of the deferred reads overlap with later steps.
+    if (task !== undefined && this.#index % 2 === 0) this.#reads.push({ task, expected: withoutEnds(expected) });
+    else expect(plain(task === undefined ? outcome : completed(task))).toEqual(expected);
   }
 
   #changes({ from, range, units: slice }: Extract<Step, { do: "changes" }>): void {

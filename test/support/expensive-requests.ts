@@ -39,6 +39,13 @@ export function nested(widths: readonly number[], operation: (at: number) => Ope
 export const list = (prefix: string, flags: object = {}): Operation =>
   get(prefix, { rangeEnd: utf8(`${prefix.slice(0, -1)}0`), ...flags });
 
+/** A write whose compares hold for all keys that begin with `prefix`, `count` times over. */
+export function withCompares(prefix: string, count: number): Txn {
+  const range = { key: utf8(prefix), rangeEnd: utf8(`${prefix.slice(0, -1)}0`) };
+  const compares = times(count, () => ({ ...range, target: "version", result: "greater", operand: 0 }) as const);
+  return { ...txn([put("written", "1")]), compares };
+}
+
 export const withWrite = (reads: Txn): Txn => txn([put("written", "1"), ...reads.success]);
 
 /** Encodes a transaction once, and returns a function that sends it on a connection of its own. */
@@ -59,7 +66,7 @@ export function sender(api: Api, url: string, request: Txn, copies = 1): () => P
   return async () => joined(await Promise.all(times(copies, () => post(url + path, json))));
 }
 
-function etcdTxn({ success }: Txn, bytes: (bytes: Uint8Array) => unknown): object {
+function etcdTxn({ compares, success }: Txn, bytes: (bytes: Uint8Array) => unknown): object {
   const operation = (each: Operation): object => {
     if (each.type === "txn") return { request_txn: etcdTxn(each, bytes) };
     if (each.type === "put") return { request_put: { key: bytes(each.key), value: bytes(each.value) } };
@@ -68,10 +75,16 @@ function etcdTxn({ success }: Txn, bytes: (bytes: Uint8Array) => unknown): objec
     const sort = each.sortTarget === "value" ? { sort_target: "VALUE", limit: each.limit } : {};
     return { request_range: { key: bytes(each.key), ...end, ...sort } };
   };
-  return { success: success.map(operation) };
+  const compare = compares.map(({ key, rangeEnd }) => ({
+    key: bytes(key),
+    range_end: bytes(rangeEnd),
+    target: "VERSION",
+    result: "GREATER",
+  }));
+  return { ...(compare.length > 0 && { compare }), success: success.map(operation) };
 }
 
-function restTxn({ success }: Txn, bytes: (bytes: Uint8Array) => string): object {
+function restTxn({ compares, success }: Txn, bytes: (bytes: Uint8Array) => string): object {
   const operation = (each: Operation): object => {
     if (each.type === "txn") return { txn: restTxn(each, bytes) };
     if (each.type === "put") return { put: { key: bytes(each.key), value: bytes(each.value) } };
@@ -79,7 +92,14 @@ function restTxn({ success }: Txn, bytes: (bytes: Uint8Array) => string): object
     const prefix = each.rangeEnd.length === 0 ? {} : { prefix: true, limit: each.limit || 1000 };
     return { get: { key: bytes(each.key), ...prefix, ...(each.sortTarget === "value" && { sortBy: "value" }) } };
   };
-  return { success: success.map(operation) };
+  const compare = compares.map(({ key }) => ({
+    key: bytes(key),
+    prefix: true,
+    target: "version",
+    result: "greater",
+    version: 0,
+  }));
+  return { ...(compare.length > 0 && { compare }), success: success.map(operation) };
 }
 
 export async function sendGrpc(

@@ -21,7 +21,7 @@ import {
 } from "../../node/contract/load-limits.ts";
 import { TXN_PARTS_MAX } from "../../node/contract/wire/operations.ts";
 import { REPEATED_BYTES_MAX, ROW_BYTES } from "../../node/machine/reply-meter.ts";
-import { REPEATED_VISITS_MAX, SORTED_VISITS, STORE_PASSES_MAX } from "../../node/machine/write-cost.ts";
+import { REPEATED_VISITS_MAX, STORE_PASSES_MAX } from "../../node/machine/write-cost.ts";
 import { STALL_MS } from "../../node/service/load/slow-readers.ts";
 import { ACCESS_LIMITS } from "../../node/machine/access/shape.ts";
 import { LIMIT_CEILINGS } from "../../node/machine/limits.ts";
@@ -141,11 +141,10 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
         metrics: [REQUESTS],
       },
       {
-        what: "Total keys scanned by the ranges of one write",
+        what: "Total keys scanned by the compares and deletes of one write",
         bound: `${REPEATED_VISITS_MAX} more than ${STORE_PASSES_MAX} times the keys in the store`,
         beyond:
-          "Rejected with `CONCORD_REQUEST_TOO_LARGE`, because all later writes would wait for it. A key that is sorted " +
-          `counts ${SORTED_VISITS} times.`,
+          "Rejected with `CONCORD_REQUEST_TOO_LARGE`, because all later writes would wait. Its reads do not count.",
         metrics: [REQUESTS],
       },
       {

@@ -47,7 +47,7 @@ describe("validation of a large body", () => {
   });
 
   test("values are counted before parsing, and punctuation in strings does not count", () => {
-    expect(rejection(JSON.stringify({ success: times(50_000, GET) }))).toMatch(/more than 65536 fields/);
+    expect(rejection(JSON.stringify({ success: times(90_000, GET) }))).toMatch(/more than 262144 fields/);
     const valueText = '{[,"\\'.repeat(100_000);
     expect(rejection(JSON.stringify({ success: [{ put: { keyText: "k", valueText } }] }))).toBeUndefined();
   });

@@ -13,6 +13,8 @@ interface Chunk {
   readonly ends: Float64Array;
 }
 
+type Staged = readonly [slot: number, endMs: number];
+
 /** A point-in-time snapshot of the expiry deadlines. */
 export interface FrozenEnds {
   /** Returns the expiry of the row in this key slot, in ms of cluster time; 0 if it never expires. */
@@ -27,6 +29,8 @@ export class RowEnds {
   #chunks: (Chunk | undefined)[] = [];
   readonly #queue = new DeadlineQueue<number>();
   readonly #staged = new Map<number, number>();
+  /** What the active writer has staged since `inWrite`, in order. */
+  #journal: Staged[] | undefined;
   #epoch = 1;
   #count = 0;
 
@@ -55,10 +59,18 @@ export class RowEnds {
 
   /** Stages a deadline for the active writer; 0 means no expiry. */
   stage(slot: number, endMs: number): void {
-    if (this.working(slot) !== endMs) this.#staged.set(slot, endMs);
+    if (this.working(slot) === endMs) return;
+    this.#staged.set(slot, endMs);
+    this.#journal?.push([slot, endMs]);
+  }
+
+  /** Returns the deadlines before the active writer, and those that it has staged. The list grows until it commits. */
+  inWrite(): { readonly before: FrozenEnds; readonly staged: readonly Staged[] } {
+    return { before: this.freeze(), staged: (this.#journal ??= [...this.#staged]) };
   }
 
   commit(): void {
+    this.#journal = undefined;
     // Emptying a map makes a new table, and nearly every writer stages nothing.
     if (this.#staged.size === 0) return;
     for (const [slot, endMs] of this.#staged) this.set(slot, endMs);

@@ -2,6 +2,8 @@ import type { Budget, Sliced } from "../budget.ts";
 
 /** Runs up to this long are sorted in one go. */
 const RUN_LENGTH = 512;
+/** `firstSlots` gathers at least this many candidates between two sorts. */
+const SPARE_SLOTS = 32;
 
 /**
  * Sorts slots in place with a stable, sliced merge sort. The comparison must be consistent across slices, as it is for
@@ -38,4 +40,27 @@ export function* sortSlots(
     [from, to] = [to, from];
   }
   if (from !== slots) for (let i = 0; i < slots.length; i += 1) slots[i] = from[i] as number;
+}
+
+/** Returns the first `count` slots in the order of `sortSlots`. Most of the others are compared only once. */
+export function* firstSlots(
+  slots: readonly number[],
+  count: number,
+  compare: (left: number, right: number) => number,
+  budget: Budget,
+  isLong = false,
+): Sliced<number[]> {
+  const best: number[] = [];
+  let last: number | undefined;
+  for (const slot of slots) {
+    if (last === undefined || compare(slot, last) < 0) best.push(slot);
+    if (best.length >= 2 * count + SPARE_SLOTS) {
+      yield* sortSlots(best, compare, budget, isLong);
+      best.length = count;
+      last = best[count - 1];
+    }
+    if (budget.spend()) yield;
+  }
+  yield* sortSlots(best, compare, budget, isLong);
+  return best.slice(0, count);
 }

@@ -1,4 +1,5 @@
 import type { Bytes } from "../../contract/operations.ts";
+import { compareBytes } from "../key-range.ts";
 import { ByteSum } from "./byte-sum.ts";
 import { KeyList } from "./key-list.ts";
 import type { KeyTable } from "./keys.ts";
@@ -163,12 +164,15 @@ export class LeafCursor {
   }
 }
 
-/** Walks key slots in order under a root that does not change, from `start` on. */
+/** Walks key slots in order under a root that does not change, from `start` on and before `end`. */
 export class KeyCursor {
   readonly #leaves: LeafCursor;
+  /** The first slot that is not part of the range, which saves comparing each key with the end. 0 for none. */
+  readonly #stop: number;
   #position: number;
 
-  constructor(root: Node, keys: KeyTable, start: Bytes) {
+  constructor(root: Node, keys: KeyTable, start: Bytes, end?: Bytes) {
+    this.#stop = end === undefined ? 0 : new KeyCursor(root, keys, compareBytes(start, end) < 0 ? end : start).next();
     this.#leaves = new LeafCursor(root, keys, start);
     const { leaf } = this.#leaves;
     this.#position = leaf === undefined ? 0 : leaf.keys.countBefore(keys, start);
@@ -178,6 +182,7 @@ export class KeyCursor {
   next(): number {
     for (let { leaf } = this.#leaves; leaf !== undefined; leaf = this.#leaves.leaf) {
       const slot = leaf.keys.slots[this.#position];
+      if (slot === this.#stop) return 0;
       if (slot !== undefined) {
         this.#position += 1;
         return slot;

@@ -6,8 +6,10 @@ import type { Machine } from "../../machine/machine.ts";
 import type { RaftCore } from "../../raft/core.ts";
 import type { Entry, MemberId, Message, Ready, Status } from "../../raft/types.ts";
 import type { Transport } from "../../transport/transport.ts";
+import { ApplyPace } from "./apply-pace.ts";
 import { type AppliedCommand, ApplyQueue } from "./apply-queue.ts";
 import { Checkpointer } from "./checkpointer.ts";
+import { settleApplied } from "./deferred-replies.ts";
 import { peersOf } from "./members-configuration.ts";
 import { GROUP_ID, TICK_MS } from "../constants.ts";
 import { type Environment, firstRequestNumber, type RuntimeLogger } from "../environment.ts";
@@ -37,8 +39,6 @@ import { SnapshotSender } from "./snapshot-sender.ts";
 import { Sweeper } from "./sweeper.ts";
 import { WatchHub } from "../watches/watch-hub.ts";
 
-/** Keys of apply work per iteration: about 2 ms. */
-const APPLY_UNITS = 1000;
 /** `Ready` batches handled per iteration before yielding. */
 const READIES_PER_ITERATION = 8;
 
@@ -67,6 +67,7 @@ export class Replica {
   readonly #core: RaftCore;
   readonly #forwarding: Forwarding;
   readonly #applyQueue: ApplyQueue;
+  readonly #applyPace: ApplyPace;
   readonly #outbox: Outbox;
   readonly #persists = new PersistQueue();
   readonly #proposer = new Proposer(this);
@@ -104,6 +105,7 @@ export class Replica {
       applied: (entry, result) => this.#onApplied(entry, result),
       configurationApplied: (entry) => this.#onConfigurationApplied(entry),
     });
+    this.#applyPace = new ApplyPace(options.environment);
     this.#forwarding = new Forwarding(this);
     this.membership = new MembershipRequests(this, options.environment);
     this.renewals = new LeaseRenewals(this);
@@ -333,7 +335,7 @@ export class Replica {
       this.#handle(this.#core.ready());
     // The peers can work on the new entries while this member applies the committed ones.
     if (this.#applyQueue.length > 0) this.transport.flush?.();
-    const more = this.#applyQueue.run(APPLY_UNITS);
+    const more = this.#applyPace.run(this.#applyQueue);
     this.version.enforce();
     if (this.#applyQueue.inEntry) this.events.applying();
     if (this.#machine.appliedIndex > this.#core.applied) {
@@ -395,7 +397,7 @@ export class Replica {
   #onApplied(entry: Entry, result: AppliedCommand | undefined): void {
     this.#options.onApplied?.(entry, this.#machine);
     if (result !== undefined) this.events.applied(entry, result);
-    this.proposals.applied(entry.index, entry.term, result?.outcome);
+    settleApplied(this, entry, result?.outcome);
     // A member's URLs may have changed.
     if (this.#machine.members() !== this.#peersOf) this.#setPeers();
     if (entry.type === "configuration") this.events.membership(entry, this.#machine);
@@ -432,7 +434,8 @@ export class Replica {
       this.#sweeper.tick(this.#machine, this.checkpointer.load);
       if (!isPatient) this.#expireRequests(now);
       this.#expiry.tick();
-      if (!this.#receiver.switching) this.step({ type: "tick" });
+      if (!this.#receiver.switching)
+        this.step({ type: "tick", missed: Math.max(0, Math.floor((now - dueAt) / TICK_MS)) });
     });
   }
 

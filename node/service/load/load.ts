@@ -28,6 +28,8 @@ const MESSAGE_BYTES = 256;
 const INTAKE_BYTES = 2 * 1024 * 1024;
 /** A request that takes longer is waiting, for example for a lock, and no longer keeps others from being decoded. */
 const DECODED_MS_MAX = 1_000;
+/** A request with many fields may be busy for that long, and two of them do not fit in a small member's memory. */
+const STAGED_MS_MAX = 10_000;
 /** The rows of a response and their encoded form are in memory together, beside the store. */
 const RESPONSE_SHARE_OF_MEMORY = 1 / 4;
 /** Uploads and slow responses each get this share, because their bytes are in memory in several copies. */
@@ -260,13 +262,14 @@ export class RequestLoad implements ResponseMemory {
   }
 
   #expireRequest(): void {
+    const limitMs = this.#fields > STAGED_FIELDS ? STAGED_MS_MAX : DECODED_MS_MAX;
     clearTimeout(this.#decodedTimer);
     this.#decodedTimer = setTimeout(() => {
       // The decoded request stays in memory while it waits, so it is counted with the received ones from now on.
       const request = this.#requestReservation();
       this.#load.uploads.keep((this.#upload ??= { bytes: 0, abort: () => undefined }), request.bytes);
       this.releaseAdmission();
-    }, DECODED_MS_MAX).unref();
+    }, limitMs).unref();
   }
 
   #costOf(responseBytes: number): number {

@@ -1,0 +1,103 @@
+import type { RangeOperation } from "../contract/operations.ts";
+import { Budget, type Sliced } from "./budget.ts";
+import type { Outcome } from "./commands.ts";
+import { PinnedTask } from "./pinned-task.ts";
+import { type RangeReply, readRange } from "./range.ts";
+import type { ReplyMeter } from "./reply-meter.ts";
+import { ALL_CHANGES, type Store, type View } from "./store.ts";
+import type { RowEnds } from "./tables/row-ends.ts";
+
+type Applied = Extract<Outcome, { ok: true }>;
+/** The expiries of a write, and the revision before it. */
+type EndsInWrite = ReturnType<RowEnds["inWrite"]> & { readonly revision: number };
+
+interface DeferredRead {
+  readonly operation: RangeOperation;
+  /** The state that the range saw. Its root is replaced, because the writer goes on to change that. */
+  readonly view: View;
+  /** Number of expiries that the write had staged by then. */
+  readonly staged: number;
+  readonly reply: RangeReply;
+}
+
+/**
+ * Collects the long ranges of the write that is being applied. The state never depends on their rows, so they are read
+ * afterwards, from the state that each one saw, while later writes are applied (ADR 53).
+ */
+export class DeferredReads {
+  #reads: DeferredRead[] = [];
+  #ends: EndsInWrite | undefined;
+
+  /** Returns the range's reply, which is empty until the task of `finish` is done. */
+  add(store: Store, view: View, operation: RangeOperation): RangeReply {
+    const reply: RangeReply = { type: "range", rows: [], count: 0, more: false };
+    if (store.isWriting) this.#ends ??= { ...store.ends.inWrite(), revision: store.revision };
+    const changes = view.revision > store.revision && view.writer ? store.changeCount : view.changes;
+    this.#reads.push({ operation, view: { ...view, changes }, staged: this.#ends?.staged.length ?? 0, reply });
+    return reply;
+  }
+
+  /** Returns the outcome of the write, with a task that completes its reply if any range was deferred. */
+  finish(store: Store, outcome: Applied, meter: ReplyMeter): Applied {
+    const reads = this.#reads;
+    if (reads.length === 0) return checked(outcome, meter);
+    const ends = this.#ends;
+    this.#reads = [];
+    this.#ends = undefined;
+    const { root } = store.committed;
+    const oldest = reads.reduce((least, { view }) => Math.min(least, oldestRevision(view)), store.revision);
+    function* readAll(budget: Budget): Sliced<Outcome> {
+      const expiries = ends && new Expiries(store, ends);
+      for (const { operation, view, staged, reply } of reads) {
+        if (meter.isIncomplete) break;
+        const endOf = expiries?.seenBy(view, staged);
+        Object.assign(reply, yield* readRange(store, { ...view, root, counted: false, endOf }, operation, budget));
+        if (budget.spend()) yield;
+      }
+      return checked(outcome, meter);
+    }
+    return { ...outcome, deferred: new PinnedTask(store.pin(oldest), readAll, new Budget(meter)) };
+  }
+}
+
+/** Advances a command to its end, and then its deferred reads. */
+export function completed(task: Pick<PinnedTask<Outcome>, "advance">): Outcome {
+  let outcome: Outcome | undefined;
+  while (outcome === undefined) outcome = task.advance(Number.MAX_SAFE_INTEGER);
+  return outcome.ok && outcome.deferred !== undefined ? completed(outcome.deferred) : outcome;
+}
+
+function checked(outcome: Applied, meter: ReplyMeter): Applied {
+  return meter.isIncomplete ? { ...outcome, isIncomplete: true } : outcome;
+}
+
+/** A view of a part of a revision also shows versions that the rest of that revision replaced. */
+function oldestRevision({ revision, changes }: View): number {
+  return changes === ALL_CHANGES ? revision : revision - 1;
+}
+
+/** Replays the expiries of a write for its ranges, in their order. Expiries have no versions to read them from. */
+class Expiries {
+  readonly #store: Store;
+  readonly #ends: EndsInWrite;
+  readonly #staged = new Map<number, number>();
+  #position = 0;
+
+  constructor(store: Store, ends: EndsInWrite) {
+    this.#store = store;
+    this.#ends = ends;
+  }
+
+  seenBy({ writer }: View, staged: number): (version: number) => number {
+    const { keys, versions } = this.#store;
+    const { before, revision } = this.#ends;
+    for (const [slot, endMs] of this.#ends.staged.slice(this.#position, staged)) this.#staged.set(slot, endMs);
+    this.#position = staged;
+    return (version) => {
+      const slot = versions.key(version);
+      if (writer) return this.#staged.get(slot) ?? before.get(slot);
+      // A range with a revision does not see the write, and only the newest version before it had an expiry.
+      return versions.newestAt(keys.head(slot), revision) === version ? before.get(slot) : 0;
+    };
+  }
+}
