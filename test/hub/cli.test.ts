@@ -178,7 +178,11 @@ describe("a hub with its default data directory", () => {
     expect((await history.list("cy")).items).toHaveLength(2);
     expect(await atHub(["erase", "cy"], { typed: "y\n" })).toMatchObject({ status: 0 });
     expect((await history.list("cy")).items).toEqual([]);
-    expect(await atHub(["erase", "cy"])).toEqual({ status: 0, out: 'Erased the history of "cy"\n', err: "" });
+    expect(await atHub(["erase", "cy"])).toEqual({
+      status: 0,
+      out: expect.stringContaining("no such person"),
+      err: "",
+    });
   });
 
   test("backup resolves a relative path in the directory of the command, not of the hub", async () => {

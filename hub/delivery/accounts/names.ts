@@ -57,6 +57,9 @@ export class Names implements PeopleByName {
     let fits = [...new Set(found.flatMap((each) => each.fits))];
     if (isAsSent) fits = [...(await this.#lookUp([given], use)).fits];
     else if (use === "whole" && (await this.#hasHistory(given))) fits = [given];
+    // Someone who has written only in group chats has no history, and is known there by the channel's form.
+    const known = named?.connector.address === undefined ? "" : normalized(named, address);
+    if (use === "whole" && fits.length === 0 && known !== "") fits = [`${named?.prefix}${known}`].filter(isName);
     return { fits, related: all.filter((person) => !fits.includes(person)) };
   }
 
