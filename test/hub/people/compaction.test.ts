@@ -36,6 +36,15 @@ test.each([false, true])("a compaction shortens the session and deletes nothing 
   expect((await history.list(person)).items).toEqual([]);
 });
 
+test("a question that is added before its run survives a compaction in that run", async () => {
+  const session = history.session("cy", "trip");
+  const model = new ScriptedModel([[COMPACTION, assistantMessage("A1")]]);
+  await session.addItems([{ role: "user", content: "Q1" }]);
+  await run(new Agent({ name: "Guide", model }), [], { session });
+  expect(model.lastCall?.request.input).toMatchObject([{ content: "Q1" }]);
+  expect(await texts("cy")).toEqual(["Q1", "A1"]);
+});
+
 test("with keepMessages, clearing and refilling a session deletes nothing", async () => {
   const session = history.session("bob", "trip", { keepMessages: true });
   await session.addItems([{ role: "user", content: "Q1" }]);
