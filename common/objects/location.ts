@@ -44,6 +44,11 @@ export interface Folder {
   readEnd(name: string, bytes: number): Promise<Uint8Array>;
   /** @param name - a relative name, as returned by `list` */
   location(name: string): BackupLocation;
+  /**
+   * Discards the unfinished writes whose names start with this text. Only a bucket has it, because `list` shows the
+   * partial files of a directory.
+   */
+  abortWrites?(start: string): Promise<void>;
 }
 
 /** Whether a read failed because the file or object does not exist. */

@@ -18,6 +18,7 @@ import type {
 } from "./model/backend.ts";
 import { runBackgroundJobs } from "./files/background.ts";
 import { defineBackup } from "./backup/save.ts";
+import { Eraser } from "./files/eraser.ts";
 import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
 import { Flusher } from "./files/flusher.ts";
@@ -26,6 +27,7 @@ import type { Dependents } from "./partition/dependents.ts";
 import { Groups } from "./partition/groups.ts";
 import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "./model/input.ts";
 import type { PersonKey } from "./keys/keys.ts";
+import type { Revocations } from "./keys/revocations.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { defineOperations, type Operations } from "./operations.ts";
 import { listPeople } from "./partition/pages.ts";
@@ -41,6 +43,7 @@ const CLOSING_FLUSH_MS = 10_000;
 export class Engine implements Backend {
   readonly hubs: Hubs;
   readonly runner: Runner;
+  readonly revocations: Revocations;
   readonly transfers: FileTransfers;
   /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
   readonly followAll: (signal?: AbortSignal) => AllEvents;
@@ -61,18 +64,20 @@ export class Engine implements Backend {
    * @param parts - is disposed of last
    */
   constructor(people: People, parts: AsyncDisposable) {
-    const groups = new Groups(people);
+    const groups = new Groups(people, () => this.#flusher);
     const flusher = (this.#flusher = new Flusher(people, groups));
     const runner = (this.runner = new Runner(people, flusher, groups));
+    const eraser = new Eraser(people, runner, flusher, groups);
+    this.revocations = people.services.erasures.revocations;
     this.hubs = people.services.hubs;
     this.transfers = new FileTransfers(people, runner);
     this.followAll = allEventsOf(people.services);
     this.#people = people;
     this.#parts = parts;
     this.#followers = new Followers(people, runner);
-    this.#owner = defineOperations({ people, runner, flusher, groups, sql: this.#sql, transfers: this.transfers });
+    this.#owner = defineOperations({ people, runner, flusher, eraser, sql: this.#sql, transfers: this.transfers });
     this.#backUp = defineBackup(people, runner);
-    this.#background = runBackgroundJobs(people, flusher, this.#stopping.signal);
+    this.#background = runBackgroundJobs(people, flusher, eraser, this.#stopping.signal);
   }
 
   async append(
@@ -208,7 +213,7 @@ export class Engine implements Backend {
 
   async erase(name: string): Promise<ErasureReport> {
     // An owner of version 0.2.0 reports nothing.
-    const erased: { readonly found?: boolean } = await this.#owner.erase(this.pseudonymOf(name), undefined);
+    const erased: { readonly found?: boolean } = await this.#owner.erase(this.pseudonymOf(name), name);
     return { person: name, found: true, ...erased, others: [] };
   }
 

@@ -20,7 +20,7 @@ export {
   PageOptions,
   SENDING_STATUSES,
 } from "./model/schema.ts";
-export { STORAGE_CODES } from "./model/telemetry.ts";
+export { isStoreFull, STORAGE_CODES } from "./model/telemetry.ts";
 export { isDamaged } from "./parquet/files.ts";
 export { firstIndex } from "./parquet/layout.ts";
 export type { Dependents, Removed } from "./partition/dependents.ts";
@@ -30,3 +30,4 @@ export { blocksIn, findByChannelId, findRow, newestRows, rowAt } from "./partiti
 export type { ForPerson } from "./partition/runner.ts";
 export type { Change } from "./partition/tail.ts";
 export { appendMessages, commitDeletion, commitPatch, idOfKey, keyForWriting } from "./partition/writes.ts";
+export { personTurn } from "./model/turns.ts";

@@ -16,8 +16,9 @@ import { LEASE_SECONDS, registeredHubs } from "../cluster/registration.ts";
 import { Attachments } from "./files/attachments.ts";
 import { Broadcast } from "./follow/broadcast.ts";
 import { Cleanup } from "./files/cleanup.ts";
+import { Erasures } from "./files/erasures.ts";
 import { Engine } from "./engine.ts";
-import { FORMAT, openIdentity } from "./keys/identity.ts";
+import { FORMAT, openIdentity, readIdentity } from "./keys/identity.ts";
 import { Keys } from "./keys/keys.ts";
 import { Restores } from "./keys/restores.ts";
 import { checkSameJournal, openJournal } from "./moving/journal.ts";
@@ -25,6 +26,7 @@ import { checkNotMoved } from "./moving/moved.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { type OpenOptions, settingsOf } from "./model/options.ts";
 import { ParquetFiles } from "./parquet/files.ts";
+import { Mentions } from "./partition/mentions.ts";
 import { People } from "./partition/people.ts";
 
 /**
@@ -68,6 +70,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   const { encryptionKeyFile } = options;
   const { partitions } = settings;
   const starting = { store, prefix, partitions, conditions: lock === undefined ? [] : [when.exists(lock.key)] };
+  const isNew = (await readIdentity(store, prefix)) === undefined;
   const { identity, root } = await openIdentity({
     ...starting,
     folder,
@@ -92,6 +95,13 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   parts.defer(() => membership?.close());
   if (isShared) await lock?.release();
   const hubs = new Hubs(membership ?? soleOwnership(partitions), membership && keys.derive("peers"), logger);
+  const cleanup = new Cleanup(store, `${prefix}cleanup/`, folder, hubs.ownership);
+  const ownsStore = options.store === undefined || holdsStore;
+  const erasures = parts.use(
+    await Erasures.open({ store, prefix, keys, folder, cleanup, logger }, { ownsStore, isNew }),
+  );
+  const mentions = new Mentions({ store, prefix, keys });
+  if (isNew) await mentions.setComplete(true);
   const people = await People.open({
     settings,
     logger,
@@ -108,7 +118,9 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     feeds: new Map(),
     files: new ParquetFiles(folder),
     attachments: new Attachments(folder),
-    cleanup: new Cleanup(store, `${prefix}cleanup/`, folder, hubs.ownership),
+    cleanup,
+    erasures,
+    mentions,
     broadcast: new Broadcast(),
   });
   void lock?.lost.then(({ message }) => {

@@ -1,14 +1,13 @@
 import { Stream } from "../cluster/stream.ts";
 import { defineDeletions } from "./deletions.ts";
 import type { Acting, AppendOptions, SqlFormat, UpdateOptions } from "./model/backend.ts";
+import type { Eraser } from "./files/eraser.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Flusher } from "./files/flusher.ts";
-import type { Groups } from "./partition/groups.ts";
 import type { MessageInput } from "./model/messages.ts";
 import { listConversations, listMessages } from "./partition/pages.ts";
 import type { People } from "./partition/people.ts";
 import { findRow, sourceOf } from "./partition/reads.ts";
-import { erase } from "./files/removal.ts";
 import { isLive, messageOf } from "./model/row.ts";
 import type { Runner } from "./partition/runner.ts";
 import type { MessagePatch, SqlQuery } from "./model/schema.ts";
@@ -20,7 +19,7 @@ export interface OperationParts {
   readonly people: People;
   readonly runner: Runner;
   readonly flusher: Flusher;
-  readonly groups: Groups;
+  readonly eraser: Eraser;
   readonly sql: SqlRunner;
   readonly transfers: FileTransfers;
 }
@@ -39,7 +38,7 @@ interface Sql {
 export type Operations = ReturnType<typeof defineOperations>;
 
 /** Defines the part of each operation that runs at the person's owner. The arguments have been validated. */
-export function defineOperations({ people, runner, flusher, groups, sql, transfers }: OperationParts) {
+export function defineOperations({ people, runner, flusher, eraser, sql, transfers }: OperationParts) {
   const { hubs } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
   return {
@@ -83,9 +82,9 @@ export function defineOperations({ people, runner, flusher, groups, sql, transfe
       },
       { isRepeatable: true },
     ),
-    erase: runner.defineUse("erase", async (person) => {
+    erase: runner.defineUse("erase", async (person, name: string | undefined) => {
       const { cacheKey } = person;
-      return erase(groups, person).finally(() => sql.forget(cacheKey));
+      return eraser.erase(person, name).finally(() => sql.forget(cacheKey));
     }),
     flush: hubs.atOwner("flush", flush, { isRepeatable: true }),
   };

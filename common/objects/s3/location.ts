@@ -6,7 +6,7 @@ import { type Condition, GuardedObject } from "./conditional.ts";
 import type { Environment } from "./credentials.ts";
 import { download, downloadEnd } from "./download.ts";
 import { BucketFailure } from "./failure.ts";
-import { upload } from "./upload.ts";
+import { abortUploads, upload } from "./upload.ts";
 
 /** Timeouts for the frequent small objects of a shipper are short, because it retries and reports its own lag. */
 const SMALL_OBJECT: Timeouts = { silenceMs: 30_000, retryMs: 20_000 };
@@ -41,6 +41,8 @@ export async function s3Folder(name: string, env: Environment): Promise<Folder> 
     readEnd: (rest, bytes) =>
       guarded(`Cannot read "${name}${rest}"`, () => downloadEnd(bucket, `${prefix}${rest}`, bytes)),
     location: (rest) => objectLocation(bucket, `${name}${rest}`, `${prefix}${rest}`, SMALL_OBJECT),
+    abortWrites: (start) =>
+      guarded(`Cannot abort the uploads of "${name}${start}"`, () => abortUploads(bucket, `${prefix}${start}`)),
   };
 }
 

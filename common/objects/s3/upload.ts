@@ -22,6 +22,8 @@ const COMPLETION: Timeouts = { silenceMs: 900_000, retryMs: 900_000 };
 const ABANDONED_MS = 86_400_000;
 /** Matches a folder that is named after a cluster id, and so holds only that cluster's backups. */
 const CLUSTER_FOLDER = /^(?:.*\/)?[0-9a-f]{16}\//;
+/** The statuses of a missing permission, of an upload that has just ended, and of an unsupported operation. */
+const REFUSALS = [400, 403, 404, 405, 501];
 
 export interface UploadOptions {
   /** Timeouts for an object that fits into one request. */
@@ -99,6 +101,22 @@ async function complete(
     const { Bucket, Key } = command.input;
     const { ContentLength } = await bucket.send(new HeadObjectCommand({ Bucket, Key }));
     if (ContentLength !== bytes) throw error;
+  }
+}
+
+/** Aborts every unfinished upload below a prefix. It does nothing if the credentials or the service do not allow that. */
+export async function abortUploads(bucket: Bucket, Prefix: string): Promise<void> {
+  const unlessRefused = (error: unknown): undefined => {
+    if (!(error instanceof BucketFailure && REFUSALS.includes(error.status ?? 0))) throw error;
+  };
+  let markers = {};
+  for (;;) {
+    const list = new ListMultipartUploadsCommand({ Bucket: bucket.name, Prefix, ...markers });
+    const page = await bucket.send(list).catch(unlessRefused);
+    for (const { Key, UploadId } of page?.Uploads ?? [])
+      await bucket.send(new AbortMultipartUploadCommand({ Bucket: bucket.name, Key, UploadId })).catch(unlessRefused);
+    if (page?.IsTruncated !== true) return;
+    markers = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
   }
 }
 

@@ -1,20 +1,32 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Eraser } from "./eraser.ts";
 import type { Flusher } from "./flusher.ts";
 import { Isolation } from "../partition/isolation.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { People } from "../partition/people.ts";
+import { feedPositionOf } from "../partition/positions.ts";
 import { expire } from "./removal.ts";
 import { observed } from "../model/telemetry.ts";
 
 const TICK_MS = 1000;
 const CLEANUP_MS = 60_000;
+/** An erasure that this process knows to be unfinished is continued after this time. */
+const UNFINISHED_MS = 5000;
+const DELIVERY_WAIT_MS = 5000;
+const POLL_MS = 100;
+const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 
 /**
  * Runs the periodic work of a history until the signal aborts. Each job starts immediately and never overlaps itself.
  */
-export async function runBackgroundJobs(people: People, flusher: Flusher, signal: AbortSignal): Promise<void> {
-  const { settings, logger, cleanup, keys, hubs } = people.services;
+export async function runBackgroundJobs(
+  people: People,
+  flusher: Flusher,
+  eraser: Eraser,
+  signal: AbortSignal,
+): Promise<void> {
+  const { settings, logger, erasures, mentions, keys, hubs } = people.services;
   const repeat = async (name: string, pauseMs: number, job: () => Promise<void>): Promise<void> => {
     while (!signal.aborted) {
       await job().catch((error: unknown) => {
@@ -36,7 +48,11 @@ export async function runBackgroundJobs(people: People, flusher: Flusher, signal
         if (!hubs.owns(hubs.partitionOf(pseudonym))) return;
         // One person's problem must not keep the messages of the others from expiring.
         await people
-          .use(pseudonym, (person) => expire(person, flusher))
+          .use(pseudonym, async (person) => {
+            const rows = await expire(person, flusher);
+            await eraser.removeIfEmpty(person);
+            return rows;
+          })
           .then(
             (rows) => (tally.rows += rows),
             (error: unknown) => (failure = error as Error),
@@ -49,13 +65,26 @@ export async function runBackgroundJobs(people: People, flusher: Flusher, signal
   const repeatExpiry = async (): Promise<void> => {
     // A hub that has just started has no partitions yet, and would skip a whole round.
     if (hubs.isShared) await sleep(Math.min(expiryMs, CLEANUP_MS), undefined, { signal, ref: false }).catch(ignore);
+    // A hub removes people only once its delivery has opened, which knows whether their events are waiting.
+    const isHub = (await feedPositionOf(people.services, 0).catch(ignore)) !== undefined;
+    for (let ms = 0; isHub && people.services.dependents === undefined && ms < DELIVERY_WAIT_MS; ms += POLL_MS)
+      await sleep(POLL_MS, undefined, { signal, ref: false }).catch(ignore);
     await repeat("expiry", expiryMs, expireAll);
+  };
+  let cleanedMs = -Infinity;
+  const cleanUp = async (): Promise<void> => {
+    if (!erasures.hasUnfinished && performance.now() - cleanedMs < CLEANUP_MS) return;
+    cleanedMs = performance.now();
+    // A hub of that release writes files without noting whom they name.
+    if (hubs.ownership.hubs().some(({ version }) => version.startsWith("0.2."))) await mentions.setComplete(false);
+    await eraser.finishAll();
   };
   const isolation = new Isolation(people);
   await Promise.all([
     hubs.isShared && repeat("check of the connections", TICK_MS, () => isolation.check()),
     repeat("flush", Math.max(10, Math.min(TICK_MS, flushAfterMs / 2, interruptAfterMs / 2)), () => flusher.tick()),
-    repeat("cleanup", CLEANUP_MS, () => cleanup.finishAll()),
+    repeat("cleanup", UNFINISHED_MS, cleanUp),
+    repeat("expiry of revocations", HOUR_MS, () => erasures.revocations.dropExpired()),
     keepHistoryMs < Infinity && repeatExpiry(),
   ]);
 }

@@ -52,14 +52,25 @@ export class Cleanup {
     }
   }
 
+  /** Returns whether an upload of this history is running at any hub. */
+  async hasUploads(personId: string): Promise<boolean> {
+    return (await this.#store.count({ prefix: `${this.#prefix}${personId}/` })) > 0;
+  }
+
   async finish(task: string): Promise<void> {
     const [personId = "", attachmentId] = task.split("/");
     if (attachmentId === undefined) {
-      await writeBytes(this.#folder, messagesFolder(personId) + ERASED, new Uint8Array());
+      const mark = (): Promise<void> => writeBytes(this.#folder, messagesFolder(personId) + ERASED, new Uint8Array());
+      // On a full disk, the marker fits only after the files are gone.
+      const isMarked = await mark().then(
+        () => true,
+        () => false,
+      );
       // A second cleanup of this person may be writing the same file, so its partial file must stay too.
       await this.#remove(messagesFolder(personId), (name) => !name.startsWith(ERASED));
-    }
-    await this.#remove(attachmentsFolder(personId), (name) => name.startsWith(attachmentId ?? ""));
+      await this.#removeAttachments(personId, "");
+      if (!isMarked) await mark();
+    } else await this.#removeAttachments(personId, attachmentId);
     await this.#store.delete(this.#prefix + task);
   }
 
@@ -74,6 +85,11 @@ export class Cleanup {
       // The other hub may have finished the upload just before it stopped.
       if (isOwn || (await this.#store.read(key)) !== undefined) await this.finish(task);
     }
+  }
+
+  async #removeAttachments(personId: string, start: string): Promise<void> {
+    await this.#folder.abortWrites?.(attachmentsFolder(personId) + start);
+    await this.#remove(attachmentsFolder(personId), (name) => name.startsWith(start));
   }
 
   async #remove(folder: string, matches: (name: string) => boolean): Promise<void> {

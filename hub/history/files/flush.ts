@@ -16,6 +16,7 @@ export async function flush(groups: Groups, person: Person): Promise<void> {
   const { rows, changed } = person.startFlush();
   await person.settled();
   await groups.copyToMembers(person);
+  await person.partition.services.mentions.note(person, rows);
   await despiteDamage(person, () => removeReleased(person));
   await person.partition.changeFiles(async () => {
     const hasPieces = person.hasLeftovers && (await removeLeftovers(person));

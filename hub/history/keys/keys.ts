@@ -2,8 +2,7 @@ import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes } fr
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import type { Compare, PutOperation, TxnOperation } from "../../../node/contract/operations.ts";
-import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
+import type { Compare, DeleteOperation, TxnOperation } from "../../../node/contract/operations.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 
@@ -119,13 +118,9 @@ export class Keys {
     return { type: "txn", compares: [isSame], success: [op.put(row, value)], failure: [] };
   }
 
-  /**
-   * Deletes a person's key.
-   *
-   * @param reminder - is stored in the same transaction, so that the person's files are removed even after a crash
-   */
-  async delete(claim: Claim, pseudonym: string, reminder: PutOperation): Promise<void> {
-    await writeAsOwner(this.#store, claim, [op.delete({ key: this.#prefix + pseudonym }), reminder]);
+  /** Returns the write that deletes a person's key. See `Erasures` for what must go with it. */
+  deletion(pseudonym: string): DeleteOperation {
+    return op.delete(this.#prefix + pseudonym);
   }
 
   /** Returns the pseudonyms that sort after the given one. */

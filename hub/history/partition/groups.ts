@@ -2,6 +2,9 @@ import type { AtOwner } from "../../cluster/hubs.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
+import type { Flusher } from "../files/flusher.ts";
+import { personTurn } from "../model/turns.ts";
+import { CopyPace } from "./copy-pace.ts";
 import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
 import { findRows } from "./reads.ts";
@@ -11,11 +14,20 @@ import type { PendingCopy } from "./tail.ts";
 import { observed } from "../model/telemetry.ts";
 import { commitDeletion, keyForWriting } from "./writes.ts";
 
+/** A member gets a group's changes in slices of at most this many, and of about this size. */
+const SLICE_COPIES = 64;
+const SLICE_BYTES = 256 * 1024;
+/** Copies count as large if all members together get this much. */
+const LARGE_BYTES = 1024 * 1024;
+
+type Copy = Omit<PendingCopy, "members">;
+
 /** Changes of a group for one member. */
 interface Copies {
   readonly group: Pick<PersonKey, "name" | "id">;
   readonly name: string;
-  readonly copies: readonly Omit<PendingCopy, "members">[];
+  readonly copies: readonly Copy[];
+  readonly isLarge?: boolean;
 }
 
 /**
@@ -27,21 +39,26 @@ export class Groups {
   readonly #copy: AtOwner<Copies, void>;
   readonly #finishCopies: AtOwner<number, void>;
 
-  constructor(people: People) {
+  /** @param flusher - is a function, because the flusher needs this object too */
+  constructor(people: People, flusher: () => Flusher) {
     this.#people = people;
     const { hubs, keys } = people.services;
-    const copy = (copies: Copies): Promise<void> =>
-      people.use(keys.pseudonymOf(copies.name), async (member) => {
+    const pace = new CopyPace(people, flusher);
+    const copy = async (copies: Copies): Promise<void> => {
+      await pace.admit(bytesOf(copies.copies), copies.isLarge === true);
+      await people.use(keys.pseudonymOf(copies.name), async (member) => {
         await member.writing.run(() => applyCopies(people, member, copies));
+        pace.copied(member);
         await member.settled();
       });
+    };
     this.#copy = hubs.atOwner("copy", copy, { isRepeatable: true });
     this.#finishCopies = hubs.atOwner("finishCopies", (number) => this.#finishIn(number), { isRepeatable: true });
   }
 
   async copyToMembers(group: Person): Promise<void> {
     if (group.tail.copies.length === 0) return;
-    const { hubs, keys, logger } = this.#people.services;
+    const { hubs, keys, mentions, logger } = this.#people.services;
     // A member with a damaged file is skipped and misses the change. Waiting for a repair would stop the whole group.
     const skipDamaged = (error: unknown): void => {
       if (!isDamaged(error)) throw error;
@@ -55,16 +72,31 @@ export class Groups {
       const last = pending.at(-1);
       if (last === undefined) return;
       await observed(logger, "copy", async (tally) => {
-        const byMember = Map.groupBy(
-          pending.flatMap(({ members, ...copy }) => members.map((name) => ({ ...copy, name }))),
-          ({ name }) => name,
-        );
+        const byMember = new Map<string, Copy[]>();
+        let bytes = 0;
+        for (const { members, ...copy } of pending) {
+          bytes += members.length * copy.row.json.length;
+          for (const name of members)
+            byMember
+              .set(name, byMember.get(name) ?? [])
+              .get(name)
+              ?.push(copy);
+        }
         tally.rows = pending.length;
         await group.settled();
         const source = { name: group.existingKey.name, id: group.existingKey.id };
-        await mapInParallel([...byMember], ([name, copies]) =>
-          this.#copy(hubs.partitionOf(keys.pseudonymOf(name)), { group: source, name, copies }).catch(skipDamaged),
+        // A message that is deleted before the next flush leaves its names only in the journal.
+        await mentions.note(
+          group,
+          pending.map(({ row }) => row),
         );
+        await mapInParallel([...byMember], async ([name, all]) => {
+          const partition = hubs.partitionOf(keys.pseudonymOf(name));
+          for (const copies of slicesOf(all))
+            await this.#copy(partition, { group: source, name, copies, isLarge: bytes >= LARGE_BYTES }).catch(
+              skipDamaged,
+            );
+        });
         group.confirmCopies(last.row.changed);
       });
     });
@@ -93,18 +125,34 @@ export class Groups {
   }
 }
 
+const bytesOf = (copies: readonly Copy[]): number => copies.reduce((sum, { row }) => sum + row.json.length, 0);
+
+function* slicesOf(copies: readonly Copy[]): Generator<Copy[]> {
+  let slice: Copy[] = [];
+  for (const copy of copies) {
+    if (slice.length === SLICE_COPIES || (slice.length > 0 && bytesOf([...slice, copy]) > SLICE_BYTES)) {
+      yield slice;
+      slice = [];
+    }
+    slice.push(copy);
+  }
+  yield slice;
+}
+
 async function applyCopies(people: People, member: Person, { group, name, copies }: Copies): Promise<void> {
   // An edit in the group must not bring back a member who was erased.
   if (member.key === undefined && !copies.some(({ isNew }) => isNew)) return;
   const key = await keyForWriting(member, name);
   const fromGroup = `${key.hash(`group ${group.id}`)}:`;
   for (const { row: source, isNew, isDelta } of copies) {
+    // All copies of a group share one lane, however many members it has.
+    await personTurn(group.id);
     // A copy has the id of its source, unless the member has another message with that id.
     const otherId = `ms_${key.hash(fromGroup + source.id)}`;
     const rows = await findRows(member, [source.id, otherId]);
     const old = [...rows.values()].find(({ origin }) => origin?.startsWith(fromGroup));
     const origin = fromGroup + String(source.changed);
-    const changed = member.tail.changed + 1;
+    const changed = member.nextChange;
     const timeMs = Date.now();
     const copy = (id: string, position: number): Message => {
       const message = { ...messageOf(source), id, person: name, position, changed, group: group.name };

@@ -113,13 +113,13 @@ export class Person {
   }
 
   async #load(): Promise<void> {
-    const { keys, files, cleanup } = this.partition.services;
+    const { keys, files, cleanup, erasures } = this.partition.services;
     const { marking } = this.partition;
     const key = await keys.find(this.pseudonym);
     const names = key === undefined ? [] : await files.list(key);
     if (key !== undefined && names.includes(ERASED)) {
       // A restore has brought back the key of a person who was erased.
-      await keys.delete(this.partition.claim, this.pseudonym, cleanup.erasure(key.id));
+      await erasures.deleteKey(this, key, false);
       await cleanup.finish(key.id);
     } else if (key !== undefined) {
       const unconfirmed = this.partition.unconfirmedMerges.namesOf(this.pseudonym, key.id);

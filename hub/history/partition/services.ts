@@ -6,12 +6,14 @@ import type { Journal } from "../../journal/journal.ts";
 import type { Attachments } from "../files/attachments.ts";
 import type { Broadcast } from "../follow/broadcast.ts";
 import type { Cleanup } from "../files/cleanup.ts";
+import type { Erasures } from "../files/erasures.ts";
 import type { Feed } from "../follow/feed.ts";
 import type { Keys } from "../keys/keys.ts";
 import type { Restores } from "../keys/restores.ts";
 import type { Settings } from "../model/options.ts";
 import type { ParquetFiles } from "../parquet/files.ts";
 import type { Dependents } from "./dependents.ts";
+import type { Mentions } from "./mentions.ts";
 
 /** The parts that all people of an open history share. */
 export interface Services {
@@ -36,6 +38,8 @@ export interface Services {
   readonly files: ParquetFiles;
   readonly attachments: Attachments;
   readonly cleanup: Cleanup;
+  readonly erasures: Erasures;
+  readonly mentions: Mentions;
   readonly broadcast: Broadcast;
   /** The delivery sets this while it is open. */
   dependents?: Dependents | undefined;

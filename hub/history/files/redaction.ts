@@ -1,0 +1,188 @@
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
+import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
+import { ConcordError } from "../../../common/errors.ts";
+import type { AtOwner } from "../../cluster/hubs.ts";
+import { messageOf, type Row } from "../model/row.ts";
+import { isDamaged } from "../parquet/files.ts";
+import type { Groups } from "../partition/groups.ts";
+import { mayMention, mentionsIn } from "../partition/mentions.ts";
+import type { People } from "../partition/people.ts";
+import type { Person } from "../partition/person.ts";
+import { startOf } from "../partition/positions.ts";
+import { blockAt, type FileFilter } from "../partition/reads.ts";
+import type { ForPerson, Runner } from "../partition/runner.ts";
+import { isNotFound } from "./attachments.ts";
+import type { Erasure } from "./erasures.ts";
+import type { Flusher } from "./flusher.ts";
+
+/** An edit in a group can copy a name to a member who was just cleaned, so passes repeat until one changes nothing. */
+const PASSES_MAX = 4;
+/** One step rewrites about this much under the person's lock. */
+const STEP_BYTES = 256 * 1024;
+const TRIM_WAIT_MS = 10_000;
+const TRIM_POLL_MS = 50;
+
+/** Each erased name, with the time after which a message means the next owner of the name. */
+type Names = readonly (readonly [name: string, untilMs: number])[];
+
+/** Removes the names of erased people from the messages of groups, and from the copies that members have. */
+export class Redaction {
+  readonly #people: People;
+  readonly #groups: Groups;
+  readonly #indexing = new Mutex();
+  readonly #indexTails: AtOwner<number, void>;
+  readonly #trim: AtOwner<number, void>;
+  readonly #redact: ForPerson<Names, number>;
+  readonly #rebuild: ForPerson<undefined, void>;
+
+  constructor(people: People, runner: Runner, flusher: Flusher, groups: Groups) {
+    const { hubs, mentions } = people.services;
+    this.#people = people;
+    this.#groups = groups;
+    this.#indexTails = hubs.atOwner("indexTails", (number) => indexTails(people, number), { isRepeatable: true });
+    this.#trim = hubs.atOwner("trimJournal", (number) => trim(people, flusher, number), { isRepeatable: true });
+    this.#redact = runner.defineUse("redact", (person, names: Names) => redact(person, flusher, new Map(names)));
+    this.#rebuild = runner.defineUse("indexMentions", (person) => mentions.rebuild(person));
+  }
+
+  /**
+   * Rewrites every message that names one of these people, and removes the old versions from files and the journal.
+   * Returns the pseudonyms of the histories that named them. Pass those to `finish` when nothing else needs them.
+   */
+  async run(erasures: readonly Erasure[]): Promise<string[]> {
+    const { hubs, keys, mentions } = this.#people.services;
+    await this.#indexing.run(() => this.#completeIndex());
+    const names: Names = await mapInParallel(erasures, async ({ name, timeMs }) => {
+      const hasNextOwner = (await this.#people.keyOf(keys.pseudonymOf(name))) !== undefined;
+      return [name, hasNextOwner ? timeMs : Number.MAX_SAFE_INTEGER];
+    });
+    const affected = new Set<string>();
+    for (let pass = 0, changed = 1; pass < PASSES_MAX && changed > 0; pass += 1) {
+      changed = 0;
+      if (pass > 0) await this.#groups.finishCopies();
+      await hubs.forEachPartition(this.#indexTails);
+      const holders = await mentions.holdersOf(new Set(erasures.map(({ name }) => name)));
+      for (const [pseudonym, { isListed }] of holders) {
+        const count = await this.#redact(pseudonym, names).catch(unlessDamaged);
+        if (isListed || count > 0) affected.add(pseudonym);
+        changed += count;
+      }
+    }
+    // The records of deleted messages have names too, also in partitions in which nothing was rewritten.
+    if (affected.size > 0) await hubs.forEachPartition(this.#trim);
+    return [...affected];
+  }
+
+  /** Removes the erased people from the index. After that, a repeated `run` would not find these histories. */
+  async finish(pseudonyms: readonly string[]): Promise<void> {
+    for (const pseudonym of pseudonyms) await this.#rebuild(pseudonym, undefined).catch(unlessDamaged);
+  }
+
+  async #completeIndex(): Promise<void> {
+    const { keys, mentions } = this.#people.services;
+    if (await mentions.isComplete()) return;
+    await keys.forEachPseudonym((pseudonym) => this.finish([pseudonym]));
+    await mentions.setComplete(true);
+  }
+}
+
+/** One damaged history must not keep everyone else from being erased. */
+function unlessDamaged(error: unknown): 0 {
+  if (!isDamaged(error)) throw error;
+  return 0;
+}
+
+async function indexTails(people: People, number: number): Promise<void> {
+  for (const { pseudonym, recovered, tail } of [...(await people.running(number)).retaining]) {
+    if (recovered === undefined && ![...tail.rows.values()].some(mayMention)) continue;
+    await people
+      .use(pseudonym, (person) => people.services.mentions.note(person, person.tail.rows.values()))
+      .catch(unlessDamaged);
+    await nextIteration();
+  }
+}
+
+/** Flushes a partition, and resolves when the journal no longer has any of its present entries. */
+async function trim(people: People, flusher: Flusher, number: number): Promise<void> {
+  const partition = await people.running(number);
+  const end = partition.writer.durableEnd.at;
+  const deadlineMs = performance.now() + TRIM_WAIT_MS;
+  await flusher.flushAll([partition]);
+  // The feed holds entries back until the delivery has saved its next checkpoint.
+  while ((await startOf(people.services, number)) < end) {
+    partition.checkRunning();
+    if (!people.services.feeds.has(number) || performance.now() > deadlineMs)
+      throw new ConcordError("CONCORD_UNHEALTHY", "The journal still has entries that a hub must deliver. Run the hub");
+    await sleep(TRIM_POLL_MS);
+    await partition.trim();
+  }
+}
+
+/** Returns the number of messages that it has changed. */
+async function redact(person: Person, flusher: Flusher, names: ReadonlyMap<string, number>): Promise<number> {
+  const { key } = person;
+  if (key === undefined) return 0;
+  const { files, logger } = person.partition.services;
+  const isUnreadable: FileFilter = (file) =>
+    files.content(key, file).then(
+      () => false,
+      (error: unknown) => {
+        if (!isDamaged(error)) throw error;
+        const detail = (error as Error).message;
+        logger?.error("A damaged file may still name an erased person", { event: "erasure.file_skipped", detail });
+        return true;
+      },
+    );
+  const upTo = person.tail.changed;
+  let changed = 0;
+  for (let first = 1; first <= upTo;) {
+    await flusher.admit(person.partition);
+    first = await person.writing.run(async () => {
+      if (person.key !== key) return Infinity;
+      const { rows, last } = await blockAt(person, first, isUnreadable);
+      let bytes = 0;
+      for (const row of rows.filter(({ position }) => position >= first)) {
+        if (bytes >= STEP_BYTES) return row.position;
+        bytes += row.json.length;
+        if (redactRow(person, row, names)) changed += 1;
+      }
+      return last + 1;
+    });
+    flusher.afterWrite(person);
+    await nextIteration();
+  }
+  await removeSharedFiles(person, names);
+  await person.settled();
+  return changed;
+}
+
+/** The change is not copied to members, because each copy is redacted in its own history. */
+function redactRow(person: Person, row: Row, names: ReadonlyMap<string, number>): boolean {
+  const mentioned = mentionsIn(row).filter((name) => names.has(name));
+  if (mentioned.length === 0) return false;
+  const message = { ...messageOf(row), changed: person.nextChange };
+  const erased = mentioned.filter((name) => Date.parse(message.time) <= (names.get(name) ?? 0));
+  if (erased.length === 0) return false;
+  if (message.copyTo !== undefined) message.copyTo = message.copyTo.filter((name) => !erased.includes(name));
+  if (message.sender !== undefined && erased.includes(message.sender)) delete message.sender;
+  if (message.group !== undefined && erased.includes(message.group)) delete message.group;
+  person.commit({ type: "updated", message, origin: row.origin, mark: row.mark, timeMs: Date.now() });
+  return true;
+}
+
+/** A member's description of a group's attachment names the group, and its content went with the group. */
+async function removeSharedFiles(person: Person, names: ReadonlyMap<string, number>): Promise<void> {
+  const { key } = person;
+  const { attachments, keys } = person.partition.services;
+  if (key === undefined) return;
+  const find = (holder: typeof key | undefined, id: string) =>
+    attachments.find(holder, id).catch((error: unknown) => {
+      if (!isNotFound(error) && !isDamaged(error)) throw error;
+    });
+  await mapInParallel(await attachments.ids(key), async (id) => {
+    const owner = (await find(key, id))?.owner;
+    if (owner === undefined || !names.has(owner)) return;
+    // The name may belong to a new group by now.
+    if ((await find(await keys.find(keys.pseudonymOf(owner)), id)) === undefined) await attachments.remove(key, id);
+  });
+}

@@ -1,0 +1,83 @@
+import type { LiveMap } from "../../../node/client/store/live-map.ts";
+import { op, when } from "../../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import type { PutOperation } from "../../../node/contract/operations.ts";
+import { mapInParallel } from "../../../common/concurrency.ts";
+import type { Keys } from "./keys.ts";
+
+/** A revocation outlives every token that the hub has issued before it, with a margin for the clocks of other hubs. */
+const KEPT_MS = 7 * 86_400_000 + 3_600_000;
+/** A revocation has only the start of a pseudonym, which other phone numbers share. */
+const DIGITS = 8;
+/** This entry has the time of the newest revocation that has been dropped. */
+const DROPPED = "dropped";
+
+/** Remembers for a week when a name was erased, so that older tokens cannot reach its next owner. */
+export class Revocations {
+  readonly #store: KeyValueStore;
+  readonly #prefix: string;
+  readonly #keys: Keys;
+  /** The revocations that a full store has not taken yet. */
+  readonly #unsaved = new Map<string, number>();
+  #copy: Promise<LiveMap<number> | undefined> | undefined;
+
+  constructor(store: KeyValueStore, prefix: string, keys: Keys) {
+    this.#store = store;
+    this.#prefix = prefix;
+    this.#keys = keys;
+  }
+
+  /** Returns the write that revokes a person's tokens. It belongs in the transaction that deletes the key. */
+  put(pseudonym: string, timeMs: number): PutOperation {
+    return op.put(this.#prefix + pseudonym.slice(0, DIGITS), String(timeMs));
+  }
+
+  /** Applies a revocation in this process, until the store has it. */
+  hold(pseudonym: string, timeMs: number): void {
+    this.#unsaved.set(pseudonym.slice(0, DIGITS), timeMs);
+  }
+
+  /**
+   * Returns a function that tells when a name was last erased, or 0 if that was not within the last week. With `isExact`
+   * it asks the store. Otherwise a copy in memory answers, which is a moment behind.
+   */
+  lastErasureOf(name: string): (isExact: boolean) => Promise<number> {
+    const entry = this.#keys.pseudonymOf(name).slice(0, DIGITS);
+    return async (isExact) => Math.max(this.#unsaved.get(entry) ?? 0, await this.#read(entry, isExact));
+  }
+
+  /** Returns whether an erasure after this time may have been forgotten, and the name has no history from before it. */
+  async mayHaveChangedOwner(name: string, sinceMs: number): Promise<boolean> {
+    if (sinceMs >= (await this.#read(DROPPED, false))) return false;
+    return ((await this.#keys.find(this.#keys.pseudonymOf(name)))?.createdMs ?? Infinity) > sinceMs;
+  }
+
+  async dropExpired(): Promise<void> {
+    const beforeMs = Date.now() - KEPT_MS;
+    for (const [entry, timeMs] of this.#unsaved) if (timeMs < beforeMs) this.#unsaved.delete(entry);
+    const rows = await this.#store.list({ prefix: this.#prefix });
+    const expired = rows.filter((row) => row.key !== this.#prefix + DROPPED && Number(row.text()) < beforeMs);
+    if (expired.length === 0) return;
+    const newestMs = expired.reduce((ms, row) => Math.max(ms, Number(row.text())), await this.#read(DROPPED, true));
+    await this.#store.put(this.#prefix + DROPPED, String(newestMs));
+    await mapInParallel(expired, ({ key, value }) =>
+      this.#store.txn({ if: [when.value(key, value)], then: [op.delete(key)] }),
+    );
+  }
+
+  async close(): Promise<void> {
+    (await this.#copy)?.close();
+  }
+
+  async #read(entry: string, isExact: boolean): Promise<number> {
+    const copy = isExact ? undefined : await (this.#copy ??= this.#follow());
+    if (copy?.status === "connected") return copy.get(entry) ?? 0;
+    return Number((await this.#store.read(this.#prefix + entry))?.text() ?? 0);
+  }
+
+  #follow(): Promise<LiveMap<number> | undefined> {
+    return this.#store
+      .live(this.#prefix, { relativeKeys: true, decode: (row) => Number(row.text()) })
+      .catch(() => (this.#copy = undefined));
+  }
+}

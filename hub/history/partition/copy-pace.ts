@@ -1,0 +1,78 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { within } from "../../cluster/within.ts";
+import type { Flusher } from "../files/flusher.ts";
+import type { Partition } from "./partition.ts";
+import type { People } from "./people.ts";
+import type { Person } from "./person.ts";
+import { startOf } from "./positions.ts";
+
+/** Copies of this size, made within one period, are moved out of memory before large ones continue. */
+const BUDGET_BYTES = 12 * 1024 * 1024;
+/** An embedded store compacts by itself after this time. */
+const PERIOD_MS = 20_000;
+/** A flush may be waiting for these very copies, so they never wait longer than this for it. */
+const FLUSH_WAIT_MS = 5000;
+const TRIM_WAIT_MS = 2000;
+const TRIM_POLL_MS = 25;
+
+/**
+ * Bounds the memory that copies take. One request can become a hundred times its size, in the tails of the members and
+ * again in the journal. Copies cannot wait in `Flusher.admit`, because their group holds back its partition until they
+ * are made.
+ */
+export class CopyPace {
+  readonly #people: People;
+  readonly #flusher: () => Flusher;
+  #bytes = 0;
+  #sinceMs = 0;
+  #relief: Promise<void> | undefined;
+
+  constructor(people: People, flusher: () => Flusher) {
+    this.#people = people;
+    this.#flusher = flusher;
+  }
+
+  /** Resolves when these copies may be made. Small ones wait only while the budget is far exceeded. */
+  async admit(bytes: number, isLarge: boolean): Promise<void> {
+    if (performance.now() - this.#sinceMs > PERIOD_MS) this.#restart();
+    while (this.#bytes >= BUDGET_BYTES) {
+      this.#relief ??= this.#relieve().finally(() => (this.#relief = undefined));
+      if (!isLarge && this.#bytes < 2 * BUDGET_BYTES) break;
+      await this.#relief;
+    }
+    this.#bytes += bytes;
+  }
+
+  copied(member: Person): void {
+    this.#flusher().afterWrite(member);
+  }
+
+  #restart(): void {
+    this.#bytes = 0;
+    this.#sinceMs = performance.now();
+  }
+
+  async #relieve(): Promise<void> {
+    await Promise.allSettled(this.#people.partitions.map((partition) => this.#empty(partition)));
+    await this.#people.services.erasures.purge?.compact().catch(ignore);
+    this.#restart();
+  }
+
+  async #empty(partition: Partition): Promise<void> {
+    const people = [...partition.retaining].filter(({ tail }) => tail.copies.length === 0);
+    await within(
+      FLUSH_WAIT_MS,
+      mapInParallel(people, (person) => this.#flusher().flush(person)),
+    );
+    let end = partition.writer.durableEnd.at;
+    for (const { needs } of partition.retaining) end = Math.min(end, needs?.at ?? end);
+    // The feed holds entries back until the delivery has saved its next checkpoint.
+    const { services, claim } = partition;
+    for (let ms = 0; ms < TRIM_WAIT_MS; ms += TRIM_POLL_MS) {
+      await partition.trim();
+      if (!services.feeds.has(claim.number) || (await startOf(services, claim.number)) >= end) return;
+      await sleep(TRIM_POLL_MS);
+    }
+  }
+}

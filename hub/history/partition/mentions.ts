@@ -1,0 +1,138 @@
+import { op } from "../../../node/client/store/operations.ts";
+import type { DeleteOperation } from "../../../node/contract/operations.ts";
+import { Mutex } from "../../../common/concurrency.ts";
+import { writeAsOwner } from "../../cluster/ownership.ts";
+import type { PersonKey } from "../keys/keys.ts";
+import { messageOf, type Row } from "../model/row.ts";
+import { isStoreFull } from "../model/telemetry.ts";
+import { isDamaged } from "../parquet/files.ts";
+import type { Person } from "./person.ts";
+import { blocksIn } from "./reads.ts";
+import type { Services } from "./services.ts";
+
+const DIGITS = 8;
+/** An entry with more names than this is replaced by `ANYONE`, so that no writer can fill the store with names. */
+const NAMES_MAX = 1000;
+const ANYONE = "*";
+const PAGE_ENTRIES = 200;
+
+/** Returns whether a row is a group's message or a member's copy, without parsing it. Only a copy's origin has a colon. */
+export const mayMention = (row: Row): boolean => row.origin?.includes(":") === true || row.json.includes('"copyTo":');
+
+/** Returns the other people whom a group's message or a member's copy names. */
+export function mentionsIn(row: Row): string[] {
+  if (!mayMention(row)) return [];
+  const { person, copyTo, group, sender } = messageOf(row);
+  if (copyTo === undefined && row.origin?.includes(":") !== true) return [];
+  return [...(copyTo ?? []), group, sender].flatMap((name) => (name === undefined || name === person ? [] : name));
+}
+
+interface Entry {
+  readonly lock: Mutex;
+  digests?: ReadonlySet<string>;
+}
+
+/**
+ * An index of the histories that name other people, so that an erasure need not read everyone's files. Each has an entry
+ * in the store with the starts of the pseudonyms that it names. The entry is written before a file has the names.
+ */
+export class Mentions {
+  readonly #parts: Pick<Services, "store" | "keys">;
+  readonly #prefix: string;
+  /** This key exists if the index covers every file. Release 0.2.0 kept no index. */
+  readonly #completeKey: string;
+  readonly #entries = new WeakMap<PersonKey, Entry>();
+
+  constructor(parts: Pick<Services, "store" | "prefix" | "keys">) {
+    this.#parts = parts;
+    this.#prefix = `${parts.prefix}mentions/`;
+    this.#completeKey = `${parts.prefix}mentions-complete`;
+  }
+
+  async isComplete(): Promise<boolean> {
+    return (await this.#parts.store.read(this.#completeKey)) !== undefined;
+  }
+
+  async setComplete(isComplete: boolean): Promise<void> {
+    const { store } = this.#parts;
+    await (isComplete ? store.put(this.#completeKey, "") : store.delete(this.#completeKey));
+  }
+
+  deletion(pseudonym: string): DeleteOperation {
+    return op.delete(this.#prefix + pseudonym);
+  }
+
+  /** Adds the names in these rows to a person's entry. It writes to the store only if one of them is new. */
+  async note(person: Person, rows: Iterable<Row>): Promise<void> {
+    const names = new Set<string>();
+    for (const row of rows) for (const name of mentionsIn(row)) names.add(name);
+    if (names.size === 0) return;
+    await this.#change(person, (old) => Promise.resolve(new Set([...old, ...this.#digestsOf(names)]))).catch(
+      (error: unknown) => {
+        if (!isStoreFull(error)) throw error;
+        // Flushes must go on in a full store. The next erasure then reads all files instead.
+        return this.setComplete(false);
+      },
+    );
+  }
+
+  /** Replaces a person's entry by the names that the history has now. */
+  rebuild(person: Person): Promise<void> {
+    return this.#change(person, async () => {
+      const names = new Set<string>();
+      try {
+        for await (const { rows } of blocksIn(person, { first: 1, last: person.tail.changed })) {
+          for (const name of rows.flatMap(mentionsIn)) names.add(name);
+          if (names.size > NAMES_MAX) break;
+        }
+      } catch (error) {
+        if (!isDamaged(error)) throw error;
+        return new Set([ANYONE]);
+      }
+      return new Set(this.#digestsOf(names));
+    });
+  }
+
+  /** Returns the pseudonyms of the histories that may name one of these people, and whether the index says so. */
+  async holdersOf(names: ReadonlySet<string>): Promise<Map<string, { readonly isListed: boolean }>> {
+    const wanted = new Set(this.#digestsOf(names, Infinity));
+    const holders = new Map<string, { readonly isListed: boolean }>();
+    for (let from = this.#prefix; ;) {
+      const { rows } = await this.#parts.store.page({ from, to: `${this.#prefix}~` }, { limit: PAGE_ENTRIES });
+      if (rows.length === 0) return holders;
+      for (const row of rows) {
+        const digests = digestsIn(row.text());
+        const isListed = digests.some((digest) => wanted.has(digest));
+        if (isListed || digests[0] === ANYONE) holders.set(row.key.slice(this.#prefix.length), { isListed });
+        from = `${row.key}\0`;
+      }
+    }
+  }
+
+  #digestsOf(names: ReadonlySet<string>, max = NAMES_MAX): string[] {
+    if (names.size > max) return [ANYONE];
+    return [...names].map((name) => this.#parts.keys.pseudonymOf(name).slice(0, DIGITS));
+  }
+
+  async #change(person: Person, next: (old: ReadonlySet<string>) => Promise<Set<string>>): Promise<void> {
+    const { key, pseudonym, partition } = person;
+    const { store } = this.#parts;
+    if (key === undefined) return;
+    const entry = this.#entries.get(key) ?? { lock: new Mutex() };
+    this.#entries.set(key, entry);
+    await entry.lock.run(async () => {
+      const row = this.#prefix + pseudonym;
+      const old = (entry.digests ??= new Set(digestsIn((await store.read(row))?.text() ?? "")));
+      const found = await next(old);
+      const digests = found.size > NAMES_MAX || found.has(ANYONE) ? new Set([ANYONE]) : found;
+      if (person.key !== key || (digests.size === old.size && [...digests].every((each) => old.has(each)))) return;
+      delete entry.digests;
+      await writeAsOwner(store, partition.claim, [
+        digests.size === 0 ? op.delete(row) : op.put(row, [...digests].join(" ")),
+      ]);
+      entry.digests = digests;
+    });
+  }
+}
+
+const digestsIn = (text: string): string[] => (text === "" ? [] : text.split(" "));
