@@ -6,7 +6,15 @@ import type { Logger } from "../../common/observability/log.ts";
 import { gathered } from "../cluster/hubs.ts";
 import { within } from "../cluster/within.ts";
 import type { Connector, Hook } from "../connectors/connector.ts";
-import type { Appended, Engine, FeedItem, Message, Page, PageOptions } from "../history/internal.ts";
+import {
+  type Appended,
+  type Engine,
+  type FeedItem,
+  isStoreFull,
+  type Message,
+  type Page,
+  type PageOptions,
+} from "../history/internal.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { Outbox, type SendOptions } from "./send/outbox.ts";
 import { Accounts } from "./accounts/accounts.ts";
@@ -33,6 +41,7 @@ import { Traces } from "./sweep/traces.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
 
 const PRUNE_MS = 3_600_000;
+const SURVEY_RETRY_CHECKPOINTS = 30;
 
 export interface DeliveryOptions {
   readonly engine: Engine;
@@ -202,7 +211,10 @@ export class Delivery {
     await backlogs.regroup();
     const aliases = { take: () => directory.forget(), release: () => Promise.resolve() };
     for (const keeper of [aliases, backlogs]) this.#keepers.use(hubs.ownership.keep(keeper));
-    await backlogs.opened();
+    // The hub must start with a full store, so that people can be read and erased. The backlogs keep trying.
+    await backlogs.opened().catch((error: unknown) => {
+      if (!isStoreFull(error)) throw error;
+    });
     engine.attach(this.#traces);
     this.#keepers.defer(() => engine.attach(undefined));
     const isOwn = ({ name }: { readonly name: string }): boolean => hubs.owns(hubs.partitionOfName(name));
@@ -219,7 +231,9 @@ export class Delivery {
         await this.#logged("limit of waiting events", () => this.webhooks.sweep());
       }),
       this.#repeat(times.checkpointMs, async () => {
-        await this.#logged("search for stranded messages", () => this.#survey.run());
+        const problem = await this.#logged("search for stranded messages", () => this.#survey.run());
+        // Each attempt reads all histories again.
+        if (problem !== undefined) await this.#pause(SURVEY_RETRY_CHECKPOINTS * times.checkpointMs);
         if (this.#traces.hasExpiredAliases) await this.#sweepAliases();
       }),
       this.#repeat(PRUNE_MS, async () => {
@@ -298,11 +312,14 @@ export class Delivery {
   }
 
   async #repeat(pauseMs: number, job: () => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
+    while (!this.#stopping.signal.aborted) {
       await job();
-      await sleep(pauseMs, undefined, { signal }).catch(ignore);
+      await this.#pause(pauseMs);
     }
+  }
+
+  #pause(ms: number): Promise<void> {
+    return sleep(ms, undefined, { signal: this.#stopping.signal }).catch(ignore);
   }
 
   /** Runs a job. If it fails, this logs the error and returns its message. */

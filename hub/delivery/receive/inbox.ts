@@ -4,7 +4,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { ChannelEvent, Hook, Notice, Received } from "../../connectors/connector.ts";
-import { decrypt, encrypt, type ForPerson } from "../../history/internal.ts";
+import { decrypt, encrypt, type ForPerson, personTurn } from "../../history/internal.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import type { Task } from "../queue/backlog.ts";
@@ -16,7 +16,6 @@ import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { parseReference, type Reference } from "../reference.ts";
 import type { Call, Sender } from "../send/sender.ts";
 import { anonymous, SAME_DIGITS } from "../anonymous.ts";
-import { slicer } from "../slices.ts";
 import { isAddress } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
@@ -141,10 +140,10 @@ export class Inbox {
     } else await this.#apply(account, events, engine.hubs.isShared ? "unknown" : "here");
     for (const request of requests) http.request(request, { account, signal }).catch(ignore);
     const report = { step: "receive", target: account.name, result: "ok" } as const;
-    const [durationMs, pause] = [performance.now() - startedMs, slicer()];
+    const durationMs = performance.now() - startedMs;
     for (const { kind } of events) {
       if (kind !== "receipt") DELIVERIES.publish({ ...report, durationMs });
-      if (another !== undefined) await pause();
+      if (another !== undefined) await personTurn(account.name);
     }
   }
 
@@ -207,10 +206,9 @@ export class Inbox {
     let handled = 0;
     const { receipts, lane } = await engine.runner.write(pseudonym, async (person) => {
       const conversation = new Conversation(person, name, account);
-      const pause = slicer();
       for (const { event, reference } of routed) {
         // One receipt can cover thousands of messages.
-        if (handled > 0) await pause();
+        if (handled > 0) await personTurn(pseudonym);
         const mayWait = sends !== "ignored" && reference === undefined;
         const isHere = mayWait && this.#sendsBefore(account.name, pseudonym, event).length > 0;
         const isElsewhere = mayWait && sends !== "here" && mayConcernOthers(event) && isDeferrable(event);

@@ -36,6 +36,8 @@ export class Table<Row> {
 
   /** Writes the rows of a new table. The marker keeps them from coming back after they were deleted. */
   async initialize(rows: Readonly<Record<string, Row>>): Promise<void> {
+    // A full store rejects a transaction with a put, whatever its conditions.
+    if ((await this.revision()) > 0) return;
     const puts = Object.entries(rows).map(([name, row]) => op.put(this.#prefix + name, this.#encode(name, row)));
     await this.#store.txn({ if: [when.missing(this.#marker)], then: [op.put(this.#marker, ""), ...puts] });
   }

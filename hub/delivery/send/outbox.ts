@@ -16,6 +16,7 @@ import {
   messageOf,
   newestRows,
   type Person,
+  personTurn,
 } from "../../history/internal.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
@@ -23,10 +24,9 @@ import type { Context } from "../context.ts";
 import { personAt } from "../accounts/directory.ts";
 import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
-import { settledInSlices } from "../slices.ts";
 
-/** A batch is written for this many people at a time, so that other requests run in between. */
-const SLICE_PEOPLE = 128;
+/** The lane in which batches wait for their turns on the event loop. */
+const BATCHES = "send batches";
 
 export interface SendOptions {
   readonly idempotencyKey?: string | undefined;
@@ -84,7 +84,11 @@ export class Outbox {
   /** Accepts all of the messages, or none if one is rejected. */
   async accept(given: readonly unknown[], options: SendOptions): Promise<Appended> {
     const context = this.#context;
-    const requests = checkedBatch(given, (what, request) => checkedRequest(context, what, request));
+    const requests: Checked[] = [];
+    for (const { what, request } of checkedBatch(given, (what, request) => ({ what, request }))) {
+      if (requests.length > 0) await personTurn(BATCHES);
+      requests.push(checkedRequest(context, what, request));
+    }
     if (options.idempotencyKey !== undefined) checkedName("idempotencyKey", options.idempotencyKey);
     const [only, another] = new Set(requests.map(({ account, address }) => personAt(account, address)));
     if (only !== undefined && another === undefined) {
@@ -104,7 +108,12 @@ export class Outbox {
     const groups = [...Map.groupBy(resolved, ({ person }) => person)];
     // Each person has their own lock and partition, so a batch for several is checked before any of it is written.
     const appendAll = (isDryRun: boolean): Promise<PromiseSettledResult<Appended>[]> =>
-      settledInSlices(groups, SLICE_PEOPLE, ([person, group]) => this.#appendFor(person, group, options, isDryRun));
+      Promise.allSettled(
+        groups.map(async ([person, group]) => {
+          if (groups.length > 1) await personTurn(BATCHES);
+          return this.#appendFor(person, group, options, isDryRun);
+        }),
+      );
     for (const check of groups.length > 1 ? await appendAll(true) : [])
       if (check.status === "rejected") throw check.reason;
     const outcomes = await appendAll(false);
@@ -228,6 +237,7 @@ async function submit(context: Context, person: Person, submission: Submission):
     await person.settled().then(() => context.backlogs.find(person.pseudonym)?.feed.caughtUp());
   const inputs = requests.map(({ input }) => input);
   const complete = async (input: MessageInput, at: number, earlier: number): Promise<MessageInput> => {
+    if (at > 0) await personTurn(person.pseudonym);
     const { what, address, ttlSeconds, ...request } = requests[at] as Submission["requests"][number];
     const account = context.accounts.require(request.account);
     const { replyTo } = input;

@@ -12,6 +12,7 @@ import {
   messageOf,
   partsOf,
   type Person,
+  personTurn,
   STORAGE_CODES,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
@@ -22,7 +23,6 @@ import { commitProgress, type Progress } from "../progress.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { referenceTo } from "../reference.ts";
 import { anonymous } from "../anonymous.ts";
-import { slicer } from "../slices.ts";
 import { isAddress, storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
@@ -73,11 +73,10 @@ export class Sender {
   /** Moves expired messages to a queue of their own, because theirs may be paused. They keep their rows. */
   async sweep(): Promise<void> {
     const { queues } = this.#context;
-    const pause = slicer();
     for (const name of queues.names("send"))
       for (const tasks of queues.get(`send/${name}`).takeExpired(Date.now())) {
         for (const task of tasks) if (!queues.get(`expire/${name}`).add(task)) queues.finish(task);
-        await pause();
+        await personTurn(`send/${name}`);
       }
   }
 

@@ -1,8 +1,7 @@
 import { op, when } from "../../../node/client/store/operations.ts";
-import { changeIn, encrypt, type Message, type PersonKey } from "../../history/internal.ts";
+import { changeIn, encrypt, type Message, type PersonKey, personTurn } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import { encodeTask, type Task, tasksBetween } from "../queue/backlog.ts";
-import { slicer } from "../slices.ts";
 
 // Removes an erased person from the events of other histories. An event that remains keeps its id and its turn.
 
@@ -12,11 +11,11 @@ export type Edit = (message: Message) => Message | undefined | Promise<Message |
 /** Edits the waiting events of a history that this hub owns, and saves them. */
 export async function editWaiting(context: Context, pseudonym: string, key: PersonKey, edit: Edit): Promise<void> {
   const { backlogs, queues } = context;
-  const [backlog, pause] = [backlogs.of(pseudonym), slicer()];
+  const backlog = backlogs.of(pseudonym);
   await backlog.feed.caughtUp();
   for (const queue of queues.names("webhook").map((name) => queues.get(`webhook/${name}`)))
     for (const task of queue.tasksOf(key.id)) {
-      await pause();
+      await personTurn(pseudonym);
       const payload = queue.has(task) ? await backlog.payloadOf(task) : undefined;
       const rest = await edited(key, payload, edit);
       if (rest === payload || !queue.has(task)) continue;

@@ -1,7 +1,6 @@
 import { LRUCache } from "lru-cache";
-import { type Engine, isNotFound, type Message } from "../../history/internal.ts";
+import { type Engine, isNotFound, type Message, personTurn } from "../../history/internal.ts";
 import { PHONE_NUMBER } from "../anonymous.ts";
-import { slicer } from "../slices.ts";
 import { isName, OVERFLOW_FILE } from "../storable.ts";
 
 /** Identifies an erased person on their channel. */
@@ -28,7 +27,6 @@ export class Mentions {
   readonly #addresses: ReadonlySet<string>;
   readonly #aliases: ReadonlySet<string>;
   readonly #isAlias = new LRUCache<string, boolean>({ max: 10_000, memoMethod: (text) => this.#hashesToAlias(text) });
-  readonly #pause = slicer();
 
   constructor(engine: Engine, { name, aliases }: Wanted) {
     this.#engine = engine;
@@ -48,7 +46,7 @@ export class Mentions {
    * Another member's message loses only the channel's JSON, which can quote them.
    */
   async removedFrom(message: Message): Promise<Message | undefined> {
-    await this.#pause();
+    await personTurn("mentions");
     if (this.isAddress(message.sender) || (await this.#isInOverflow(message))) return undefined;
     const { native, ...rest } = message;
     if (native === undefined || !(await this.#isIn(JSON.stringify(native)))) return message;
@@ -77,7 +75,7 @@ export class Mentions {
       for (const [found] of text.matchAll(pattern)) {
         const spellings = pattern === PHONE_NUMBER ? [digitsOf(found), `+${digitsOf(found)}`] : [found];
         if (spellings.some((spelling) => this.isAddress(spelling))) return true;
-        if ((count += 1) % 256 === 0) await this.#pause();
+        if ((count += 1) % 256 === 0) await personTurn("mentions");
       }
     return false;
   }

@@ -2,10 +2,18 @@ import { op } from "../../../node/client/store/operations.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { isMoved, writeAsOwner } from "../../cluster/ownership.ts";
-import { commitPatch, isDamaged, isLive, messageOf, type Person, type Row, rowAt } from "../../history/internal.ts";
+import {
+  commitPatch,
+  isDamaged,
+  isLive,
+  messageOf,
+  type Person,
+  personTurn,
+  type Row,
+  rowAt,
+} from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
-import { slicer } from "../slices.ts";
 import { channelOf } from "./mentions.ts";
 import { readableBlocks } from "./rows.ts";
 
@@ -108,13 +116,13 @@ export class Survey {
     // Without a restore, only the histories of channels matter.
     if (engine.restoredAt === 0 && channelOf((await engine.keyOf(pseudonym))?.name ?? "") === "") return;
     await engine.runner.use(pseudonym, async (person) => {
-      const [personId = "", pause] = [person.key?.id, slicer()];
+      const personId = person.key?.id ?? "";
       for await (const rows of readableBlocks(person))
         for (const row of rows.filter(isLive)) {
           if (row.status === "open" && !person.tail.open.has(row.position)) await this.#interrupt(person, row);
           else if (person.key?.id === personId && row.json.includes('"account":'))
             this.#found({ pseudonym, personId, change: changeFor(row) });
-          await pause();
+          await personTurn("survey");
         }
     });
   }

@@ -3,10 +3,9 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { ChannelEvent } from "../../connectors/connector.ts";
-import type { Dependents, ForPerson, Person, Removed } from "../../history/internal.ts";
+import { type Dependents, type ForPerson, type Person, personTurn, type Removed } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
-import { slicer } from "../slices.ts";
 import { editFailed, editWaiting, withoutName } from "./events.ts";
 import { channelOf, Mentions, type Wanted } from "./mentions.ts";
 import type { SharedHistories } from "./shared-histories.ts";
@@ -93,10 +92,9 @@ export class Traces implements Dependents {
     const lanes = [personId];
     for (const name of queues.names("download"))
       for (const lane of queues.get(`download/${name}`).lanes) if (lane.startsWith(personId)) lanes.push(lane);
-    const pause = slicer();
     for (const task of queues.all().flatMap((queue) => lanes.flatMap((lane) => queue.tasksOf(lane).reverse()))) {
       queues.drop(task);
-      await pause();
+      await personTurn(pseudonym);
     }
     await backlog.checkpoint();
   }

@@ -10,6 +10,7 @@ import {
   type MessageEvent,
   type Page,
   type PageOptions,
+  personTurn,
 } from "../../history/internal.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { decodeTask, encodeTask, type Task, taskFor, tasksBetween, waitedMsOf } from "../queue/backlog.ts";
@@ -19,7 +20,6 @@ import { pageOfRows } from "../send/failed-messages.ts";
 import { type Attempt, DONE, type Outcome, SKIPPED } from "../queue/queue.ts";
 import { bytesOf } from "../queue/room.ts";
 import { type FailedEvent, RetryRequest, type RetryReport } from "../schema.ts";
-import { slicer } from "../slices.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
@@ -88,10 +88,9 @@ export class Webhooks {
   async #discard(name: string): Promise<void> {
     if (this.#isActive(name)) return;
     const { queues } = this.#context;
-    const pause = slicer();
     for (const tasks of queues.get(`webhook/${name}`).takeExpired(Infinity)) {
       for (const task of tasks) queues.finish(task);
-      await pause();
+      await personTurn(`webhook/${name}`);
       if (this.#isActive(name)) return;
     }
   }

@@ -48,6 +48,22 @@ describe.runIf(RUNS_SLOW)("the queues stay within the store", () => {
     await write(rig, 1 / 8);
   });
 
+  test("a hub starts with a full store, and delivers again when there is room", async () => {
+    const rig = await DeliveryRig.open({}, {}, {}, { quotaBytes: 2 * MIB });
+    const { store } = rig.storage;
+    await rig.reached("sent", await rig.send("1", "Before"));
+    await rig.restart(async () => {
+      const fill = () =>
+        store.put(`other/${crypto.randomUUID()}`, randomBytes(MIB / 4)).catch((error: unknown) => error);
+      await until(fill).toMatchObject({ code: "CONCORD_NO_SPACE" });
+    });
+    expect(await rig.history("shop:1")).toMatchObject([{ text: "Before" }]);
+    await store.delete({ prefix: "other/" });
+    await store.compact(store.status().revision);
+    await until(() => store.status().alarms).toEqual([]);
+    await rig.reached("sent", await rig.send("1", "After"));
+  });
+
   test("sends to a dead channel are rejected, and other accounts still send", async () => {
     const rig = await DeliveryRig.open(NO_RETRIES);
     rig.space = { quotaBytes: MIB, usedBytes: 0 };
@@ -75,4 +91,17 @@ describe.runIf(RUNS_SLOW)("the queues stay within the store", () => {
     await rig.checkpoint();
     expect(await rig.storage.store.count({ prefix: "hub/data/tasks/" })).toBeGreaterThan(1000);
   });
+});
+
+test.runIf(RUNS_SLOW)("a large hook is applied in slices, and keeps its order", async () => {
+  const rig = await DeliveryRig.open();
+  const messages = Array.from({ length: 1500 }, (_, at) => ({ from: "ann", text: String(at) }));
+  const journal = rig.storage.hold(/journal.append/);
+  const receiving = rig.receive(rig.channel.hook({ messages }));
+  await journal.reached;
+  expect(rig.engine.status().waitingMessages).toBeLessThanOrEqual(128);
+  journal.release();
+  await receiving;
+  const newest = (await rig.history("shop:ann")).map(({ text }) => text);
+  expect(newest).toEqual(messages.slice(-1000).map(({ text }) => text));
 });
