@@ -8,6 +8,8 @@ import { Access } from "./api/access/access.ts";
 import type { PersonIssuer } from "./api/access/person-tokens.ts";
 import { Observer } from "./api/observability/observer.ts";
 import { serveApi } from "./api/server.ts";
+import { Shares } from "./api/shares/shares.ts";
+import { Space } from "./api/shares/space.ts";
 import { loadConnectors } from "./connectors/load.ts";
 import { Delivery } from "./delivery/delivery.ts";
 import { openEngine } from "./history/open.ts";
@@ -138,6 +140,18 @@ export async function startHub(
   };
   await configure(config);
   const observer = closedBy(parts, await Observer.open({ engine, delivery, audit: access.audit, logger }));
+  const { history = join(dataDir, "history") } = settings;
+  const room = closedBy(
+    parts,
+    await Space.open({
+      store,
+      prefix: `${prefix}data/`,
+      quota: space,
+      storeDir: isShared ? undefined : join(dataDir, "store"),
+      historyDir: history.startsWith("s3://") ? undefined : history,
+    }),
+  );
+  engine.transfers.admitReceived = (person, content) => room.admitFile(`files of ${person}`, content);
   const allowOrigins = settings.allowOrigins ?? [];
   const { url, grpcAddress } = closedBy(
     parts,
@@ -151,6 +165,7 @@ export async function startHub(
       grpc: settings.listenGrpc,
       tls,
       allowOrigins,
+      shares: new Shares(room),
     }),
   );
   const { ownership } = engine.hubs;

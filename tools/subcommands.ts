@@ -19,6 +19,7 @@ const COMMANDS: Readonly<Record<string, Subcommands>> = {
     cost: ["bench/cost.ts", "CPU time per operation, compared with a baseline commit"],
     console: ["console/bench/bench.ts", "the web console"],
     hub: ["bench/hub/hub.ts", "the hub and its history"],
+    shares: ["bench/hub/shares.ts", "the effect of a hub's most expensive requests on other callers"],
   },
   chaos: {
     failover: ["chaos/failover.ts", "kills and stops members while clients write"],

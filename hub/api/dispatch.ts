@@ -1,18 +1,36 @@
 import { invalidArgument } from "../../common/errors.ts";
+import { LIMITS } from "../history/model/limits.ts";
+import type { Message, MessagePatch } from "../history/model/schema.ts";
+import { stepTurn, inTurns } from "../history/model/turns.ts";
 import type { Demand } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Events } from "./followers.ts";
+import { readJson, writeJson } from "./json.ts";
 import { readParameters } from "./parameters.ts";
-import { type CommonExchange, JSON_TYPE, type ProtectedRoute, type Route, type Services, statusOf } from "./route.ts";
+import {
+  type Call,
+  type CommonExchange,
+  JSON_TYPE,
+  type ProtectedRoute,
+  type Route,
+  type Services,
+  statusOf,
+} from "./route.ts";
+import { callerKey } from "./shares/caller-key.ts";
+import { CONNECTION_BYTES } from "./shares/connections.ts";
+import { markDecoded, messagesIn } from "./shares/decoding.ts";
+import { SMALL_BYTES, type Usage } from "./shares/shares.ts";
 
 // The steps between a matched HTTP request and the handler of its route.
 
 /** The headers that writes reject. A write that ignored one would change more than its sender intended. */
 const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range"];
+/** The operations that need space. Deletions and settings may use what is kept for the hub. */
+const STORING = ["append", "update", "send", "upload"];
 
 /** Runs one route: checks the caller, then reads the input, calls the handler and sends its result. */
 export async function dispatch(route: Route, services: Services, exchange: Exchange): Promise<void> {
-  const { request, response } = exchange;
+  const { request, response, usage } = exchange;
   // The query of a hook is the channel's, so the hub cannot know which parameters are mistakes.
   const url = route.priority === "hook" ? "" : request.url;
   const { names, query, token } = readParameters(url, request.params as Record<string, string>, route.query);
@@ -23,14 +41,47 @@ export async function dispatch(route: Route, services: Services, exchange: Excha
     const demand = demandOf(route, names, request.socket.remoteAddress, token);
     const admission = await services.access.admit(request.headers.authorization, demand);
     checkHeaders(route, request.headers, exchange);
-    const body = await readBody(route, exchange);
-    result = await route.handle({ ...services, exchange, admission, names, query, body });
+    usage.identify(callerKey(admission.caller));
+    usage.shares.connections.assign(request.socket, usage.caller, route.isStream && CONNECTION_BYTES.follower);
+    const bytes = route.body === "bytes" ? undefined : await exchange.json();
+    await usage.start(route.id, query["wholeTurns"] === true);
+    const body = await bodyOf(route, bytes, usage.caller);
+    result = await handle(route, { ...services, exchange, admission, names, query, body }, usage);
     if (route.isStream) await services.followers.serve(exchange, admission, result as Events);
   }
   if (exchange.isDetached || response.headersSent) return;
   if (result === undefined || route.isStream) return void response.end();
   if (route.permission !== "public") exchange.observation.rows += rowsOf(result);
-  exchange.send(JSON.stringify(result), JSON_TYPE);
+  exchange.send(await inTurns(usage.caller, writeJson(result)), JSON_TYPE);
+}
+
+/** Runs the handler of a decoded request, over HTTP or gRPC, within the caller's share of slots and space. */
+export async function handle(route: ProtectedRoute, call: Call, usage: Usage): Promise<unknown> {
+  const { space } = usage.shares;
+  if (usage.bodyBytes > SMALL_BYTES) await stepTurn(usage.caller);
+  usage.occupy(route.id);
+  markDecoded(call.body);
+  if (!STORING.includes(route.id)) return route.handle(call);
+  if (route.id !== "upload") {
+    const messages = messagesIn(call.body);
+    const copies = 1 + Math.max(0, ...messages.map(copiesOf));
+    space.admitMessages(usage.caller, copies * usage.bodyBytes, copies * messages.length);
+  }
+  const result = await space.watch(async () => route.handle(call));
+  if (route.id === "update") countEdit(result as Message, call.body as MessagePatch, usage);
+  return result;
+}
+
+const copiesOf = ({ copyTo }: { readonly copyTo?: unknown }): number =>
+  Array.isArray(copyTo) ? Math.min(copyTo.length, LIMITS.copies) : 0;
+
+/** A small patch can store a large message again, with all its copies. That is known only afterwards. */
+function countEdit(message: Message, { delta }: MessagePatch, { caller, shares }: Usage): void {
+  const copies = copiesOf(message);
+  // A minimal response does not show the size.
+  const isShown = "text" in message || "content" in message;
+  if (delta === undefined || copies > 0)
+    shares.space.countMessages(caller, (1 + copies) * (isShown ? JSON.stringify(message).length : LIMITS.messageBytes));
 }
 
 export function demandOf(
@@ -61,10 +112,11 @@ export function checkHeaders(
     exchange.setHeader("Warning", '299 - "The Idempotency-Key header was ignored: a retry runs this request again"');
 }
 
-async function readBody({ method, path, body }: Route, exchange: Exchange): Promise<unknown> {
+async function bodyOf({ method, path, body }: Route, bytes: Buffer | undefined, caller: string): Promise<unknown> {
   if (body === "bytes") return undefined;
-  const json = (await exchange.json()) ?? {};
+  const json = (bytes && (await inTurns(caller, readJson(bytes)))) ?? {};
   // HTTP libraries send `{}` or `null` when their caller passes no body.
-  if (body !== undefined || JSON.stringify(json) === "{}") return json;
+  if (body !== undefined || (typeof json === "object" && !Array.isArray(json) && Object.keys(json).length === 0))
+    return json;
   throw invalidArgument(`${method} ${path} takes no body. Put parameters in the query`);
 }

@@ -6,10 +6,11 @@ import { printable } from "../../node/api/http/exchange.ts";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import type { FileInfo } from "../history/model/schema.ts";
-import { decodeUtf8, readJson } from "./json.ts";
+import { stepTurn } from "../history/model/turns.ts";
+import { decodeUtf8 } from "./json.ts";
 import type { Observation } from "./observability/events.ts";
-import type { Overload, Pool } from "./overload.ts";
 import { problemHeaders, problemOf } from "./problem.ts";
+import { type Shares, SMALL_BYTES, Usage } from "./shares/shares.ts";
 
 /** curl sends this type by default, so it does not describe the body. */
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
@@ -18,6 +19,8 @@ const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;\s*charset="?utf-?8"?\s*)?
 export const FULL_BODY_MS = 120_000;
 /** How long unread input is discarded. Closing at once would reset the connection, and could lose the response. */
 const DISCARD_MS = 10_000;
+/** A body that trickles in takes memory for each piece. This counts beyond the pieces that an ordinary one has. */
+const CHUNKS = { ordinary: 4096, overheadBytes: 256 } as const;
 
 /** One request and its response. */
 export class Exchange {
@@ -26,18 +29,16 @@ export class Exchange {
   readonly observation: Observation;
   /** Whether a stream has taken over the connection and the observation. */
   isDetached = false;
-  readonly #overload: Overload;
-  #reservedBytes = 0;
-  #pool: Pool | undefined;
+  readonly usage: Usage;
   #controller: AbortController | undefined;
   #isClosed = false;
   readonly #closed: Promise<void>;
 
-  constructor(request: Request, response: Response, observation: Observation, overload: Overload) {
+  constructor(request: Request, response: Response, observation: Observation, shares: Shares) {
     this.request = request;
     this.response = response;
     this.observation = observation;
-    this.#overload = overload;
+    this.usage = new Usage(shares, (reason) => this.#interrupt(reason));
     // A pipelined response that is still waiting for its turn does not notice that the connection has closed.
     const { socket } = request;
     this.#closed = new Promise((resolve) => {
@@ -85,8 +86,12 @@ export class Exchange {
     return this.request.accepts(types);
   }
 
-  /** Checks the headers of the body at once. The body is requested from the client only when it is iterated. */
+  /** Returns the content of an upload, and checks its headers at once. The body is requested from the client only when it is iterated. */
   body(bytesMax: number): AsyncIterable<Buffer> {
+    return this.usage.upload(this.#source(bytesMax));
+  }
+
+  #source(bytesMax: number): AsyncIterable<Buffer> {
     const { "content-length": length, "content-encoding": encoding = "identity" } = this.request.headers;
     if (Number(length) > bytesMax) throw tooLarge(bytesMax);
     if (encoding !== "identity")
@@ -94,31 +99,32 @@ export class Exchange {
     return this.#chunks(bytesMax);
   }
 
-  /** Reads the body as JSON. Returns undefined if there is none. */
-  async json(): Promise<unknown> {
+  /** Reads a body that must be JSON. Returns undefined if there is none. */
+  async json(): Promise<Buffer | undefined> {
     const { "content-length": length = "0", "transfer-encoding": chunked, "content-type": type } = this.request.headers;
     if (length === "0" && chunked === undefined) return undefined;
     if (type !== undefined && type !== CURL_DEFAULT_TYPE && !JSON_TYPE.test(type))
       throw unsupported(`Content-Type is "${printable(type)}", expected application/json in UTF-8`);
     const bytes = await this.bytes();
-    return bytes.length === 0 ? undefined : readJson(bytes);
+    return bytes.length === 0 ? undefined : bytes;
   }
 
   /** Reads the whole body into memory, whatever its type. */
-  async bytes(pool?: Pool): Promise<Buffer> {
-    this.#pool = pool;
+  async bytes(pool?: keyof Shares["bodies"]): Promise<Buffer> {
     const { request } = this;
-    const source = this.body(LIMITS.requestBytes);
+    const source = this.#source(LIMITS.requestBytes);
     // A small body has usually arrived with its headers, and then needs no iterator.
     if (request.readableLength === Number(request.headers["content-length"]) && !request.destroyed) {
       const whole = (request.read() as Buffer | null) ?? Buffer.alloc(0);
       this.observation.bytes += whole.length;
-      return this.#reserve(whole);
+      this.usage.receive(whole.length, pool);
+      return whole;
     }
     const deadline = performance.now() + FULL_BODY_MS;
     const chunks: Buffer[] = [];
     for await (const chunk of source) {
-      chunks.push(this.#reserve(chunk));
+      const overheadBytes = chunks.push(chunk) > CHUNKS.ordinary ? CHUNKS.overheadBytes : 0;
+      this.usage.receive(this.usage.bodyBytes + chunk.length + overheadBytes, pool);
       if (performance.now() > deadline) throw new ConcordError("CONCORD_REQUEST_TOO_SLOW");
     }
     return Buffer.concat(chunks);
@@ -127,7 +133,10 @@ export class Exchange {
   send(body: string | Uint8Array, type: string): void {
     const length = Buffer.byteLength(body);
     this.observation.bytes += length;
-    this.response.setHeader("Content-Type", type).setHeader("Content-Length", length).end(body);
+    // A large string would stay in memory beside its encoded copy.
+    const content = typeof body === "string" && length > SMALL_BYTES ? Buffer.from(body) : body;
+    this.response.setHeader("Content-Type", type).setHeader("Content-Length", length).end(content);
+    if (this.response.writableLength > 0) this.usage.buffer(length);
   }
 
   /** Sends a download. Its headers wait for the first chunk, so that an early failure can still be a problem. */
@@ -137,6 +146,7 @@ export class Exchange {
       if (!response.headersSent) response.attachment(file.name).writeHead(200, "id" in file ? fileHeaders(file) : {});
     };
     for await (const chunk of this.request.method === "HEAD" ? [] : content) {
+      await stepTurn(this.usage.caller);
       start();
       this.observation.bytes += chunk.length;
       if (!response.write(chunk)) await once(response, "drain", { signal }).catch(() => signal.throwIfAborted());
@@ -157,26 +167,31 @@ export class Exchange {
     this.send(JSON.stringify(problem), "application/problem+json");
   }
 
+  /** A client that is still sending learns the reason. Any other request may already have had an effect. */
+  #interrupt(reason: ConcordError): void {
+    if (this.request.complete || this.response.headersSent) {
+      this.#disconnect();
+      return;
+    }
+    this.fail(reason);
+    // Only destroying the request ends the wait for the rest of its body.
+    void this.#closed.then(() => this.request.destroy());
+  }
+
   /** Resets the connection, which tells even an HTTP/1.0 proxy that the response is incomplete. TLS can only close. */
   #disconnect(): void {
     const { socket } = this.request;
-    if (socket instanceof TLSSocket || socket.destroyed) socket.destroy();
+    if (socket instanceof TLSSocket || socket.destroyed || socket.writableEnded) socket.destroy();
     else socket.resetAndDestroy();
   }
 
   /** Releases the body and discards its unread part. Resolves when the response is sent or the client has left. */
   finish(): Promise<void> {
     const { request } = this;
-    this.#overload.release(this.#reservedBytes, this.#pool);
+    this.usage.handled();
     request.resume();
     if (!request.complete) setTimeout(() => request.complete || request.socket.destroy(), DISCARD_MS).unref();
     return this.#closed;
-  }
-
-  #reserve(chunk: Buffer): Buffer {
-    this.#reservedBytes += chunk.length;
-    this.#overload.reserve(chunk.length, this.#reservedBytes, this.#pool);
-    return chunk;
   }
 
   async *#chunks(bytesMax: number): AsyncGenerator<Buffer> {

@@ -5,10 +5,12 @@ import { type WebSocket, WebSocketServer } from "ws";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { ignore } from "../../common/concurrency.ts";
 import type { HistoryEvent } from "../history/model/schema.ts";
+import { stepTurn } from "../history/model/turns.ts";
 import type { Access, Admission } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
 import type { Observation } from "./observability/events.ts";
 import { problemOf } from "./problem.ts";
+import type { Usage } from "./shares/shares.ts";
 
 // Streams the events of a history over Server-Sent Events and WebSockets.
 
@@ -57,7 +59,7 @@ export class Followers {
       // An id without data dispatches no event, but a client that reconnects before the first one resumes from it.
       else response.write(changed === undefined ? ":\n\n" : `id: ${changed}\n\n`);
       if (!request.socket.destroyed)
-        new Follower(exchange.detach(), webSocket, observation, admission, events).start(this.#all);
+        new Follower(exchange.detach(), webSocket, observation, admission, events, exchange.usage).start(this.#all);
     } finally {
       if (!exchange.isDetached) await events.return?.();
     }
@@ -80,6 +82,7 @@ class Follower {
   readonly #observation: Observation;
   readonly #admission: Admission;
   readonly #events: AsyncIterator<HistoryEvent>;
+  readonly #usage: Usage;
   #ticks = 0;
   #blockedTicks = 0;
   #hasEnded = false;
@@ -90,7 +93,9 @@ class Follower {
     observation: Observation,
     admission: Admission,
     events: AsyncIterator<HistoryEvent>,
+    usage: Usage,
   ) {
+    this.#usage = usage;
     this.socket = socket;
     this.#webSocket = webSocket;
     this.#observation = observation;
@@ -101,8 +106,10 @@ class Follower {
   start(all: Set<Follower>): void {
     const { socket } = this;
     all.add(this);
+    this.#usage.handOver((reason) => this.end(reason));
     socket.setTimeout(0).on("close", () => {
       all.delete(this);
+      this.#usage.close();
       this.end();
     });
     if (this.#webSocket === undefined) socket.on("end", () => socket.destroy()).resume();
@@ -145,8 +152,12 @@ class Follower {
   async #deliver(): Promise<void> {
     try {
       // No variable holds the last event, which could be large, while the follower waits for the next.
-      while (this.#send(await this.#events.next())) {
-        if (this.socket.writableNeedDrain) await new Promise((resolve) => this.socket.once("drain", resolve));
+      while (await this.#sendNext()) {
+        if (this.socket.writableNeedDrain) {
+          this.#usage.bufferEvent(this.socket.writableLength);
+          await new Promise((resolve) => this.socket.once("drain", resolve));
+          this.#usage.buffer(0);
+        }
         this.#blockedTicks = 0;
       }
       this.end();
@@ -155,7 +166,9 @@ class Follower {
     }
   }
 
-  #send(next: IteratorResult<HistoryEvent>): boolean {
+  async #sendNext(): Promise<boolean> {
+    const next = await this.#events.next();
+    await stepTurn(this.#usage.caller);
     if (next.done === true || !this.#mayGoOn()) return false;
     const json = JSON.stringify(next.value);
     // Only the stream of one person can be resumed.

@@ -22,8 +22,17 @@ export const HOOK_ROUTES: readonly PublicRoute[] = [
       const authorize = (): Promise<void> => access.admitHook(headers["authorization"], actionOf(call), name);
       // A signature covers the exact bytes, so they are neither decoded nor parsed here.
       const body = await exchange.bytes("hooks");
+      const { usage } = exchange;
+      const { space } = usage.shares;
+      usage.identify(`hook ${name}`);
+      await usage.start("receiveHook");
+      usage.occupy("receiveHook");
+      space.checkMessages(usage.caller, body.length);
       try {
-        await delivery.receive(name, { headers, body }, authorize);
+        await space.watch(() => delivery.receive(name, { headers, body }, authorize));
+        // Only now is the hook known to be the channel's, so forged ones cannot use up the account's share.
+        space.countMessages(usage.caller, body.length);
+        usage.shares.connections.assign(exchange.request.socket, usage.caller);
       } catch (error) {
         // `admitHook` records its own denials.
         if (connector.verify !== undefined) auditDenial(call, error);

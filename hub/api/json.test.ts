@@ -1,8 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { readJson } from "./json.ts";
+import { runSteps } from "../../test/support/hub/steps.ts";
+import { readJson, splitRows, writeJson } from "./json.ts";
 
-const read = (text: string) => readJson(Buffer.from(text));
+const read = (text: string | Buffer) => runSteps(readJson(Buffer.from(text)));
 
 test("reads whatever JSON.stringify writes", () => {
   fc.assert(
@@ -31,10 +32,48 @@ test.each([
 
 test("rejects a repeated field, invalid UTF-8 and an unpaired surrogate", () => {
   expect(() => read('{"a":{"b":1,"\\u0062":2}}')).toThrow('the field "b" twice');
-  expect(() => readJson(Buffer.from('"caf\xe9"', "latin1"))).toThrow("not valid UTF-8");
+  expect(() => read(Buffer.from('"caf\xe9"', "latin1"))).toThrow("not valid UTF-8");
   expect(() => read('"\\ud83d"')).toThrow("an unpaired surrogate");
 });
 
 test("skips a byte order mark, and keeps __proto__ as a field", () => {
   expect(JSON.stringify(read('\ufeff{"__proto__":{"a":1}}'))).toBe('{"__proto__":{"a":1}}');
+});
+
+test("accepts no text that is not JSON", () => {
+  const pieces = fc.constantFrom(...'{}[]":,\\ -.1e'.split(""), '"a"', "null", "\\ud83d");
+  fc.assert(
+    fc.property(fc.string({ unit: pieces }), (text) => {
+      let value: unknown;
+      try {
+        value = read(text);
+      } catch (error) {
+        expect(error).toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
+        return;
+      }
+      expect(value).toEqual(JSON.parse(text));
+    }),
+  );
+});
+
+test("limits the fields of an object and the nesting of a message, in a batch too", () => {
+  const fields = (count: number) => `{${Array.from({ length: count }, (_, at) => `"k${at}":0`).join()}}`;
+  expect(Object.keys(read(fields(65_536)) as object)).toHaveLength(65_536);
+  expect(() => read(fields(65_537))).toThrow("more than 65536 fields");
+  const message = (levels: number) => `{"content":${"[".repeat(levels - 1)}${"]".repeat(levels - 1)}}`;
+  for (const wrap of [String, (text: string) => `{"messages":[${text}]}`]) {
+    expect(read(wrap(message(64)))).toBeDefined();
+    expect(() => read(wrap(message(65)))).toThrow("nested more than 64 levels");
+  }
+});
+
+test("writes pages whose items are JSON already, and splits the rows of a result", () => {
+  const rows = [{ a: '}"]', b: [{}] }, { a: null }];
+  const texts = rows.map((row) => JSON.stringify(row));
+  expect(runSteps(writeJson({ items: [texts[0], rows[1]], cursor: "1" }))).toBe(
+    JSON.stringify({ items: rows, cursor: "1" }),
+  );
+  expect(runSteps(writeJson({ messages: [] }))).toBe('{"messages":[]}');
+  const columns = [{ name: "]", type: "VARCHAR[]" }];
+  expect(runSteps(splitRows(JSON.stringify({ columns, rows })))).toEqual({ columns, rows: texts });
 });

@@ -1,10 +1,20 @@
-import { JsonNumber, JsonObject, type JsonValue, parseJson } from "../../node/api/gateway/json.ts";
 import { printable } from "../../node/api/http/exchange.ts";
 import { invalidArgument } from "../../common/errors.ts";
+import { LIMITS } from "../history/model/limits.ts";
+import type { Steps } from "../history/model/turns.ts";
+import { checkFields, checkParts, isBatch, STEP_TOKENS, tooDeep } from "./shares/decoding.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 /** A double has at most this many significant decimal digits. */
 const DOUBLE_DIGITS = 17;
+/** A number of up to this many characters is exact unless it has an exponent. */
+const EXACT_LENGTH = 15;
+/** The messages of a batch are inside an object and a list. */
+const BATCH_LEVELS = 2;
+const NUMBER = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+const TOKEN = /["{}[\]\d-]/g;
+const STRUCTURE = /["{}[\]]/g;
+const COLON = /[ \t\n\r]*:/y;
 
 export function decodeUtf8(bytes: Uint8Array, what: string): string {
   try {
@@ -15,33 +25,125 @@ export function decodeUtf8(bytes: Uint8Array, what: string): string {
 }
 
 /** Parses a request body. Unlike `JSON.parse`, it rejects a repeated field and a number that would be rounded. */
-export function readJson(body: Uint8Array): unknown {
-  return plainValue(parseJson(decodeUtf8(body, "The body"), Infinity));
+export function* readJson(body: Uint8Array): Steps<unknown> {
+  const text = decodeUtf8(body, "The body");
+  const levels = yield* scan(text);
+  const value = parse(text);
+  if (levels > LIMITS.jsonDepth && !isBatch(value)) throw tooDeep();
+  return value;
 }
 
-function plainValue(value: JsonValue): unknown {
-  if (value === null || typeof value !== "object") return value;
-  if (value instanceof JsonNumber) return exactNumber(value.text);
-  if (!(value instanceof JsonObject)) return value.map(plainValue);
-  const fields = new Map<string, unknown>();
-  for (const [name, member] of value.members) {
-    if (fields.has(name)) throw invalidArgument(`The body has the field "${printable(name)}" twice. Send it once`);
-    fields.set(name, plainValue(member));
+function parse(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (error) {
+    const cause = (error as Error).message.replace(/, (\.\.\.)?".*| in JSON/s, "");
+    throw invalidArgument(`The body is not valid JSON: ${printable(cause)}. Correct its syntax`);
   }
-  return Object.fromEntries(fields);
 }
 
-function exactNumber(text: string): number {
+/** Checks all but the syntax without building values, and returns how deeply they are nested. */
+function* scan(text: string): Steps<number> {
+  /** The names in each object that is open. A list has none. */
+  const open: (Set<string> | undefined)[] = [];
+  const hasEscapes = text.includes("\\");
+  let [levels, parts] = [0, 0];
+  for (let [at, tokens] = [0, 1]; ; tokens++) {
+    if (tokens % STEP_TOKENS === 0) yield;
+    TOKEN.lastIndex = at;
+    if (!TOKEN.test(text)) return levels;
+    const from = (at = TOKEN.lastIndex) - 1;
+    const first = text[from];
+    if (first === "}" || first === "]") open.pop();
+    else if (first === "{" || first === "[") {
+      levels = Math.max(levels, open.push(undefined));
+      if (levels > LIMITS.jsonDepth + BATCH_LEVELS) throw tooDeep();
+      checkParts(++parts);
+    } else if (first === '"') {
+      COLON.lastIndex = at = stringEnd(text, at);
+      const isName = COLON.test(text) && open.length > 0;
+      const string = isName || hasEscapes ? stringAt(text, from, at, isName) : "";
+      if (!isName) continue;
+      const names = (open[open.length - 1] ??= new Set());
+      if (names.has(string)) throw invalidArgument(`The body has the field "${printable(string)}" twice. Send it once`);
+      checkFields(names.add(string).size);
+      checkParts(++parts);
+    } else {
+      NUMBER.lastIndex = from;
+      if (!NUMBER.test(text)) continue;
+      const number = text.slice(from, (at = NUMBER.lastIndex));
+      if (number.length <= EXACT_LENGTH && !/e/i.test(number)) continue;
+      checkExact(number);
+    }
+  }
+}
+
+/** Returns the position after the closing quote, or the end of the text. */
+function stringEnd(text: string, from: number): number {
+  for (let quote = text.indexOf('"', from); quote >= 0; quote = text.indexOf('"', quote + 1)) {
+    let before = quote;
+    while (text[before - 1] === "\\") before--;
+    if ((quote - before) % 2 === 0) return quote + 1;
+  }
+  return text.length;
+}
+
+/** Checks a string's escapes. The result is exact only for a name. */
+function stringAt(text: string, from: number, to: number, isName: boolean): string {
+  const content = text.slice(from + 1, to - 1);
+  if (!(isName ? content.includes("\\") : /\\ud/i.test(content))) return content;
+  const string = parse(text.slice(from, to)) as string;
+  if (!/\p{Cs}/u.test(string)) return string;
+  throw invalidArgument(`The body contains an unpaired surrogate in the string at position ${from}`);
+}
+
+function checkExact(text: string): void {
   const number = Number(text);
-  if (String(number) === text) return number;
+  if (String(number) === text) return;
   const digits = significantDigits(text);
-  if (Number.isFinite(number) && digits === significantDigits(String(number))) return number;
+  if (Number.isFinite(number) && digits === significantDigits(String(number))) return;
   // Other languages print a fraction with more digits than needed, such as 0.10000000000000001 for 0.1.
   const isFraction = Number.isFinite(number) && !Number.isInteger(number) && digits.length <= DOUBLE_DIGITS;
-  if (isFraction && digits === significantDigits(number.toPrecision(digits.length))) return number;
+  if (isFraction && digits === significantDigits(number.toPrecision(digits.length))) return;
   throw invalidArgument(`The number ${printable(text)} would be rounded to ${number}. Send it as a string`);
 }
 
 function significantDigits(text: string): string {
   return /[1-9](?:\d*[1-9])?/.exec(text.replace(/e.*/i, "").replace(".", ""))?.[0] ?? "";
+}
+
+/** Divides the JSON of a SQL result into the JSON of its rows, which can then be parsed one by one. */
+export function* splitRows(text: string): Steps<{ columns: unknown; rows: string[] }> {
+  const rows: string[] = [];
+  let [columns, depth, start, parts]: [unknown, number, number, number] = [undefined, 0, 0, 0];
+  for (let [at, tokens] = [0, 1]; ; tokens++) {
+    if (tokens % STEP_TOKENS === 0) yield;
+    STRUCTURE.lastIndex = at;
+    if (!STRUCTURE.test(text)) return { columns, rows };
+    const token = text[(at = STRUCTURE.lastIndex) - 1];
+    // The columns are a list in the result, and each row is an object in a second list.
+    const wanted = columns === undefined ? 1 : 2;
+    if (token === '"') at = stringEnd(text, at);
+    else if (token === "{" || token === "[") {
+      if (depth++ === wanted) [start, parts] = [at - 1, 0];
+      checkParts(++parts);
+    } else if (--depth !== wanted) continue;
+    else if (columns === undefined) columns = JSON.parse(text.slice(start, at));
+    else rows.push(text.slice(start, at));
+  }
+}
+
+/** Serializes a response. The items of a page or batch are steps, and one that is a string is JSON already. */
+export function* writeJson(result: unknown): Steps<string> {
+  const fields = result as Readonly<Record<string, unknown>>;
+  const name = ["items", "messages"].find((each) => Array.isArray(fields[each]));
+  if (name === undefined) return JSON.stringify(result);
+  const items: string[] = [];
+  for (const item of fields[name] as unknown[]) {
+    const json = typeof item === "string" ? item : JSON.stringify(item);
+    items.push(json);
+    if (json !== item && json.length > STEP_TOKENS) yield;
+  }
+  const others = JSON.stringify({ ...fields, [name]: undefined }).slice(1);
+  return `{"${name}":[${items.join()}]${others === "}" ? "" : ","}${others}`;
 }

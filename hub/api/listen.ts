@@ -4,6 +4,7 @@ import { Server as SecureServer } from "node:tls";
 import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import type { TlsSource } from "../../node/security/tls.ts";
+import type { Connections } from "./shares/connections.ts";
 
 const GRACE_MS = 10_000;
 const BACKLOG = 4096;
@@ -33,10 +34,14 @@ export async function listen(
   server: Server,
   { host, port, tls, logger, testing }: ListenOptions,
   flag: string,
+  connections: Connections,
   drain: () => Promise<unknown>,
 ): Promise<Listener> {
   const sockets = new Set<Socket>();
-  server.on("connection", (socket: Socket) => sockets.add(socket.on("close", () => sockets.delete(socket))));
+  server.on("connection", (socket: Socket) => {
+    sockets.add(socket.on("close", () => sockets.delete(socket)));
+    connections.accept(socket);
+  });
   try {
     await once(server.listen({ host, port, backlog: BACKLOG }), "listening");
   } catch (cause) {

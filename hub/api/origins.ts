@@ -7,7 +7,8 @@ import { ConcordError } from "../../common/errors.ts";
 
 const EXPOSED_HEADERS =
   "Concord-Added, Concord-Changed, Concord-File, Concord-Replayed, Concord-Unknown-Route, Content-Disposition, " +
-  "Retry-After, X-Request-Id";
+  "Concord-Erased-Files, Concord-Erased-Messages, Concord-Found, Concord-Others, Concord-Person, " +
+  "Preference-Applied, Retry-After, Warning, X-Request-Id";
 
 /** Decides which web pages may use the hub. WebSockets need this too, because browsers do not apply CORS to them. */
 export class Origins {

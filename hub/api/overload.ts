@@ -7,18 +7,10 @@ export type Priority = keyof typeof LAG_MAX_MS;
 const SAMPLE_MS = 100;
 const SAMPLES = 9;
 
-/** A memory budget for bodies. Hooks have their own, because they are read before they can be authenticated. */
-export type Pool = "requests" | "hooks";
-/** The bytes of all bodies in one pool that are arriving or being handled. */
-export const BODY_POOL_BYTES = 64 * 1024 * 1024;
-/** Small bodies are always accepted, so that a few large requests cannot block ordinary messages. */
-export const SMALL_BODY_BYTES = 16 * 1024;
-
-/** Decides which requests the hub has the time and memory for. */
+/** Decides which requests the hub has the time for. */
 export class Overload {
   readonly #lagsMs = Array<number>(SAMPLES).fill(0);
   #lagMs = 0;
-  readonly #bodyBytes = { requests: 0, hooks: 0 };
 
   /** Samples the event loop until the returned function is called. */
   monitor(): () => void {
@@ -44,18 +36,7 @@ export class Overload {
   admit(priority: Priority): void {
     if (this.#lagMs >= LAG_MAX_MS[priority]) throw overloaded(`its event loop lags by ${Math.round(this.#lagMs)} ms`);
   }
-
-  /** Counts received bytes of a body that now has `totalBytes`. They must be released even if this throws. */
-  reserve(bytes: number, totalBytes: number, pool: Pool = "requests"): void {
-    this.#bodyBytes[pool] += bytes;
-    if (this.#bodyBytes[pool] > BODY_POOL_BYTES && totalBytes > SMALL_BODY_BYTES)
-      throw overloaded("too many large requests are in progress");
-  }
-
-  release(bytes: number, pool: Pool = "requests"): void {
-    this.#bodyBytes[pool] -= bytes;
-  }
 }
 
-const overloaded = (cause: string): ConcordError =>
+export const overloaded = (cause: string): ConcordError =>
   new ConcordError("CONCORD_UNHEALTHY", `The hub is overloaded: ${cause}. Retry later`);

@@ -1,12 +1,16 @@
 import { Type } from "typebox";
 import { ConcordError } from "../../common/errors.ts";
-import { json, type PublicRoute } from "./route.ts";
+import { json, type PublicCall, type PublicRoute } from "./route.ts";
 
 /** The probes and the metrics, which need no token. */
 export const PROBE_ROUTES: readonly PublicRoute[] = [
-  ...["livez", "health"].map((id) =>
-    publicRoute(id, `/${id}`, "Responds with 200 while the hub is running", () => ({ status: "ok" })),
-  ),
+  publicRoute("livez", "/livez", "Responds with 200 while the hub is running", () => ({ status: "ok" })),
+  publicRoute("health", "/health", "Responds with 200 unless writes fail", async (call) => {
+    const problem = await writeProblem(call);
+    if (problem === undefined) return { status: "ok" };
+    throw new ConcordError("CONCORD_UNHEALTHY", `${problem}, so writes fail. Check the hub's storage and its log`);
+  }),
+  // A hub whose writes fail stays ready, because a load balancer would otherwise take away reads and erasure too.
   ...["readyz", "ready"].map((id) =>
     publicRoute(id, `/${id}`, "Responds with 200 while the hub is ready for requests", ({ engine }) => {
       if (engine.hubs.ownership.isActive) return { status: "ok" };
@@ -21,6 +25,14 @@ export const PROBE_ROUTES: readonly PublicRoute[] = [
     response: { "text/plain": Type.String() },
   },
 ];
+
+async function writeProblem({ engine, exchange }: PublicCall): Promise<string | undefined> {
+  const problem = await exchange.usage.shares.space.problem();
+  if (problem !== undefined) return problem;
+  const { failedPartitions, flushFailing } = engine.status();
+  if (failedPartitions > 0) return "A partition of the journal has failed";
+  return flushFailing ? "The history's files cannot be written" : undefined;
+}
 
 export function publicRoute(id: string, path: string, summary: string, handle: PublicRoute["handle"]): PublicRoute {
   return {

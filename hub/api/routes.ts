@@ -62,7 +62,7 @@ export const ROUTES: readonly Route[] = [
     summary: "Lists messages, newest first",
     query: schema.ListOptions,
     response: json(schema.MessagePage),
-    handle: ({ engine, names, query }) => engine.list(names.person, query),
+    handle: ({ engine, names, query }) => engine.listJson(names.person, query),
   }),
   route({
     id: "get",
@@ -117,7 +117,7 @@ export const ROUTES: readonly Route[] = [
     summary: "Lists conversations",
     query: schema.PageOptions,
     response: json(schema.pageOf(schema.Conversation)),
-    handle: ({ engine, names, query }) => engine.conversations(names.person, query),
+    handle: ({ engine, names, query }) => engine.conversationsJson(names.person, query),
   }),
   route({
     id: "deleteConversation",

@@ -7,6 +7,7 @@ import { rejectionText } from "../../node/api/http/problem.ts";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { isPeerRequest } from "../cluster/peers.ts";
 import { ignore } from "../../common/concurrency.ts";
+import { callerTurn } from "../history/model/turns.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
 import { Exchange } from "./exchange.ts";
@@ -20,6 +21,7 @@ import { invalidEncoding } from "./parameters.ts";
 import { problemOf } from "./problem.ts";
 import type { Route, Services } from "./route.ts";
 import { ROUTES } from "./routes.ts";
+import { Shares } from "./shares/shares.ts";
 
 // The HTTP server of the hub. It takes each request to its route, and opens the gRPC port if one is set.
 
@@ -29,6 +31,8 @@ export const STALLED_MS = 120_000;
 export const KEEP_ALIVE_MS = 75_000;
 export const HEADERS_MS = 60_000;
 const CLIENT_LEFT = 499;
+/** With this much for each, a connection pauses at 64 pipelined requests. */
+const PIPELINED_BYTES = 1024;
 
 /** Responses contain what users wrote, so a browser must neither store nor run them. */
 const COMMON_HEADERS = new Map([
@@ -65,6 +69,7 @@ function messageClassesOf(app: Express, hasPeers: boolean): ServerOptions {
 export interface ApiOptions extends Omit<Services, "followers" | "status">, ListenOptions {
   /** Serves gRPC on this address too. */
   readonly grpc?: Pick<ListenOptions, "host" | "port"> | undefined;
+  readonly shares?: Shares | undefined;
   readonly allowOrigins?: readonly string[] | undefined;
   /** @internal Lets tests shorten times and report a lag. */
   readonly testing?:
@@ -83,6 +88,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   const { tls, testing = {} } = options;
   const { peers } = options.engine.hubs;
   const router = new Router(options);
+  const { connections } = router.shares;
   const settings = {
     requestTimeout: 0,
     headersTimeout: HEADERS_MS,
@@ -91,7 +97,11 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   };
   const server = tls ? createSecureServer(settings) : createServer(settings);
   server.timeout = testing.stalledMs ?? STALLED_MS;
-  server.on("request", router.app).on("checkContinue", router.app);
+  const serve = (request: IncomingMessage, response: ServerResponse): void => {
+    if (response.socket === null) slowPipeline(response);
+    if (!request.socket.destroyed) router.app(request, response);
+  };
+  server.on("request", serve).on("checkContinue", serve);
   server.on("clientError", ({ code }: NodeJS.ErrnoException, socket: Socket) => {
     if (!socket.writable || hasResponse(socket) || code?.startsWith("HPE_") !== true) socket.destroy();
     else socket.end(rejectionText(unreadable(code)), () => socket.destroy());
@@ -100,6 +110,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     // A stream cannot begin while the response to a pipelined request is using the connection.
     if (hasResponse(socket.on("error", ignore))) return void socket.destroy();
     if (peers !== undefined && isPeerRequest(request)) {
+      connections.assign(socket, "hubs");
       peers.accept(socket);
       return;
     }
@@ -109,7 +120,9 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     response.on("finish", () => socket.destroySoon()).assignSocket(socket);
     router.app(request, response);
   });
-  const http = await listen(server, options, "--listen", () => Promise.all([router.close(), peers?.stopAccepting()]));
+  const http = await listen(server, options, "--listen", connections, () =>
+    Promise.all([router.close(), peers?.stopAccepting()]),
+  );
   const grpc = await openGrpc(options, router).catch(async (error: unknown) => {
     await http.close();
     throw error;
@@ -121,15 +134,25 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   };
 }
 
-async function openGrpc(options: ApiOptions, { services, overload }: Router): Promise<Listener | undefined> {
+async function openGrpc(options: ApiOptions, { services, overload, shares }: Router): Promise<Listener | undefined> {
   if (options.grpc === undefined) return undefined;
   const { serveGrpc } = await import("./grpc/server.ts");
   const { tickMs = 1000, stalledMs = STALLED_MS } = options.testing ?? {};
-  return serveGrpc({ ...options, ...options.grpc }, { services, overload, tickMs, stalledMs });
+  return serveGrpc({ ...options, ...options.grpc }, { services, overload, shares, tickMs, stalledMs });
 }
 
 /** Node.js has no public way to check whether a response is using a socket. */
 const hasResponse = (socket: Socket): boolean => "_httpMessage" in socket && socket._httpMessage !== null;
+
+/**
+ * Node.js stops reading a connection only while its responses wait to be sent. This counts a pipelined request as such
+ * output, or a client could start any number of them.
+ */
+function slowPipeline(response: ServerResponse): void {
+  const pending = response as ServerResponse & { _onPendingData(bytes: number): void };
+  pending._onPendingData(PIPELINED_BYTES);
+  response.once("socket", () => pending._onPendingData(-PIPELINED_BYTES));
+}
 
 function unreadable(code: string): ConcordError {
   if (code === "HPE_HEADER_OVERFLOW") return new ConcordError("CONCORD_HEADERS_TOO_LARGE");
@@ -144,11 +167,13 @@ class Router {
   readonly services: Services;
   readonly #origins: Origins;
   readonly overload: Overload;
+  readonly shares: Shares;
   readonly #stopMonitor: () => void;
   readonly #running = new Set<Promise<void>>();
   #stopped: ConcordError | undefined;
 
-  constructor({ engine, delivery, access, observer, allowOrigins = [], testing = {} }: ApiOptions) {
+  constructor({ engine, delivery, access, observer, allowOrigins = [], shares, testing = {} }: ApiOptions) {
+    this.shares = shares ?? new Shares();
     this.#origins = new Origins(allowOrigins, access.isOff);
     const followers = new Followers(access, testing.tickMs);
     this.services = { engine, delivery, access, observer, followers, status: statusOfAll(engine, delivery) };
@@ -180,10 +205,13 @@ class Router {
 
   async #serve(request: Request, response: Response, target: readonly Route[] | Error): Promise<void> {
     const observation = this.services.observer.begin(request);
-    const exchange = new Exchange(request, response, observation, this.overload);
+    const exchange = new Exchange(request, response, observation, this.shares);
     response.setHeaders(COMMON_HEADERS).setHeader("X-Request-Id", observation.requestId);
     let failure: unknown;
     try {
+      if (response.socket === null && !exchange.usage.multiplex()) request.socket.destroy();
+      // The caller is not known yet. Requests with one token share a lane, and so do those without one.
+      await callerTurn(request.headers.authorization ?? "");
       // A channel calls under the hub's public name, and sends no Origin. A page that posts always sends one.
       const isFromChannel = request.headers.origin === undefined && request.url.startsWith(HOOKS);
       if (!isFromChannel) this.#origins.check(request, response);
@@ -203,6 +231,7 @@ class Router {
     const finished = exchange.finish();
     if (exchange.isDetached) return;
     await finished;
+    exchange.usage.close();
     const status = response.writableFinished ? response.statusCode : CLIENT_LEFT;
     observation.end(failure === undefined ? status : problemOf(failure, "").status, failure);
   }

@@ -4,7 +4,7 @@ import { TTL_SECONDS, TTL_SECONDS_MAX } from "../../hub/api/access/person-tokens
 import { FULL_BODY_MS } from "../../hub/api/exchange.ts";
 import { TICKS } from "../../hub/api/followers.ts";
 import { ROWS_BYTES_MAX } from "../../hub/api/grpc/exchange.ts";
-import { BODY_POOL_BYTES, LAG_MAX_MS, SMALL_BODY_BYTES } from "../../hub/api/overload.ts";
+import { LAG_MAX_MS } from "../../hub/api/overload.ts";
 import { HEADERS_MS, KEEP_ALIVE_MS, STALLED_MS } from "../../hub/api/server.ts";
 import { addServerOptions } from "../../hub/cli/serve.ts";
 import { TIMES } from "../../hub/delivery/context.ts";
@@ -27,6 +27,7 @@ import { ENTRIES_MAX, EXPANSION_FREE_BYTES, EXPANSION_MAX } from "../../hub/hist
 import { DEPTH_MAX, ENTRY_CHARACTERS_MAX } from "../../hub/history/transfer/text.ts";
 import { WINDOW_BYTES } from "../../hub/history/transfer/writer.ts";
 import { CHANNEL_LIMITS } from "./channel-limits.ts";
+import { SHARE_LIMIT_GROUPS } from "./share-limits.ts";
 import { largestAccepted } from "./largest-accepted.ts";
 import type { LimitGroup } from "./limits.ts";
 import { bytesText, code, countText, durationText } from "./markdown.ts";
@@ -227,13 +228,9 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
           `and typing, ${durationText(LAG_MAX_MS.write)} for writes and sends, and ${durationText(LAG_MAX_MS.hook)} for hooks`,
         beyond: "Requests of that kind are rejected with `CONCORD_UNHEALTHY`. Probes are always served.",
       },
-      {
-        what: "Request bodies in a hub's memory",
-        bound: `${bytesText(BODY_POOL_BYTES)}, and as much again for hooks`,
-        beyond: `Further bodies of more than ${bytesText(SMALL_BODY_BYTES)} are rejected with \`CONCORD_UNHEALTHY\`.`,
-      },
     ],
   },
+  ...SHARE_LIMIT_GROUPS,
   {
     title: "Delivery",
     limits: [
@@ -247,6 +244,11 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         bound: countText(DELIVERY_LIMITS.waitingForAccount),
         beyond: `${TOO_MANY} ${DIVIDED}`,
         metrics: ["concord_hub_account_waiting"],
+      },
+      {
+        what: "Waiting sends, downloads and events together",
+        bound: "60% of what other data leaves free in the store, and half of the memory at about 700 bytes each",
+        beyond: "See [the room of the queues](../hub/webhooks.md#room-in-the-store).",
       },
       {
         what: "Time for which a message waits",

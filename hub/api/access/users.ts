@@ -14,17 +14,20 @@ const NO_BYTES = new Uint8Array(0);
 /** Resolves API tokens and OAuth access tokens to Concord users by querying the store. */
 export class Users {
   readonly #members: Members;
+  /** Tokens that were valid have their own connections, so that a flood of invalid ones cannot delay them. */
+  readonly #renewals: Members;
   readonly #cache: LRUCache<string, Caller, string>;
 
   constructor(store: StoreAddress, prefix: string) {
     this.#members = new Members(store);
+    this.#renewals = new Members(store);
     // Rejections are not cached, so invalid tokens cannot evict valid ones, and a new token works at once.
     this.#cache = new LRUCache({
       max: CACHED_TOKENS,
       ttl: CACHE_MS,
       ignoreFetchAbort: true,
-      fetchMethod: async (_hash, _stale, { context: token }) =>
-        callerOf(await this.#members.get(Me, "/api/v1/me", token), prefix),
+      fetchMethod: async (_hash, stale, { context: token }) =>
+        callerOf(await (stale === undefined ? this.#members : this.#renewals).get(Me, "/api/v1/me", token), prefix),
     });
   }
 
@@ -32,8 +35,8 @@ export class Users {
     return this.#cache.forceFetch(hash("sha256", token), { context: token });
   }
 
-  close(): Promise<void> {
-    return this.#members.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#members.close(), this.#renewals.close()]);
   }
 }
 

@@ -1,9 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ConcordError } from "../../../common/errors.ts";
-import { decode, encode } from "./codec.ts";
+import { runSteps } from "../../../test/support/hub/steps.ts";
+import * as codec from "./codec.ts";
 import { ROOT } from "./reflection.ts";
 
+const decode = (...args: Parameters<typeof codec.decode>) => runSteps(codec.decode(...args));
+const encode = (...args: Parameters<typeof codec.encode>) => runSteps(codec.encode(...args));
 const APPEND = ROOT.lookupType("AppendRequest");
 const RUNS = { seed: 1, numRuns: 200 };
 const hex = (text: string) => Buffer.from(text.replaceAll(" ", ""), "hex");

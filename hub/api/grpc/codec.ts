@@ -2,6 +2,8 @@ import { isUtf8 } from "node:buffer";
 import protobuf, { type Field, type Reader, type Type } from "protobufjs";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { LIMITS } from "../../history/model/limits.ts";
+import type { Steps } from "../../history/model/turns.ts";
+import { checkFields, checkParts, STEP_TOKENS, tooDeep } from "../shares/decoding.ts";
 import { LENGTH_DELIMITED, Output } from "./output.ts";
 
 // Converts between protobuf and the JSON of the REST API. The decoder of protobufjs would skip unknown fields, replace
@@ -10,8 +12,7 @@ import { LENGTH_DELIMITED, Output } from "./output.ts";
 export type Json = Record<string, unknown>;
 type Scalar = "string" | "bytes" | "bool" | "double" | "int32" | "uint32" | "uint64";
 
-/** One level of JSON is a `Value` and a `Struct`. The exact limit is checked later, as for REST. */
-const DEPTH_MAX = 2 * LIMITS.jsonDepth + 8;
+const STEP_BYTES = 16 * 1024;
 const SCALARS: Readonly<Record<string, string[]>> = {
   string: ["string"],
   boolean: ["bool"],
@@ -38,43 +39,68 @@ export function entryOf(field: Field): Type {
 }
 const ENTRIES = new Map<Field, Type>();
 
-export function decode(type: Type, bytes: Uint8Array): Json {
+/** Counts the work on one request. */
+interface Tally {
+  tokens: number;
+  parts: number;
+}
+
+export function* decode(type: Type, bytes: Uint8Array): Steps<Json> {
   try {
-    return readMessage(type, bytes, 0) as Json;
+    return (yield* readMessage(type, bytes, 1, { tokens: 0, parts: 0 })) as Json;
   } catch (error) {
     if (ConcordError.is(error)) throw error;
     throw invalidArgument(`The request is not a valid ${type.name}. Generate the client from this hub's hub.proto`);
   }
 }
 
-function readMessage(type: Type, bytes: Uint8Array, depth: number): unknown {
-  if (depth > DEPTH_MAX)
-    throw invalidArgument(`The request is nested more than ${LIMITS.jsonDepth} levels. Flatten it`);
+/** @param outer - the levels of JSON around this message. Only `Struct` and `ListValue` can nest without end. */
+function* readMessage(type: Type, bytes: Uint8Array, outer: number, tally: Tally): Steps<unknown> {
+  const levels = outer + Number(type.name === "Struct" || type.name === "ListValue");
+  if (levels > LIMITS.jsonDepth) throw tooDeep();
+  if (type.name !== "Value") checkParts(++tally.parts);
   const json: Json = {};
   for (const reader = protobuf.Reader.create(bytes); reader.pos < reader.len;) {
+    if (++tally.tokens % STEP_TOKENS === 0) yield;
     const tag = reader.uint32();
     const field = type.fieldsById[tag >>> 3];
     if (field === undefined || tag !== tagOf(field))
       throw invalidArgument(
         `${type.name} has an unknown field ${tag >>> 3}. Generate the client from this hub's hub.proto`,
       );
-    const value = field.map ? readMessage(entryOf(field), reader.bytes(), depth) : readValue(field, reader, depth);
-    if (field.map || field.repeated) ((json[field.name] ??= []) as unknown[]).push(value);
-    else if (field.name in json) throw invalidArgument(`${type.name} has the field ${field.name} twice. Send it once`);
+    const inner = field.map ? entryOf(field) : field.resolvedType;
+    const value =
+      inner instanceof protobuf.Type
+        ? yield* readMessage(inner, reader.bytes(), levels, tally)
+        : readScalar(field, reader);
+    if (field.map || field.repeated) {
+      const count = ((json[field.name] ??= []) as unknown[]).push(value);
+      if (field.map || field.name === "remove") checkFields(count);
+    } else if (field.name in json)
+      throw invalidArgument(`${type.name} has the field ${field.name} twice. Send it once`);
     // Some libraries write the empty string of a field without presence, which still means that it is absent.
     else if (value !== "" || field.partOf !== null || field.name === "value") json[field.name] = value;
   }
-  for (const { map, name } of type.fieldsArray)
-    if (map && name in json)
-      json[name] = Object.fromEntries((json[name] as Json[]).map(({ key = "", value = "" }) => [key, value]));
+  for (const { map, name } of type.fieldsArray) if (map && name in json) json[name] = objectOf(json[name] as Json[]);
   return toRest(type, json);
 }
 
-function readValue(field: Field, reader: Reader, depth: number): unknown {
-  if (field.resolvedType instanceof protobuf.Type) return readMessage(field.resolvedType, reader.bytes(), depth + 1);
+/** Assigning a field named "1000" would allocate a thousand elements, so `JSON.parse` lays the object out. */
+function objectOf(entries: readonly Json[]): Json {
+  const object = JSON.parse(`{${entries.map(({ key = "" }) => `${JSON.stringify(key)}:""`).join()}}`) as Json;
+  for (const { key = "", value = "" } of entries) object[key as string] = value;
+  return object;
+}
+
+function readScalar(field: Field, reader: Reader): unknown {
   const scalar = scalarOf(field);
   // An integer above 2^53 is rounded here, but the schemas reject all of those.
   if (scalar.startsWith("uint")) return protobuf.util.LongBits.from(reader.uint64()).toNumber(true);
+  if (scalar === "double") {
+    const number = reader.double();
+    if (Number.isFinite(number)) return number;
+    throw invalidArgument(`${field.name} is ${number}, which JSON cannot represent. Convert it first`);
+  }
   if (scalar !== "string") return reader[scalar]();
   const bytes = reader.bytes() as Buffer;
   if (!isUtf8(bytes)) throw invalidArgument(`${field.name} is not valid UTF-8. Convert it to UTF-8`);
@@ -97,9 +123,22 @@ function toRest({ name }: Type, json: Json): unknown {
   throw invalidArgument(`${twice} is both a field and in ${remove.length > 0 ? "remove" : "settings"}. Send it once`);
 }
 
-export function encode(type: Type, json: unknown): Buffer {
+/** The items of a page, batch or result are steps. An item that is a string is JSON. */
+export function* encode(type: Type, json: unknown): Steps<Buffer> {
   const output = new Output();
-  writeMessage(type, json as Json, output);
+  const fields = json as Json;
+  const name = ["items", "messages", "rows"].find((each) => Array.isArray(fields[each]) && each in type.fields);
+  if (name === undefined) writeMessage(type, fields, output);
+  else {
+    let stepEnd = STEP_BYTES;
+    for (const item of (fields[name] as unknown[]).toReversed()) {
+      writeFields(type, { [name]: [typeof item === "string" ? JSON.parse(item) : item] }, output);
+      if (output.length < stepEnd) continue;
+      stepEnd = output.length + STEP_BYTES;
+      yield;
+    }
+    writeMessage(type, { ...fields, [name]: undefined }, output);
+  }
   return output.result();
 }
 

@@ -4,14 +4,19 @@ import { tooLarge } from "../../history/model/input.ts";
 import { LIMITS } from "../../history/model/limits.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { FileInfo } from "../../history/model/schema.ts";
+import { inTurns } from "../../history/model/turns.ts";
 import type { Admission } from "../access/access.ts";
-import { checkHeaders, demandOf, rowsOf } from "../dispatch.ts";
+import { checkHeaders, demandOf, handle, rowsOf } from "../dispatch.ts";
 import { expiryOf, TICKS } from "../followers.ts";
+import { splitRows } from "../json.ts";
 import type { Observation } from "../observability/events.ts";
 import type { Overload } from "../overload.ts";
 import { problemOf } from "../problem.ts";
 import { type CommonExchange, JSON_TYPE, type ProtectedRoute, type Services, statusOf } from "../route.ts";
 import { ROUTES } from "../routes.ts";
+import { callerKey } from "../shares/caller-key.ts";
+import { CONNECTION_BYTES } from "../shares/connections.ts";
+import { type Shares, SMALL_BYTES } from "../shares/shares.ts";
 import type { Json } from "./codec.ts";
 import { CANCELLED, type Stream } from "./stream.ts";
 
@@ -37,6 +42,7 @@ export function routeOf(method: string, request?: Json): ProtectedRoute {
 export interface GrpcContext {
   readonly services: Services;
   readonly overload: Overload;
+  readonly shares: Shares;
   readonly tickMs: number;
   readonly stalledMs: number;
 }
@@ -49,7 +55,7 @@ export async function dispatch(stream: Stream, context: GrpcContext): Promise<vo
   observation.route = { id: route.id, path: `/${parent?.fullName.slice(1)}/${name}`, isStream: route.isStream };
   stream.metadata.set("X-Request-Id", observation.requestId);
   try {
-    using exchange = new GrpcExchange(stream, observation, context);
+    const exchange = new GrpcExchange(stream, observation, context);
     await exchange.run(route);
     observation.end(statusOf(route));
   } catch (error) {
@@ -62,9 +68,9 @@ class GrpcExchange implements CommonExchange {
   readonly observation: Observation;
   readonly #stream: Stream;
   readonly #context: GrpcContext;
-  #reservedBytes = 0;
   #first: Json = {};
-  #result: unknown;
+  /** What the handler has sent, which only SQL does. */
+  #result: { readonly json: string } | { readonly arrow: unknown } | undefined;
 
   constructor(stream: Stream, observation: Observation, context: GrpcContext) {
     this.observation = observation;
@@ -76,14 +82,14 @@ class GrpcExchange implements CommonExchange {
     const stream = this.#stream;
     const { services, overload } = this.#context;
     const { access } = services;
-    const { headers, remoteAddress } = stream;
+    const { headers, connection, usage } = stream;
+    const { remoteAddress } = connection;
     overload.admit(method.priority);
     // The permission depends on the request, but a client without a valid token must not make the hub buffer one.
-    await access.authenticate(headers["authorization"], demandOf(method, {}, remoteAddress));
-    const first = await this.#read();
-    if (first === undefined) throw invalidArgument("The call has no request message. Send one");
-    if (stream.method.requestStream !== true && (await this.#read()) !== undefined)
-      throw invalidArgument("The call has more than one request message. Send one");
+    const caller = await access.authenticate(headers["authorization"], demandOf(method, {}, remoteAddress));
+    usage.identify(callerKey(caller));
+    usage.shares.connections.assign(connection, usage.caller);
+    const first = await this.#readFirst(method);
     const route = routeOf(stream.method.name, first);
     this.observation.route = { ...this.observation.route, id: route.id };
     const { names, query, body } = split(route, first);
@@ -91,15 +97,14 @@ class GrpcExchange implements CommonExchange {
     const admission = await access.admit(headers["authorization"], demandOf(route, names, remoteAddress));
     checkHeaders(route, headers, this);
     stream.signal.throwIfAborted();
-    const result = await route.handle({ ...services, exchange: this, admission, names, query, body });
+    const result = await handle(route, { ...services, exchange: this, admission, names, query, body }, usage);
     if (route.isStream) return this.#follow(result as Following, admission);
     if (stream.method.responseStream === true) return;
     if (result !== undefined) this.observation.rows += rowsOf(result);
-    await this.#write(result ?? this.#result ?? {});
-  }
-
-  [Symbol.dispose](): void {
-    this.#context.overload.release(this.#reservedBytes);
+    const sent = this.#result;
+    await this.#write(
+      result ?? (sent && "json" in sent ? await inTurns(usage.caller, splitRows(sent.json)) : sent) ?? {},
+    );
   }
 
   get signal(): AbortSignal {
@@ -118,7 +123,11 @@ class GrpcExchange implements CommonExchange {
     return types.find((type) => type === this.header("Accept")) ?? false;
   }
 
-  async *body(bytesMax: number): AsyncGenerator<Buffer> {
+  body(bytesMax: number): AsyncIterable<Buffer> {
+    return this.#stream.usage.upload(this.#parts(bytesMax));
+  }
+
+  async *#parts(bytesMax: number): AsyncGenerator<Buffer> {
     const expected = this.#first["bytes"] as number | undefined;
     let bytes = 0;
     for (let message: Json | undefined = this.#first; message !== undefined; message = await this.#read()) {
@@ -139,7 +148,7 @@ class GrpcExchange implements CommonExchange {
       throw tooLarge(
         `The result is larger than ${ROWS_BYTES_MAX / 2 ** 20} MiB. Select less data, or use Arrow or REST`,
       );
-    this.#result = type === JSON_TYPE ? JSON.parse(Buffer.from(body).toString()) : { arrow: body };
+    this.#result = type === JSON_TYPE ? { json: Buffer.from(body).toString() } : { arrow: body };
   }
 
   async download(content: AsyncIterable<Uint8Array>, file: Pick<FileInfo, "name">): Promise<void> {
@@ -161,6 +170,7 @@ class GrpcExchange implements CommonExchange {
     stream.signal.throwIfAborted();
     if (changed !== undefined) this.setHeader("Concord-Changed", String(changed));
     stream.respond();
+    stream.usage.identify(stream.usage.caller, CONNECTION_BYTES.follower);
     stream.stalledMs = TICKS.blocked * tickMs;
     const checkExpiry = (): void => {
       const expired = expiryOf(admission);
@@ -178,17 +188,24 @@ class GrpcExchange implements CommonExchange {
     if (stream.signal.reason !== CANCELLED) stream.signal.throwIfAborted();
   }
 
-  /** Only the latest message of a call is in memory, so only that one is reserved. */
-  #read(): Promise<Json | undefined> {
-    return this.#stream.read((bytes) => {
-      this.observation.bytes += bytes;
-      if (bytes > LIMITS.requestBytes)
-        throw tooLarge(
-          `The request is larger than ${LIMITS.requestBytes / 2 ** 20} MiB. Split it into smaller requests`,
-        );
-      this.#context.overload.release(this.#reservedBytes);
-      this.#context.overload.reserve((this.#reservedBytes = bytes), bytes);
-    });
+  async #readFirst({ id }: ProtectedRoute): Promise<Json> {
+    const stream = this.#stream;
+    const message = await stream.receive(LIMITS.requestBytes);
+    if (message === undefined) throw invalidArgument("The call has no request message. Send one");
+    this.observation.bytes += message.length;
+    if (stream.method.requestStream !== true && (await stream.receive(LIMITS.requestBytes)) !== undefined)
+      throw invalidArgument("The call has more than one request message. Send one");
+    // A large request must wait before it is decoded, and a small one may ask for a larger page.
+    const small = message.length <= SMALL_BYTES ? await stream.decode(message) : undefined;
+    await stream.usage.start(id, small?.["wholeTurns"] !== undefined || small === undefined);
+    return small ?? stream.decode(message);
+  }
+
+  async #read(): Promise<Json | undefined> {
+    const keptBytes = (this.#first["data"] as Buffer | undefined)?.length;
+    const message = await this.#stream.receive(LIMITS.requestBytes, keptBytes);
+    this.observation.bytes += message?.length ?? 0;
+    return message && this.#stream.decode(message);
   }
 
   async #write(json: unknown): Promise<void> {

@@ -4,7 +4,8 @@ import { createServer as createSecureServer } from "node:tls";
 import { logVerbosity, Server, ServerCredentials, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
 import type { Method } from "protobufjs";
 import { ConcordError } from "../../../common/errors.ts";
-import { LIMITS } from "../../history/model/limits.ts";
+import { callerTurn } from "../../history/model/turns.ts";
+import { overloaded } from "../overload.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { listen, type Listener, type ListenOptions } from "../listen.ts";
 import { dispatch, type GrpcContext } from "./exchange.ts";
@@ -15,8 +16,6 @@ const HUB = "concord.hub.v1.Hub";
 const REFLECTION = "grpc.reflection.v1.ServerReflection";
 const HEALTH = { serving: 1, unknown: 3 } as const;
 const SETTINGS = {
-  // The library rejects a message above this itself, without our trailers. The hub rejects one above its own limit.
-  "grpc.max_receive_message_length": 2 * LIMITS.requestBytes,
   // Pings find clients that have vanished, and keep the connection of a quiet follower open.
   "grpc.keepalive_time_ms": 30_000,
   "grpc.max_connection_idle_ms": 300_000,
@@ -32,11 +31,16 @@ export function serveGrpc(options: ListenOptions, context: GrpcContext): Promise
   let stopped: ConcordError | undefined;
   const run = async (stream: Stream, handle: Handler): Promise<void> => {
     if (stopped !== undefined) stream.abort(stopped);
-    await handle(stream).then(
-      () => stream.end(),
-      (error: unknown) => stream.fail(error),
-    );
-    running.delete(stream);
+    try {
+      if (!stream.usage.multiplex()) throw overloaded("too many calls are open");
+      await callerTurn(stream.headers["authorization"] ?? "");
+      await handle(stream);
+      stream.end();
+    } catch (error) {
+      stream.fail(error);
+    }
+    stream.usage.handled();
+    void stream.closed.then(() => stream.usage.close());
   };
   // The library would print metadata that it cannot parse, which can be a token.
   setLogVerbosity(logVerbosity.NONE);
@@ -47,8 +51,11 @@ export function serveGrpc(options: ListenOptions, context: GrpcContext): Promise
       ({ path }, call) => {
         const [method, handle] = methods.get(path) as [Method, Handler];
         const start = (): void => {
-          const stream = new Stream(method, call, context.stalledMs);
-          running.set(stream, run(stream, handle));
+          const stream = new Stream(method, call, context.stalledMs, context.shares);
+          running.set(
+            stream,
+            run(stream, handle).finally(() => running.delete(stream)),
+          );
         };
         return new ServerInterceptingCall(call, { start });
       },
@@ -69,7 +76,7 @@ export function serveGrpc(options: ListenOptions, context: GrpcContext): Promise
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const accept = (socket: Socket): void => injector.injectConnection(socket);
   const listener = options.tls ? createSecureServer({ ALPNProtocols: ["h2"] }, accept) : createServer(accept);
-  return listen(listener, options, "--listen-grpc", async () => {
+  return listen(listener, options, "--listen-grpc", context.shares.connections, async () => {
     stopped = new ConcordError("CONCORD_STOPPED", "The hub is shutting down. Retry later");
     for (const stream of running.keys()) if (isEndless(stream.method)) stream.abort(stopped);
     // Its callback comes too early. Each connection closes by itself once its last response has been sent.

@@ -1,8 +1,13 @@
+import { constants, type ServerHttp2Stream } from "node:http2";
 import { Metadata, type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
 import type { Method, Type } from "protobufjs";
+import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, ERROR_TABLE } from "../../../common/errors.ts";
+import { inTurns, stepTurn } from "../../history/model/turns.ts";
 import { problemHeaders, problemOf } from "../problem.ts";
+import { type Shares, SMALL_BYTES, Usage } from "../shares/shares.ts";
 import { decode, encode, type Json } from "./codec.ts";
+import { Input } from "./input.ts";
 
 /** A writer waits while more than this has not been handed to the connection. */
 const UNSENT_BYTES_MAX = 64 * 1024;
@@ -10,6 +15,12 @@ const UNSENT_BYTES_MAX = 64 * 1024;
 const DETAIL_LENGTH_MAX = 700;
 /** The error table follows etcd for these. UNAVAILABLE would invite a retry of a write whose outcome is unknown. */
 export const CODES: Readonly<Record<number, status>> = { 401: status.UNAUTHENTICATED, 504: status.DEADLINE_EXCEEDED };
+
+/** The fields of the library's call that are not in its interface. */
+interface LibraryCall {
+  readonly stream: ServerHttp2Stream;
+  readonly incomingEncoding: string;
+}
 
 /** One gRPC call as a stream of JSON in each direction. Nothing is read from the client before it is needed. */
 export class Stream {
@@ -20,28 +31,47 @@ export class Stream {
   readonly metadata = new Metadata();
   /** How long the client may keep a read or a write waiting. */
   stalledMs: number;
+  readonly usage: Usage;
   readonly #call: ServerInterceptingCallInterface;
   readonly #controller = new AbortController();
-  /** An undefined element marks the end of the requests. */
-  readonly #received: (Buffer | undefined)[] = [];
+  readonly #input: Input;
+  #onClosed: () => void = ignore;
+  /** Resolves when the status has been sent, or the client has left. */
+  readonly closed = new Promise<void>((resolve) => (this.#onClosed = resolve));
   #unsentBytes = 0;
   #hasResponded = false;
   #wake: (() => void) | undefined;
 
-  constructor(method: Method, call: ServerInterceptingCallInterface, stalledMs: number) {
+  constructor(method: Method, call: ServerInterceptingCallInterface, stalledMs: number, shares: Shares) {
     this.method = method;
     this.stalledMs = stalledMs;
     this.#call = call;
-    const receive = (message?: Buffer): void => {
-      this.#received.push(message);
-      this.#wake?.();
-    };
+    const { stream, incomingEncoding } = call as unknown as LibraryCall;
+    this.#input = new Input(
+      stream,
+      incomingEncoding,
+      () => this.#wake?.(),
+      (isReady) => this.#until(isReady),
+    );
+    this.usage = new Usage(shares, (reason) => {
+      // A status would wait behind the unsent data, and could misreport a write that has begun.
+      if (this.#unsentBytes > 0 || this.usage.isHandling) stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+      if (this.#unsentBytes > 0) stream.destroy();
+      this.abort(reason);
+    });
     call.start({
       onReceiveMetadata: (metadata) => (this.headers = metadata.getMap() as Record<string, string>),
-      onReceiveMessage: receive,
-      onReceiveHalfClose: receive,
-      onCancel: () => this.abort(CANCELLED),
+      onReceiveMessage: ignore,
+      onReceiveHalfClose: ignore,
+      onCancel: () => {
+        this.#input.discard();
+        this.abort(CANCELLED);
+        this.#onClosed();
+      },
     });
+    // The library reports nothing about a call that was cancelled before it began.
+    if (stream.closed || stream.destroyed) this.abort(CANCELLED);
+    if (this.signal.aborted) this.#onClosed();
   }
 
   /** Aborts when the client cancels, the deadline passes, or `abort` is called. */
@@ -49,8 +79,8 @@ export class Stream {
     return this.#controller.signal;
   }
 
-  get remoteAddress(): string | undefined {
-    return this.#call.getConnectionInfo().remoteAddress;
+  get connection(): ReturnType<ServerInterceptingCallInterface["getConnectionInfo"]> {
+    return this.#call.getConnectionInfo();
   }
 
   /** Makes reads and writes throw this reason. */
@@ -59,14 +89,24 @@ export class Stream {
     this.#wake?.();
   }
 
-  /** Returns undefined after the last request. `count` can reject a message by its size before it is decoded. */
-  async read(count?: (bytes: number) => void): Promise<Json | undefined> {
-    this.#call.startRead();
-    await this.#until(() => this.#received.length > 0);
-    const message = this.#received.shift();
-    if (message === undefined) return undefined;
-    count?.(message.length);
-    return decode(this.method.resolvedRequestType as Type, message);
+  /** Returns the next request's bytes, or undefined after the last. It counts as the body, with `keptBytes`. */
+  receive(bytesMax: number, keptBytes = 0): Promise<Buffer | undefined> {
+    const { usage } = this;
+    return this.#input.read(
+      bytesMax,
+      (bytes) => usage.receive(keptBytes + bytes),
+      () => stepTurn(usage.caller),
+    );
+  }
+
+  decode(message: Buffer): Promise<Json> {
+    return inTurns(this.usage.caller, decode(this.method.resolvedRequestType as Type, message));
+  }
+
+  /** Returns undefined after the last request. The default suits the methods that need no token. */
+  async read(bytesMax = SMALL_BYTES): Promise<Json | undefined> {
+    const message = await this.receive(bytesMax);
+    return message && this.decode(message);
   }
 
   respond(): void {
@@ -76,13 +116,17 @@ export class Stream {
 
   /** Resolves with the size of the message, once the client is ready for another. */
   async write(json: unknown): Promise<number> {
+    const { usage } = this;
+    if (this.method.responseStream === true) await stepTurn(usage.caller);
+    const message = await inTurns(usage.caller, encode(this.method.resolvedResponseType as Type, json));
     this.signal.throwIfAborted();
-    const message = encode(this.method.resolvedResponseType as Type, json);
     const { length } = message;
     this.respond();
+    if (this.method.name === "Follow") usage.bufferEvent(this.#unsentBytes + length);
+    else usage.buffer(this.#unsentBytes + length);
     this.#unsentBytes += length;
     this.#call.sendMessage(message, () => {
-      this.#unsentBytes -= length;
+      usage.buffer((this.#unsentBytes -= length));
       this.#wake?.();
     });
     if (this.method.responseStream === true) await this.#until(() => this.#unsentBytes <= UNSENT_BYTES_MAX);

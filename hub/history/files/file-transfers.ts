@@ -9,6 +9,8 @@ import { keyForWriting } from "../partition/writes.ts";
 
 /** Uploads and downloads attachments. Their bytes go straight to the storage, and never through a second hub. */
 export class FileTransfers {
+  /** Lets a hub count the files from channels against its disk. The API counts uploads by their caller. */
+  admitReceived: ((personId: string, content: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>) | undefined;
   readonly #people: People;
   /** Loads the person, which finds out whether a restored key was erased. With a name, it creates the key. */
   readonly #load: ForPerson<string | undefined, void>;
@@ -23,11 +25,16 @@ export class FileTransfers {
   async upload(name: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<FileInfo> {
     const key = await this.#keyOf(name, true);
     if (key === undefined) throw erased();
-    return this.attach(key, content, options);
+    return this.#store(key, content, options);
   }
 
-  /** Stores an attachment of an existing person. It takes as long as its caller wants, so closing does not wait. */
+  /** Stores a file that an existing person has sent over a channel. */
   attach(key: PersonKey, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<FileInfo> {
+    return this.#store(key, this.admitReceived?.(key.id, content) ?? content, options);
+  }
+
+  /** Stores an attachment. It takes as long as its caller wants, so closing does not wait. */
+  #store(key: PersonKey, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<FileInfo> {
     const { attachments, cleanup, keys } = this.#people.services;
     const id = newAttachmentId();
     return cleanup.upload(key.id, id, async () => {

@@ -18,6 +18,8 @@ const PARALLEL_FLUSHES = 8;
 const RETRY_MS = 1000;
 /** At this pressure, writers wait for flushes. */
 export const PRESSURE_MAX = 2;
+/** Up to these limits, the writes of other people pass while one person waits for a flush. */
+const BYSTANDER = { pressureMax: 4 * PRESSURE_MAX, peopleMax: 1000 } as const;
 /** Writers that do not wait for each sync wait when this much of a partition is not durable. */
 const UNSYNCED_BYTES = 256 * 1024;
 
@@ -51,8 +53,8 @@ export class Flusher {
     );
   }
 
-  /** Resolves when the partition can accept a write. */
-  async admit(partition: Partition): Promise<void> {
+  /** Resolves when the partition can accept a write, or one for this person. */
+  async admit(partition: Partition, person?: Person): Promise<void> {
     const { writer } = partition;
     if (writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES) await writer.durable.catch(ignore);
     while (partition.isRunning && partition.pressure >= PRESSURE_MAX) {
@@ -65,6 +67,7 @@ export class Flusher {
           "The history cannot write its files, and too many changes are waiting. Check the storage, then try again",
           { cause },
         );
+      if (person !== undefined && isBystander(person)) return;
       await once(this.#progress, "flushed");
     }
   }
@@ -174,4 +177,12 @@ export class Flusher {
     this.#progress.emit("flushed");
     await sleep(RETRY_MS, undefined, { ref: false });
   }
+}
+
+/** Returns whether a single other person has filled the partition, while this one has written little. */
+function isBystander(person: Person): boolean {
+  const { retaining, journalBytes, pressure } = person.partition;
+  if (pressure >= BYSTANDER.pressureMax || retaining.size > BYSTANDER.peopleMax) return false;
+  const bytesOf = ({ tail }: Person): number => [...tail.rows.values()].reduce((sum, { json }) => sum + json.length, 0);
+  return bytesOf(person) < journalBytes / 64 && [...retaining].some((other) => bytesOf(other) > journalBytes / 4);
 }

@@ -3,6 +3,7 @@ import type { Person } from "../partition/person.ts";
 import { blocksIn, rowAt } from "../partition/reads.ts";
 import { isLive, messageOf, type Row } from "../model/row.ts";
 import type { HistoryEvent } from "../model/schema.ts";
+import { personTurn } from "../model/turns.ts";
 import type { Change } from "../partition/tail.ts";
 
 /** A follower that falls further behind than this drops its queue and catches up from the stored messages. */
@@ -95,6 +96,7 @@ export class Follower {
     this.#dropQueue(this.#behindUntil);
     await this.#person.settled();
     for (const notice of notices) {
+      await personTurn(this.#person.pseudonym);
       if (this.#isInterrupted()) return;
       const isUnseen = this.#unseen?.delete(notice.row.position) === true;
       this.#delivered = notice.row.changed;
@@ -127,6 +129,7 @@ export class Follower {
       const inBlock = new Map(block.rows.map((row) => [row.position, row]));
       await person.settled();
       for (const { position, changed } of due) {
+        await personTurn(person.pseudonym);
         const row = inBlock.get(position) ?? (await rowAt(person, position));
         if (this.#isInterrupted()) return;
         if (row?.changed !== changed) unseen.add(position);

@@ -23,6 +23,9 @@ let isPeopleNext = false;
 /** Returns a promise if a caller's work must let other work run first. */
 export const callerTurn = (caller: string): Promise<void> | undefined => turn(CALLERS, caller);
 
+/** Like `callerTurn`, for work that has begun. It does not wait behind the caller's new requests. */
+export const stepTurn = (caller: string): Promise<void> | undefined => turn(CALLERS, `${caller}\n`);
+
 /** Returns a promise if the work on a person's history must let other work run first. */
 export const personTurn = (person: string): Promise<void> | undefined => turn(PEOPLE, person);
 
@@ -30,7 +33,7 @@ export async function inTurns<Result>(caller: string, steps: Steps<Result>): Pro
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
-    await callerTurn(caller);
+    await stepTurn(caller);
   }
 }
 

@@ -3,12 +3,15 @@ import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, isMissing } from "../../../common/objects/location.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { PersonKey } from "../keys/keys.ts";
+import { fitted } from "../model/memory.ts";
 import { footerBytes, ParquetFile, readSummary } from "./format.ts";
 import { messagesFolder, type StoredFile } from "./layout.ts";
 import { Summary } from "./summary.ts";
 import { Watchdog } from "./watchdog.ts";
 
 const CACHE_BYTES = 64 * 1024 * 1024;
+/** The largest file must fit, or every block of it would be read again. */
+const CACHE_BYTES_MIN = 24 * 1024 * 1024;
 /** Most footers are shorter, so one request is enough. */
 const FOOTER_GUESS_BYTES = 128 * 1024;
 
@@ -120,7 +123,7 @@ class Cache<Value extends object> {
   readonly #loading = new Map<string, Promise<Value>>();
 
   constructor(sizeCalculation: (value: Value) => number) {
-    this.#values = new LRUCache({ maxSize: CACHE_BYTES, sizeCalculation });
+    this.#values = new LRUCache({ maxSize: Math.max(fitted(CACHE_BYTES), CACHE_BYTES_MIN), sizeCalculation });
   }
 
   async get(key: string, load: () => Promise<Value>): Promise<Value> {

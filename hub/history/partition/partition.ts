@@ -6,8 +6,9 @@ import type { Feed } from "../follow/feed.ts";
 import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { Marking } from "./marking.ts";
+import { fitted } from "../model/memory.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
-import { Mutex } from "../../../common/concurrency.ts";
+import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { Person, type RecoveredRecord } from "./person.ts";
 import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";
 import type { Services } from "./services.ts";
@@ -59,16 +60,24 @@ export class Partition {
     });
   }
 
-  /** Sorts the journal's records by person. They are decrypted when the person is first needed. */
-  static async open(services: Services, claim: Claim): Promise<Partition> {
+  /**
+   * Sorts the journal's records by person. They are decrypted when the person is first needed.
+   *
+   * @param former - the failed object of the same claim
+   */
+  static async open(services: Services, claim: Claim, former?: Partition): Promise<Partition> {
     const name = partitionName(claim.number);
-    const end = await takeOver(services, claim);
+    // A full store would reject the fence too. None is needed, because the store has certainly not taken the last write.
+    const wasFull = former !== undefined && isStoreFull(former.#failure?.cause);
+    if (wasFull) await former.writer.durable.catch(ignore);
+    const needsFence = services.isFenced && !wasFull;
+    const end = await (needsFence ? takeOver(services, claim) : services.journal.end(name));
     const [start, merges] = await Promise.all([
       startOf(services, claim.number),
       UnconfirmedMerges.open(services, claim),
       services.hubs.isShared && services.restores.check(),
     ]);
-    if (services.isFenced && start >= end)
+    if (needsFence && start >= end)
       throw new ConcordError(
         "CONCORD_STORAGE_DAMAGED",
         `The journal partition ${name} ends at ${end}, but the store has read it up to ${start}. Check that the journal is the right one`,
@@ -114,7 +123,7 @@ export class Partition {
 
   /** Above 1, the oldest people must be flushed early. */
   get pressure(): number {
-    const share = Math.max(this.journalBytes / JOURNAL_BYTES, this.#waiting.size / WAITING_PEOPLE);
+    const share = Math.max(this.journalBytes / fitted(JOURNAL_BYTES), this.#waiting.size / WAITING_PEOPLE);
     return share * this.services.hubs.ownership.claims.size;
   }
 
@@ -230,7 +239,6 @@ export class Partition {
 async function takeOver(services: Services, claim: Claim): Promise<number> {
   const { journal, store, hubs } = services;
   const name = partitionName(claim.number);
-  if (!services.isFenced) return journal.end(name);
   const end = (await journal.append(name, FENCE)) + 1;
   // If the claim still holds now, the fence of any later owner comes after this one.
   await writeAsOwner(store, claim, []);

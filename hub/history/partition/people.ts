@@ -100,7 +100,7 @@ export class People {
 
   async #open(slot: Slot): Promise<Partition> {
     await slot.partition?.stop(closedError());
-    const partition = await Partition.open(this.services, slot.claim).catch((cause: unknown) => {
+    const partition = await Partition.open(this.services, slot.claim, slot.partition).catch((cause: unknown) => {
       if (isMoved(cause) || !this.services.isFenced) throw cause;
       const detail = (cause as Error).message;
       this.services.logger?.error("A partition cannot be opened", {

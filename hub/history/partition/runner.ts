@@ -79,7 +79,7 @@ export class Runner {
   write<Result>(pseudonym: string, write: (person: Person) => Promise<Result>): Promise<Result> {
     return this.use(pseudonym, async (person) => {
       // Backpressure comes first and has its own queue, so that writes keep their order while flushes continue.
-      await person.admitting.run(() => this.#flusher.admit(person.partition));
+      await person.admitting.run(() => this.#flusher.admit(person.partition, person));
       const startOffset = person.partition.writer.offset;
       const result = await person.writing
         .run(() => write(person))

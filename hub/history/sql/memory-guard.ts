@@ -6,7 +6,7 @@ import { HUB_OUT_OF_MEMORY, OUT_OF_MEMORY } from "./protocol.ts";
 export const MEMORY_SHARE = 0.8;
 
 const WATCH = `
-  const { readFileSync } = require("node:fs");
+  const { readdirSync, readFileSync } = require("node:fs");
   const ceiling = require("node:worker_threads").workerData;
   const read = (path) => {
     try {
@@ -16,13 +16,17 @@ const WATCH = `
     }
   };
   const bytesOf = (pid) => 1024 * Number(/RssAnon:\\s*(\\d+)/.exec(read(pid + "/status"))?.[1] ?? 0);
+  const identityOf = (pid) => /PPid:.*/.exec(read(pid + "/status")) + read(pid + "/cmdline");
+  let [siblings, checks] = [[], 0];
   const isTooMuch = ({ pid, ppid }) => {
-    const siblings = read(ppid + "/task/" + ppid + "/children").split(" ").filter((each) => each && +each !== pid);
-    const [own, others] = [bytesOf(pid), siblings.filter((each) => read(each + "/cmdline") === command).map(bytesOf)];
+    if (checks++ % 25 === 0) {
+      const own = identityOf(pid);
+      siblings = readdirSync("/proc").filter((each) => each > 0 && +each !== pid && identityOf(each) === own);
+    }
+    const [own, others] = [bytesOf(pid), siblings.map(bytesOf)];
     const total = others.reduce((sum, bytes) => sum + bytes, own + bytesOf(ppid));
     return total > ${MEMORY_SHARE * MEMORY_BYTES} && others.every((bytes) => bytes <= own);
   };
-  const command = read("self/cmdline");
   setInterval(() => {
     if (ceiling[0] < Infinity && process.memoryUsage.rss() > ceiling[0]) process.kill(process.pid, "${OUT_OF_MEMORY}");
     if (${process.constrainedMemory() === MEMORY_BYTES} && isTooMuch(process)) process.kill(process.pid, "${HUB_OUT_OF_MEMORY}");

@@ -3,7 +3,8 @@ import { get, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import { Overload, type Pool } from "../../../hub/api/overload.ts";
+import { Overload } from "../../../hub/api/overload.ts";
+import { Shares } from "../../../hub/api/shares/shares.ts";
 import { runCommand } from "../../support/command.ts";
 import { startTestHub, type TestHub, type TestRequest } from "../../support/hub/hub.ts";
 import { MockService } from "../channels/webhook-mock.ts";
@@ -204,16 +205,17 @@ describe("hooks", () => {
   });
 
   test("do not share their memory with other requests", async () => {
-    const overload = new Overload();
-    const { url } = await hub.serve({ testing: { overload } });
+    const shares = new Shares();
+    const { url } = await hub.serve({ shares });
     const text = "a".repeat(20_000);
-    const statusesWithFull = async (pool: Pool) => {
-      overload.reserve(64 * 2 ** 20, 0, pool);
+    const statusesWithFull = async (pool: keyof Shares["bodies"]) => {
+      const holds = Array.from({ length: 8192 }, (_, at) => ({ caller: `${at}`, amount: 0, evict: () => undefined }));
+      for (const hold of holds) shares.bodies[pool].take(hold, 8192);
       const responses = [
         await post("wa", whatsApp.hook({ text, pool }), url),
         await call(`POST ${url}/v1/messages`, to("large", { text })),
       ];
-      overload.release(64 * 2 ** 20, pool);
+      for (const hold of holds) shares.bodies[pool].release(hold);
       return responses.map(({ status }) => status);
     };
     expect(await statusesWithFull("requests")).toEqual([200, 503]);

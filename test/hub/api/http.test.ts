@@ -11,6 +11,7 @@ import { Ajv2020 } from "ajv/dist/2020.js";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Overload } from "../../../hub/api/overload.ts";
 import { ROUTES } from "../../../hub/api/routes.ts";
+import { Shares } from "../../../hub/api/shares/shares.ts";
 import { History } from "../../../hub/history/index.ts";
 import { LIMITS } from "../../../hub/history/model/limits.ts";
 import { ConcordError } from "../../../common/errors.ts";
@@ -244,12 +245,16 @@ describe("limits and errors", () => {
 
   test.runIf(RUNS_SLOW)("large bodies share a bounded pool, which clients free when they leave", async () => {
     const large = { text: "a".repeat(100_000) };
-    const senders = many(16, () => open("POST", M).request);
+    const shares = new Shares();
+    const { url } = await hub.serve({ shares });
+    const status = async (body: object) =>
+      (await hub.fetch("POST", `${url}/v1/people/pool/messages`, { json: body })).status;
+    const senders = many(16, () => open("POST", M, {}, url).request);
     for (const sender of senders) sender.write(Buffer.alloc(LIMITS.requestBytes - 1, " "));
-    await expect.poll(async () => (await hub.fetch("PATCH", `${M}/missing`, { json: large })).status).toBe(503);
-    expect((await post("pool", { text: "small" })).status).toBe(201);
+    await expect.poll(() => shares.bodies.requests.heldBy("user root")).toBe(16 * (LIMITS.requestBytes - 1));
+    expect([await status(large), await status({ text: "small" })]).toEqual([503, 201]);
     for (const sender of senders) sender.destroy();
-    await expect.poll(async () => (await post("pool", large)).status).toBe(201);
+    await expect.poll(() => status(large)).toBe(201);
   });
 });
 

@@ -1,0 +1,42 @@
+import { type ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { DECODED } from "../../history/model/decoded.ts";
+import { tooLarge } from "../../history/model/input.ts";
+import { LIMITS } from "../../history/model/limits.ts";
+import { MEMORY_BYTES } from "../../history/model/memory.ts";
+
+// The bounds that the decoders of JSON and protobuf share.
+
+/** A decoder lets other work run after this many tokens. */
+export const STEP_TOKENS = 2048;
+/** This is about twice what fits into a message. Every pass over a larger object would be one long step. */
+export const FIELDS_MAX = 65_536;
+/** Two bytes of a request can become 60 in memory, in several copies. From 1.5 GiB, no request reaches the limit. */
+export const MEMORY_PER_PART_BYTES = 768;
+const PARTS_MAX = Math.floor(MEMORY_BYTES / MEMORY_PER_PART_BYTES);
+
+export function checkFields(count: number): void {
+  if (count > FIELDS_MAX) throw tooLarge(`An object has more than ${FIELDS_MAX} fields. Upload the data as a file`);
+}
+
+export function checkParts(count: number): void {
+  if (count > PARTS_MAX)
+    throw tooLarge(`The request has more than ${PARTS_MAX} objects, lists and fields. Split it into smaller requests`);
+}
+
+export const tooDeep = (): ConcordError =>
+  invalidArgument(`The request is nested more than ${LIMITS.jsonDepth} levels. Flatten it`);
+
+export const isBatch = (body: unknown): body is { readonly messages: unknown[] } =>
+  Array.isArray((body as { messages?: unknown } | null | undefined)?.messages);
+
+/** Returns the messages of a batch, or else the body itself. A batch that is too long will be rejected anyway. */
+export function messagesIn(body: unknown): Readonly<Record<string, unknown>>[] {
+  const all = isBatch(body) ? body.messages.slice(0, LIMITS.batchMessages) : [body];
+  return all.filter((each): each is Record<string, unknown> => typeof each === "object" && each !== null);
+}
+
+/** Tells validation that it need not copy this body. */
+export function markDecoded(body: unknown): void {
+  for (const value of [body, ...messagesIn(body).flatMap((message) => [message, message["content"]])])
+    if (typeof value === "object" && value !== null) DECODED.add(value);
+}

@@ -1,0 +1,193 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { ConcordError } from "../../../common/errors.ts";
+import { LIMITS } from "../../history/model/limits.ts";
+import { fitted, MEMORY_BYTES } from "../../history/model/memory.ts";
+import { ANONYMOUS, type Hold, Pool } from "../../history/model/pool.ts";
+import { callerTurn, stepTurn } from "../../history/model/turns.ts";
+import { overloaded } from "../overload.ts";
+import { CONNECTION_BYTES, Connections } from "./connections.ts";
+import { Lanes } from "./lanes.ts";
+import { Space } from "./space.ts";
+
+// What each caller may use of the hub's memory and slots, over HTTP and gRPC together: see adr/0020.
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+/** The bytes of all bodies in one pool that are arriving or being handled. */
+export const BODY_POOL_BYTES = 64 * MIB;
+/** Bodies and responses up to this size count as part of their connection. */
+export const SMALL_BYTES = 16 * KIB;
+export const UNREAD_BYTES = 256 * MIB;
+/** How long a request waits for its caller to read earlier responses. */
+export const UNREAD_WAIT_MS = 5000;
+const UNREAD_CHECK_MS = 50;
+/** The parts of the memory for one caller's running requests, and for all transfers. */
+export const MEMORY_DIVISORS = { running: 128, transfers: 8 } as const;
+/** What a page counts for before its size is known. */
+export const PAGE_BYTES = 512 * KIB;
+const PAGES = ["list", "conversations", "people", "listFailedMessages"];
+/** The memory that is set aside for the buffers of each long operation. */
+export const TRANSFER_BYTES: Readonly<Record<string, number>> = {
+  upload: 512 * KIB,
+  download: 512 * KIB,
+  followAll: 256 * KIB,
+  export: 16 * MIB,
+};
+
+export class Shares {
+  /** Hooks have their own pool, because they are read before they can be authenticated. */
+  readonly bodies = {
+    requests: new Pool(BODY_POOL_BYTES, "memory for requests"),
+    hooks: new Pool(BODY_POOL_BYTES, "memory for hooks"),
+  };
+  readonly unread = new Pool(fitted(UNREAD_BYTES), "memory for responses");
+  readonly transfers = new Pool(MEMORY_BYTES / MEMORY_DIVISORS.transfers, "memory for transfers");
+  readonly followers = new Pool(LIMITS.followers, "followers");
+  readonly running = new Lanes(MEMORY_BYTES / MEMORY_DIVISORS.running);
+  readonly connections = new Connections();
+  readonly space: Space;
+
+  constructor(space = new Space()) {
+    this.space = space;
+  }
+}
+
+/** What one request holds. Its transport calls `handled` when the handler has returned, and `close` at the end. */
+export class Usage {
+  readonly shares: Shares;
+  caller = ANONYMOUS;
+  /** The size of the body that is in memory. */
+  bodyBytes = 0;
+  /** Whether the handler has started, so that the request may have had an effect. */
+  isHandling = false;
+  readonly #holds = new Map<Pool, Hold>();
+  #interrupt: (reason: ConcordError) => void;
+  #eviction: ConcordError | undefined;
+  #runningBytes = 0;
+  #isClosed = false;
+
+  /** @param interrupt - ends the request, because another caller needs what it holds */
+  constructor(shares: Shares, interrupt: (reason: ConcordError) => void) {
+    this.shares = shares;
+    this.#interrupt = interrupt;
+  }
+
+  /** Counts a request that shares its connection with others. Returns false if there is no room for it. */
+  multiplex(): boolean {
+    const { pool } = this.shares.connections;
+    return pool.take(this.#holdIn(pool), CONNECTION_BYTES.call);
+  }
+
+  /** Names the caller, to whom the request's place on its connection passes. */
+  identify(caller: string, callBytes: number = CONNECTION_BYTES.call): void {
+    const { pool } = this.shares.connections;
+    const hold = this.#holds.get(pool);
+    this.caller = caller;
+    if (hold === undefined || hold.amount === 0) return;
+    pool.release(hold);
+    this.#holds.delete(pool);
+    if (!pool.take(this.#holdIn(pool), callBytes)) throw tooMany("calls");
+  }
+
+  /** Sets the size of the body that has been received. */
+  receive(bytes: number, name: keyof Shares["bodies"] = "requests"): void {
+    const pool = this.shares.bodies[name];
+    if (this.#eviction !== undefined) throw this.#eviction;
+    this.bodyBytes = bytes;
+    if ((bytes > SMALL_BYTES || this.#holds.has(pool)) && !pool.take(this.#holdIn(pool), bytes))
+      throw overloaded("too many large requests are in progress");
+  }
+
+  /** Resolves when the request may be decoded and handled. */
+  async start(operation: string, hasWholeTurns = false): Promise<void> {
+    const { running, unread } = this.shares;
+    const isBehind = (): boolean => unread.heldBy(this.caller) >= unread.capacity;
+    const pageBytes = PAGES.includes(operation) ? (hasWholeTurns ? 4 : 1) * PAGE_BYTES : 0;
+    const bytes = Math.max(pageBytes, this.bodyBytes > SMALL_BYTES || isBehind() ? this.bodyBytes + SMALL_BYTES : 0);
+    if (bytes > 0) {
+      const deadlineMs = performance.now() + UNREAD_WAIT_MS;
+      await running.enter(this.caller, (this.#runningBytes = bytes));
+      while (isBehind()) {
+        if (performance.now() > deadlineMs) throw tooMany("responses that it has not read");
+        await sleep(UNREAD_CHECK_MS);
+      }
+    }
+    await callerTurn(this.caller);
+    if (this.#eviction !== undefined) throw this.#eviction;
+  }
+
+  /** Takes the slot of a long operation, just before its handler runs. */
+  occupy(operation: string): void {
+    const { transfers, followers } = this.shares;
+    const bytes = TRANSFER_BYTES[operation];
+    if (bytes !== undefined && !transfers.take(this.#holdIn(transfers), bytes)) throw tooMany("transfers");
+    if (operation === "follow" && !followers.take(this.#holdIn(followers), 1)) throw tooMany("followers");
+    // An upload has no effect before its end, and a follower has none at all.
+    this.isHandling = !["upload", "follow", "followAll"].includes(operation);
+    // A transfer lasts as long as its client wants, so it must not keep the caller's other requests waiting.
+    if (bytes !== undefined || operation === "follow" || operation === "sql") this.#leave();
+  }
+
+  /** Passes on the content of an upload, within the caller's share of time and space. */
+  async *upload(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of this.shares.space.admitFile(this.caller, content)) {
+      await stepTurn(this.caller);
+      yield chunk;
+    }
+  }
+
+  /** Sets how much of the response waits in memory for the client. One response never fills the pool. */
+  buffer(bytes: number): void {
+    const { unread } = this.shares;
+    if (bytes <= SMALL_BYTES && !this.#holds.has(unread)) return;
+    unread.record(this.#holdIn(unread), this.#isClosed ? 0 : Math.min(bytes, unread.capacity / 2));
+  }
+
+  /** Like `buffer`, for a follower. It throws if the caller is too far behind, because a follower can resume. */
+  bufferEvent(bytes: number): void {
+    const { unread } = this.shares;
+    if (bytes > SMALL_BYTES && unread.heldBy(this.caller) >= unread.capacity)
+      throw tooMany("responses that it has not read");
+    this.buffer(bytes);
+  }
+
+  /** Passes the holds to a stream that outlives its request. */
+  handOver(interrupt: (reason: ConcordError) => void): void {
+    this.#interrupt = interrupt;
+  }
+
+  handled(): void {
+    this.#leave();
+    if (this.bodyBytes === 0) return;
+    for (const pool of Object.values(this.shares.bodies)) {
+      const hold = this.#holds.get(pool);
+      if (hold !== undefined) pool.release(hold);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.handled();
+    for (const [pool, hold] of this.#holds) pool.release(hold);
+  }
+
+  #leave(): void {
+    if (this.#runningBytes > 0) this.shares.running.leave(this.caller, this.#runningBytes);
+    this.#runningBytes = 0;
+  }
+
+  #holdIn(pool: Pool): Hold {
+    let hold = this.#holds.get(pool);
+    if (hold !== undefined) return hold;
+    const evict = (reason: ConcordError): void => {
+      // A body that is being handled is about to be freed, and its write can no longer be rejected.
+      if (this.isHandling && Object.values(this.shares.bodies).includes(pool)) return;
+      this.#interrupt((this.#eviction = reason));
+    };
+    this.#holds.set(pool, (hold = { caller: this.caller, amount: 0, evict }));
+    return hold;
+  }
+}
+
+const tooMany = (what: string): ConcordError =>
+  new ConcordError("CONCORD_TOO_MANY_REQUESTS", `This caller has too many ${what}. Retry when some have finished`);

@@ -1,0 +1,203 @@
+import type { StatsFs } from "node:fs";
+import { stat, statfs } from "node:fs/promises";
+import { op, when } from "../../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import { Concord } from "../../../node/index.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
+import { MEMORY_BYTES } from "../../history/model/memory.ts";
+import { Room } from "./room.ts";
+
+const MIB = 1024 * 1024;
+/** A fifth of a disk is kept for the hub, and callers have shares in the fifth before it, up to these sizes. */
+export const DISK = { part: 0.2, keptBytes: 256 * MIB, marginBytes: 1024 * MIB } as const;
+/** The same parts of the store's quota, and the part of the memory that is the quota of an embedded store at most. */
+export const QUOTA = { kept: 0.05, margin: 0.1, ofMemory: 0.6 } as const;
+/** Until it is trimmed, a change is also in the store's log and in two checkpoints, and needs room for the next. */
+const JOURNAL_COPIES = 5;
+/** Flushes keep the journal below this size. */
+const JOURNAL_BYTES_MAX = 256 * MIB;
+/** A record's keys and framing, and the two blocks of an attachment. */
+const OVERHEAD_BYTES = { message: 512, file: 8192 } as const;
+const MEASURE_MS = { embedded: 1000, cluster: 5000 } as const;
+/** The space is measured early when this much has been written. */
+const MEASURE_BYTES = 8 * MIB;
+const PROBE_MS = 2000;
+/** How long a failed write counts, unless a later one succeeds. */
+const FAILURE_MS = 10_000;
+const FAILURES: readonly ErrorCode[] = [
+  "CONCORD_NO_SPACE",
+  "CONCORD_TENANT_FULL",
+  "CONCORD_OUTCOME_UNKNOWN",
+  "CONCORD_STORAGE_FAILED",
+];
+
+type Disk = Pick<StatsFs, "blocks" | "bavail" | "bsize" | "files" | "ffree">;
+
+export interface SpaceSources {
+  readonly store: KeyValueStore;
+  /** The hub may write the keys below it. */
+  readonly prefix: string;
+  readonly quota: () => Promise<{ readonly quotaBytes: number; readonly usedBytes: number }>;
+  /** The directories of an embedded store and of a history that is not in a bucket. */
+  readonly storeDir: string | undefined;
+  readonly historyDir: string | undefined;
+  /** @internal Lets tests use a small disk. */
+  readonly diskOf?: (directory: string) => Promise<Disk>;
+}
+
+/** Rejects writes before a disk or the store is full, so that the hub can always read, erase and start. */
+export class Space {
+  readonly #sources: SpaceSources | undefined;
+  readonly #quota = new Room("The hub's store");
+  readonly #storeDisk = new Room("The disk of the data directory");
+  #historyDisk = new Room("The disk of the history");
+  #timer: NodeJS.Timeout | undefined;
+  #measuring: Promise<void> | undefined;
+  #failure: { readonly code: ErrorCode; readonly atMs: number } | undefined;
+  #probe: { readonly problem: Promise<string | undefined>; readonly atMs: number } | undefined;
+
+  /** Without sources, space is unlimited. */
+  constructor(sources?: SpaceSources) {
+    this.#sources = sources;
+  }
+
+  static async open(sources: SpaceSources): Promise<Space> {
+    const space = new Space(sources);
+    const { storeDir, historyDir } = sources;
+    if (storeDir !== undefined && historyDir !== undefined) {
+      const [store, history] = await Promise.all([stat(storeDir), stat(historyDir)]);
+      if (store.dev === history.dev) space.#historyDisk = space.#storeDisk;
+    }
+    await space.#measure();
+    const periodMs = MEASURE_MS[storeDir === undefined ? "cluster" : "embedded"];
+    space.#timer = setInterval(() => void space.#measure(), periodMs).unref();
+    return space;
+  }
+
+  /** @throws ConcordError `CONCORD_NO_SPACE` unless the caller may store messages of this size */
+  checkMessages(caller: string, bytes: number): void {
+    for (const [room, cost] of this.#costsOf(bytes)) room.check(caller, cost);
+  }
+
+  countMessages(caller: string, bytes: number): void {
+    for (const [room, cost] of this.#costsOf(bytes)) this.#take(room, caller, cost);
+  }
+
+  admitMessages(caller: string, bytes: number, count: number): void {
+    this.checkMessages(caller, bytes + count * OVERHEAD_BYTES.message);
+    this.countMessages(caller, bytes + count * OVERHEAD_BYTES.message);
+  }
+
+  /** Counts an attachment while it arrives. If it fails, its file is removed, so the caller gets the space back. */
+  async *admitFile<Chunk extends Uint8Array>(caller: string, content: AsyncIterable<Chunk>): AsyncGenerator<Chunk> {
+    const room = this.#historyDisk;
+    let [taken, isComplete] = [0, false];
+    const take = (bytes: number): void => {
+      room.check(caller, bytes);
+      this.#take(room, caller, bytes);
+      taken += bytes;
+    };
+    try {
+      take(OVERHEAD_BYTES.file);
+      for await (const chunk of content) {
+        take(chunk.length);
+        yield chunk;
+      }
+      isComplete = true;
+    } finally {
+      if (!isComplete) room.refund(caller, taken);
+    }
+  }
+
+  /** Runs a write, and notes whether the storage took it. */
+  async watch<Result>(write: () => Promise<Result>): Promise<Result> {
+    try {
+      const result = await write();
+      this.#failure = undefined;
+      return result;
+    } catch (error) {
+      if (ConcordError.is(error) && FAILURES.includes(error.code) && error.details["isKept"] !== true)
+        this.#failure = { code: error.code, atMs: performance.now() };
+      throw error;
+    }
+  }
+
+  /** Returns why writes fail, if they do. */
+  async problem(): Promise<string | undefined> {
+    const nowMs = performance.now();
+    const full = this.#storeDisk.problem ?? this.#historyDisk.problem ?? this.#quota.problem;
+    if (full !== undefined) return full;
+    if (this.#failure !== undefined && nowMs - this.#failure.atMs < FAILURE_MS)
+      return `The last write failed with ${this.#failure.code}`;
+    if (this.#probe === undefined || nowMs - this.#probe.atMs > PROBE_MS)
+      this.#probe = { problem: this.#probeStore(), atMs: nowMs };
+    return this.#probe.problem;
+  }
+
+  async close(): Promise<void> {
+    clearInterval(this.#timer);
+    await this.#measuring;
+  }
+
+  #costsOf(bytes: number): [Room, number][] {
+    const journal = Math.min(bytes, JOURNAL_BYTES_MAX);
+    const isOneDisk = this.#historyDisk === this.#storeDisk;
+    return [
+      [this.#quota, journal],
+      [this.#storeDisk, JOURNAL_COPIES * journal + (isOneDisk ? bytes : 0)],
+      [this.#historyDisk, isOneDisk ? 0 : bytes],
+    ];
+  }
+
+  #take(room: Room, caller: string, bytes: number): void {
+    room.take(caller, bytes);
+    if (room.unmeasured > Math.min(MEASURE_BYTES, room.free / 4) && room.free < Infinity) void this.#measure();
+  }
+
+  /** The condition never holds, so nothing is written. A store that accepts no writes rejects the request anyway. */
+  async #probeStore(): Promise<string | undefined> {
+    if (this.#sources === undefined) return undefined;
+    const key = `${this.#sources.prefix}probe`;
+    return this.#sources.store.txn({ if: [when.exists(key)], then: [op.put(key, "")] }, { timeoutMs: PROBE_MS }).then(
+      () => undefined,
+      (error: unknown) => `The store does not accept writes (${ConcordError.is(error) ? error.code : "unknown cause"})`,
+    );
+  }
+
+  /** A measurement that fails leaves the last estimate. Writes report such a failure themselves. */
+  #measure(): Promise<void> {
+    const sources = this.#sources;
+    if (sources === undefined) return Promise.resolve();
+    return (this.#measuring ??= this.#measureAll(sources)
+      .catch(ignore)
+      .finally(() => (this.#measuring = undefined)));
+  }
+
+  async #measureAll({ store, quota, storeDir, historyDir, diskOf = statfs }: SpaceSources): Promise<void> {
+    for (const room of [this.#quota, this.#storeDisk, this.#historyDisk]) room.unmeasured = 0;
+    const isEmbedded = storeDir !== undefined && store instanceof Concord;
+    if (isEmbedded) await compactIfLarge(store).catch(ignore);
+    const { quotaBytes, usedBytes } = await quota();
+    const bytesMax = Math.min(quotaBytes || Infinity, isEmbedded ? QUOTA.ofMemory * MEMORY_BYTES : Infinity);
+    if (bytesMax < Infinity) this.#quota.measured((1 - QUOTA.kept) * bytesMax - usedBytes, QUOTA.margin * bytesMax);
+    // A checkpoint of the store is written before the previous one is removed, and a flush may come on top.
+    if (storeDir !== undefined) measureDisk(this.#storeDisk, await diskOf(storeDir), 2 * usedBytes);
+    if (historyDir !== undefined && this.#historyDisk !== this.#storeDisk)
+      measureDisk(this.#historyDisk, await diskOf(historyDir), 0);
+  }
+}
+
+function measureDisk(room: Room, { blocks, bavail, bsize, files, ffree }: Disk, neededBytes: number): void {
+  // Some network file systems report no size.
+  if (blocks === 0) return;
+  const part = DISK.part * blocks * bsize;
+  const free = Math.min(bavail * bsize, files > 0 ? ffree * OVERHEAD_BYTES.file : Infinity);
+  room.measured(free - Math.min(part, DISK.keptBytes) - neededBytes, Math.min(part, DISK.marginBytes));
+}
+
+/** Trimmed entries stay in the store's memory until it compacts, and fast writers can fill it before that is due. */
+async function compactIfLarge(store: Concord): Promise<void> {
+  const { databaseBytes, databaseBytesInUse, revision } = store.status();
+  if (databaseBytes - databaseBytesInUse > MEMORY_BYTES / 32) await store.compact(revision);
+}

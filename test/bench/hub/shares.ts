@@ -1,0 +1,217 @@
+import { type ChildProcess, spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
+import { packagePath } from "../../../common/package.ts";
+import { runCommand } from "../../support/command.ts";
+import { BATCHES, CASES, Client, type Target, type TokenKind, TOKENS } from "./greedy.ts";
+
+/**
+ * Sends the most expensive requests of each kind of token to a hub, while another user writes and reads. With
+ * `--cgroup DIRECTORY`, the hub runs in a new memory cgroup of 512 MiB below that one. Each kind of token gets a new
+ * hub. The exit status is 1 if a figure misses its goal.
+ */
+const WAIT_MS_MAX = 250;
+const MEMORY_BYTES = 512 * 2 ** 20;
+
+interface Hub extends Target, AsyncDisposable {
+  readonly child: ChildProcess;
+  /** The token of the user who is measured. */
+  readonly other: string;
+}
+
+if (isMainThread) await main();
+else {
+  // The load has a thread of its own, so that it does not delay the caller who is measured.
+  const { index, target } = workerData as { index: number; target: Target };
+  const client = new Client(target);
+  const round = CASES[index]![3](client);
+  parentPort!.on("message", () => parentPort!.postMessage([...client.outcomes])).postMessage("ready");
+  for (;;) await round();
+}
+
+async function main(): Promise<void> {
+  const { values } = parseArgs({
+    options: {
+      cgroup: { type: "string" },
+      /** Runs only the cases whose token, API and name match this regular expression. */
+      only: { type: "string", default: "" },
+      /** How long each load lasts. */
+      seconds: { type: "string", default: "3" },
+    },
+  });
+  console.log(`${"Token".padEnd(13)}${"API".padEnd(10)}${"Load".padEnd(30)}    Wait     Step   Memory  Outcomes`);
+  for (const kind of TOKENS) {
+    let hub: Hub | undefined;
+    for (const [index, [token, api, name]] of CASES.entries()) {
+      if (token !== kind || !new RegExp(values.only).test(`${token} ${api} ${name}`)) continue;
+      if (hub !== undefined && !isRunning(hub.child)) hub = void (await hub[Symbol.asyncDispose]());
+      hub ??= await startHub(kind, values.cgroup);
+      const figures = await measure(hub, index, 1000 * Number(values.seconds));
+      console.log(`${token.padEnd(13)}${api.padEnd(10)}${name.padEnd(30)}${figures}`);
+    }
+    await hub?.[Symbol.asyncDispose]();
+  }
+}
+
+function isRunning({ exitCode, signalCode }: ChildProcess): boolean {
+  return exitCode === null && signalCode === null;
+}
+
+async function call(port: number, token: string, line: string, body?: unknown): Promise<string> {
+  const [method = "", path = ""] = line.split(" ");
+  const response = await fetch(`http://127.0.0.1:${port}/v1${path}`, {
+    method,
+    headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
+    body: body instanceof Uint8Array ? new Uint8Array(body) : body === undefined ? null : JSON.stringify(body),
+  });
+  if (response.ok) return response.text();
+  throw new Error(`${line} failed: ${await response.text()}`);
+}
+
+async function startHub(kind: TokenKind, cgroup: string | undefined): Promise<Hub> {
+  await using parts = new AsyncDisposableStack();
+  const dataDir = parts.adopt(mkdtempSync(join(tmpdir(), "hub-")), (path) => rmSync(path, { recursive: true }));
+  const group = cgroup && join(cgroup, `concord-hub-${process.pid}`);
+  if (group) {
+    mkdirSync(group);
+    // The SQL processes leave the group a moment after the hub.
+    parts.defer(() => sleep(500).then(() => rmdirSync(group)));
+    const limit = ["memory.max", "memory.limit_in_bytes"].find((file) => existsSync(join(group, file)));
+    writeFileSync(join(group, limit ?? "memory.max"), String(MEMORY_BYTES));
+  }
+  const flags = ["--listen=127.0.0.1:0", "--listen-grpc=127.0.0.1:0", "--person-rate=0", `--data-dir=${dataDir}`];
+  const program = [
+    process.execPath,
+    "--import",
+    join(import.meta.dirname, "stalls.ts"),
+    packagePath("node/cli/concord.js"),
+  ];
+  // Node.js sizes its heap by the limit that it finds at startup, so the process joins its group before that.
+  const enter = ["-c", 'echo $$ > "$0" && exec "$@"', group ? join(group, "cgroup.procs") : "/dev/null"];
+  const child = spawn("sh", [...enter, ...program, "hub", ...flags], {
+    stdio: ["ignore", "pipe", "ignore", "ipc"],
+    env: { MALLOC_ARENA_MAX: "2", ...process.env },
+  });
+  const exited = once(child, "exit");
+  parts.defer(async () => void (child.kill("SIGKILL"), await exited));
+  let output = "";
+  child.stdout!.on("data", (text: Buffer) => output.includes("Try it") || (output += text.toString()));
+  while (!output.includes("Try it") && isRunning(child)) await sleep(20);
+  const [port = 0, grpcPort = 0] = [/ready at .*:(\d+)/, /gRPC is at .*:(\d+)/].map((line) =>
+    Number(line.exec(output)?.[1]),
+  );
+  const rootFile = join(dataDir, "store/root-token");
+  const root = readFileSync(rootFile, "utf8").trim();
+  const concord = async (line: string): Promise<string> =>
+    (
+      await runCommand([...line.split(" "), "--token-file", rootFile], { endpoints: `unix://${dataDir}/concord.sock` })
+    ).out.trim();
+  const user = async (name: string): Promise<string> => {
+    await concord(`user add ${name} --no-password --roles app`);
+    return concord(`token create ${name}`);
+  };
+  await concord("role add app");
+  for (const keys of ["person", "account"]) await concord(`role grant-permission app read,write hub/${keys}/ --prefix`);
+  const asRoot = async (line: string, body?: unknown) =>
+    JSON.parse((await call(port, root, line, body)) || "{}") as Record<string, string>;
+  const personToken = async (...verbs: string[]) => (await asRoot("POST /people/ann/tokens", { verbs }))["token"]!;
+  const secret = `whsec_${randomBytes(32).toString("base64")}`;
+  await asRoot("PUT /accounts/signed", { type: "webhook", url: `http://127.0.0.1:${port}/unused`, secret });
+  await asRoot("POST /people/ann/messages", { ...BATCHES.objects().messages[0], id: "large" });
+  if (kind === "person read")
+    for (const batch of ["text", "text", "objects", "fields", "text"] as const)
+      await call(port, root, "POST /people/ann/messages", BATCHES[batch]());
+  if (kind === "admin")
+    for (const from of [0, 500])
+      await asRoot("POST /messages", {
+        messages: Array.from({ length: 500 }, (_, at) => ({ account: "sandbox", to: `t${from + at}`, text: "a" })),
+      });
+  const { id: file = "" } = await asRoot("POST /people/ann/files?name=a", randomBytes(20_000_000));
+  await asRoot("POST /flush");
+  const [writer, other] = [await personToken("read", "write"), await user("other")];
+  const tokens = { none: "", "person read": await personToken("read"), "person write": writer, admin: root };
+  const token = kind === "application" ? await user("shop") : tokens[kind];
+  for (let round = 0; round < 32; round++) await visit(port, other, round);
+  const running = parts.move();
+  return { child, port, grpcPort, token, writer, other, file, [Symbol.asyncDispose]: () => running.disposeAsync() };
+}
+
+/** Writes or reads for one of 32 people, who are spread over the partitions. */
+function visit(port: number, token: string, round: number): Promise<unknown> {
+  const path = `/people/other${(round >> 1) % 32}/messages`;
+  return round % 2 === 0 ? call(port, token, `POST ${path}`, { text: "Hello" }) : call(port, token, `GET ${path}`);
+}
+
+async function measure(
+  { child, port, grpcPort, token, writer, other, file }: Hub,
+  index: number,
+  loadMs: number,
+): Promise<string> {
+  const longestStep = async (): Promise<number> => {
+    if (!isRunning(child)) return NaN;
+    child.send("report", () => undefined);
+    const ended = new AbortController();
+    const [stepMs] = (await Promise.race(["message", "exit"].map((name) => once(child, name, ended)))) as [
+      number | null,
+    ];
+    ended.abort();
+    return stepMs ?? NaN;
+  };
+  await longestStep();
+  const target: Target = { port, grpcPort, token, writer, file };
+  const worker = new Worker(new URL(import.meta.url), { workerData: { index, target } });
+  await once(worker, "message");
+  let [waitMs, peak, failure] = [0, 0, ""];
+  using _sampler = setInterval(() => (peak = Math.max(peak, residentBytes(child.pid ?? 0))), 50);
+  const visitUntil = async (endMs: number): Promise<void> => {
+    for (let round = 0; performance.now() < endMs; round++, await sleep(5)) {
+      const fromMs = performance.now();
+      await visit(port, other, round).catch((error: unknown) => (failure = (error as Error).message.slice(0, 200)));
+      waitMs = Math.max(waitMs, performance.now() - fromMs);
+    }
+  };
+  await visitUntil(performance.now() + loadMs);
+  worker.postMessage("report");
+  const [outcomes] = (await once(worker, "message")) as [[string, number][]];
+  await worker.terminate();
+  // Closing the connections is part of the load.
+  await visitUntil(performance.now() + 500);
+  const stepMs = await longestStep();
+  const isMissed = waitMs > WAIT_MS_MAX || peak > MEMORY_BYTES || failure !== "";
+  if (isMissed) process.exitCode = 1;
+  const counts = outcomes.map(([outcome, count]) => `${count} × ${outcome}`).join(", ");
+  const figure = (value: number): string => value.toFixed(0).padStart(5);
+  return `${figure(waitMs)} ms ${figure(stepMs)} ms${figure(peak / 2 ** 20)} MiB  ${isMissed ? "MISSED " : ""}${counts} ${failure}`;
+}
+
+/** Adds the private memory of the SQL processes to that of the hub, with which they share the program's code. */
+function residentBytes(pid: number): number {
+  const read = (path: string): string => {
+    try {
+      return readFileSync(`/proc/${path}`, "latin1");
+    } catch {
+      return "";
+    }
+  };
+  const bytes = (each: number | string, field: RegExp): number =>
+    1024 * Number(field.exec(read(`${each}/status`))?.[1] ?? 0);
+  const children = readdirSync("/proc").filter(
+    (each) => Number(each) > pid && read(`${each}/stat`).split(" ")[3] === `${pid}`,
+  );
+  return children.reduce((sum, each) => sum + bytes(each, /RssAnon:\s+(\d+)/), bytes(pid, /VmRSS:\s+(\d+)/));
+}

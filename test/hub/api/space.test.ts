@@ -1,0 +1,77 @@
+import { randomBytes } from "node:crypto";
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { Shares } from "../../../hub/api/shares/shares.ts";
+import { Space, type SpaceSources } from "../../../hub/api/shares/space.ts";
+import { Concord } from "../../../node/index.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
+import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { send } from "../secured-hub.ts";
+
+const MIB = 2 ** 20;
+
+async function serve(hub: TestHub, store: Concord, sources: Partial<SpaceSources>) {
+  const quota = () =>
+    Promise.resolve({ quotaBytes: store.status().quotaBytes, usedBytes: store.status().databaseBytes });
+  const defaults = { store, prefix: "hub/data/", quota, storeDir: join(hub.dataDir, "store"), historyDir: undefined };
+  const space = await Space.open({ ...defaults, ...sources });
+  onTestFinished(() => space.close());
+  const { url } = await hub.serve({ shares: new Shares(space) });
+  const { json } = await send(url, hub.token, "POST /v1/people/ann/tokens", { verbs: ["read", "write"] });
+  const asRoot = async (line: string, body?: unknown) => (await send(url, hub.token, line, body)).status;
+  return {
+    asRoot,
+    probes: () => Promise.all(["livez", "readyz", "health"].map((path) => asRoot(`GET /${path}`))),
+    /** Writes as Ann until even a small write is rejected. */
+    async fill(line: string, bodyOf: (text: string) => unknown): Promise<void> {
+      for (let bytes = 128 * 1024; bytes >= 1024;) {
+        const { code } = await send(url, json["token"] as string, line, bodyOf(randomBytes(bytes / 2).toString("hex")));
+        if (code === undefined) continue;
+        expect(code).toBe("CONCORD_NO_SPACE");
+        bytes /= 8;
+      }
+    },
+  };
+}
+
+test.runIf(RUNS_SLOW)("one person cannot fill the disk, and health recovers once they are erased", async () => {
+  await using store = await Concord.open({ memory: true });
+  await using hub = await startTestHub({ engine: { store } });
+  const historyDir = join(hub.dataDir, "history");
+  const usedBytes = () =>
+    readdirSync(historyDir, { recursive: true, encoding: "utf8" })
+      .map((name) => statSync(join(historyDir, name), { throwIfNoEntry: false }))
+      .reduce((sum, file) => sum + (file?.isFile() === true ? file.size : 0), 0);
+  const diskOf = () =>
+    Promise.resolve({ bsize: 1, blocks: 4 * MIB, bavail: 4 * MIB - usedBytes(), files: 0, ffree: 0 });
+  const { asRoot, probes, fill } = await serve(hub, store, { historyDir, diskOf });
+  expect(await probes()).toEqual([200, 200, 200]);
+  await fill("POST /v1/people/ann/files?name=a", String);
+  expect(usedBytes()).toBeGreaterThan(2 * MIB);
+  expect(usedBytes()).toBeLessThan(3.2 * MIB);
+  expect(await probes()).toEqual([200, 200, 503]);
+  expect(await asRoot("POST /v1/people/bob/messages", { text: "a".repeat(5000) })).toBe(201);
+  expect(await asRoot("DELETE /v1/people/ann")).toBe(204);
+  await expect.poll(() => asRoot("POST /v1/people/bob/files?name=a", "a".repeat(MIB))).toBe(201);
+  expect(await probes()).toEqual([200, 200, 200]);
+});
+
+test.runIf(RUNS_SLOW)("one person cannot fill the store, and health reports when another client has", async () => {
+  await using store = await Concord.open({ memory: true, quotaBytes: 4 * MIB });
+  await using hub = await startTestHub({ engine: { store } });
+  const { asRoot, fill } = await serve(hub, store, { storeDir: undefined });
+  await fill("POST /v1/people/ann/messages", (text) => ({ text }));
+  expect(store.status().alarms).toEqual([]);
+  expect(await asRoot("POST /v1/people/bob/messages", { text: "Hello" })).toBe(201);
+  await hub.engine.flush();
+
+  const unaware = await serve(hub, store, { quota: () => Promise.resolve({ quotaBytes: 0, usedBytes: 0 }) });
+  await expect(async () => {
+    for (let at = 0; at < 100; at++) await store.put(`filler/${at}`, randomBytes(MIB / 2));
+  }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  expect(await unaware.probes()).toEqual([200, 200, 503]);
+  expect(await asRoot("GET /v1/people/bob/messages")).toBe(200);
+  await store.compact((await store.delete({ prefix: "filler/" })).revision);
+  await expect.poll(unaware.probes).toEqual([200, 200, 200]);
+});
