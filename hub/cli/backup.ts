@@ -30,7 +30,7 @@ export function registerBackups(hub: Command, io: CommandIo): void {
     "backup <target>",
     "write a backup to an empty directory on the hub's machine, or to s3://<bucket>/<prefix>",
   )
-    .addOption(switchOption("--fail-on-damage [boolean]", "exit with status 1 if the history has a damaged file"))
+    .addOption(switchOption("--fail-on-damage [boolean]", "fail after saving if the history has a damaged file"))
     .action((target: string, flags: ClientFlags & { failOnDamage?: boolean }) => save(target, flags, io));
 
   const reader = (usage: string, description: string, options: readonly Option[]): Command => {

@@ -4,6 +4,9 @@ import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
 import { writeBytes } from "../../../common/objects/folder-bytes.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import { soleOwnership } from "../../cluster/ownership.ts";
+import { Cleanup } from "../files/cleanup.ts";
+import { Erasures } from "../files/erasures.ts";
 import { folderIdOf, ID_FILE } from "../keys/identity.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { markRestored } from "../keys/restores.ts";
@@ -110,9 +113,9 @@ async function checkEmpty(
       if (each.startsWith(name) || name.startsWith(each))
         throw invalidConfiguration(`Cannot restore to "${each}", because it overlaps "${name}". Choose a new place`);
   // A data directory is checked as a whole when it is taken.
-  if (options.history === undefined) return;
-  if ((await folderIdOf(history)) !== UNFINISHED && (await filesIn(history).next()).done !== true)
-    throw invalidConfiguration(`"${history.name}" is not empty, and a restore overwrites nothing. Choose a new place`);
+  if (options.history === undefined || (await folderIdOf(history)) === UNFINISHED) return;
+  for await (const path of filesIn(history))
+    throw invalidConfiguration(`"${history.name}" is not empty: it contains ${path}. Choose a new place`);
 }
 
 function damagedError({ folder }: Backup, problems: Verification["problems"]): ConcordError {
@@ -133,9 +136,21 @@ async function eraseAgain(
   { prefix, encryptionKeyFile, encryption, env }: RestoreOptions,
 ): Promise<void> {
   const { store, keys, identity } = backup;
-  if (identity.kafka !== undefined) {
-    // A history cannot be opened without its topic, so only the keys go. The files have not been copied.
-    for (const { name } of erased) await store.delete(`${backup.prefix}people/${keys?.pseudonymOf(name)}`);
+  if (identity.kafka !== undefined && keys !== undefined) {
+    // A history cannot be opened without its topic, so only the keys go here. The first hub finishes the erasures.
+    const cleanup = new Cleanup(store, `${backup.prefix}cleanup/`, history, soleOwnership(1));
+    await using erasures = new Erasures({
+      store,
+      prefix: backup.prefix,
+      keys,
+      folder: history,
+      logger: undefined,
+      cleanup,
+    });
+    for (const { name, id } of erased) {
+      const record = erasures.writesOf({ name, personId: id, isExpired: false, timeMs: Date.now() });
+      await store.txn({ then: [keys.deletion(keys.pseudonymOf(name)), ...record] });
+    }
     return;
   }
   const engine = await openEngine({

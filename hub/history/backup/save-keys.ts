@@ -24,6 +24,7 @@ export async function saveKeys(services: Services, target: Folder, endOf: Journa
   // The positions are read first. An older position only repeats changes, but a newer one would skip some.
   const journal = identity.kafka === undefined ? undefined : await journalAsKeys(services, identity, endOf);
   if (store instanceof Concord) {
+    await services.erasures.purge?.compactErased();
     const { bytes, sha256 } = await store.backup(target.name + SNAPSHOT);
     return [{ path: SNAPSHOT, bytes, sha256 }, ...(journal === undefined ? [] : [await writeKeys(target, journal())])];
   }

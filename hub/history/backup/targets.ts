@@ -60,6 +60,9 @@ export async function directoryTarget(
       await store.delete({ prefix });
       await copyRows(rowsBelow(backup.store, prefix, identityKey), store, identityKey);
       await store.put(identityKey, backup.store.get(identityKey)?.value ?? "");
+      // The snapshot may have the keys of people who have been erased since.
+      await store.compact(store.status().revision);
+      await store.purge();
     },
     finish: () => directory.finish(),
   };

@@ -17,7 +17,8 @@ const RETRY_MAX_MS = 2000;
 export interface Request {
   readonly path: string;
   readonly headers?: Record<string, string>;
-  /** Without it, the request is a GET. */
+  /** The default is POST with a body, and GET without one. */
+  readonly method?: string;
   readonly body?: Buffer | string;
   /** Runs before each attempt. Its result gets the response if that attempt succeeds, however late. */
   readonly attempt?: () => (text: string) => void;
@@ -61,6 +62,15 @@ export class Clients implements Disposable {
     await Promise.race([...attempts, giveUp()]).finally(() => (isDone = true));
   }
 
+  /** Like `confirm`, but with one attempt at a time, so that none arrives after an erasure that follows it. */
+  async confirmInTurn(request: Request): Promise<void> {
+    for (;;) {
+      const hub = this.#random.pick(this.#hubs);
+      if (hub.isRunning && (await this.#attempt(hub, request))) return;
+      if (!(await pause(RETRY_MS, this.#closed.signal))) return;
+    }
+  }
+
   async get<Result>(path: string): Promise<Result> {
     let text = "";
     await this.confirm({ path, attempt: () => (response) => (text = response) });
@@ -92,10 +102,14 @@ export class Clients implements Disposable {
     this.#closed.abort();
   }
 
-  async #attempt({ url, authorization }: HubProcess, { path, headers, body, attempt }: Request): Promise<boolean> {
+  async #attempt(
+    { url, authorization }: HubProcess,
+    { method, path, headers, body, attempt }: Request,
+  ): Promise<boolean> {
     const onSuccess = attempt?.();
     const reply = await fetch(`${url}/v1/${path}`, {
-      ...(body !== undefined && { method: "POST", body }),
+      method: method ?? (body === undefined ? "GET" : "POST"),
+      ...(body !== undefined && { body }),
       headers: { "content-type": "application/json", ...(!path.startsWith("hooks/") && { authorization }), ...headers },
     })
       .then(async (response) => ({ ok: response.ok, status: response.status, text: await response.text() }))

@@ -3,11 +3,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { runRestores } from "../backup/chaos-run.ts";
 import { runAtScale, STEPS } from "../scale/scale-run.ts";
 import { runChaos } from "./chaos-run.ts";
 
 // npm run chaos -- hub [--seconds=60] [--rate=100] [--seed=N]
 // npm run chaos -- hub --scale=kafka|concord [--only=REGEX] [--seconds=20] [--rate=20] [--seed=N]
+// npm run chaos -- hub --restores=N [--scale=kafka|concord] [--rate=100] [--seed=N]
 // docs/hub/testing.md describes the runs and their ledger.
 
 const VIOLATIONS_DISPLAYED = 30;
@@ -19,9 +21,11 @@ function exit(message: string): never {
 }
 
 const TEXT = { type: "string" } as const;
-const { values } = parseArgs({ options: { seconds: TEXT, rate: TEXT, seed: TEXT, scale: TEXT, only: TEXT } });
+const { values } = parseArgs({
+  options: { seconds: TEXT, rate: TEXT, seed: TEXT, scale: TEXT, only: TEXT, restores: TEXT },
+});
 const { scale: journal, only = "" } = values;
-function integer(name: "seconds" | "rate" | "seed", fallback: number): number {
+function integer(name: "seconds" | "rate" | "seed" | "restores", fallback: number): number {
   const text = values[name] ?? String(fallback);
   return /^[1-9]\d*$/.test(text) ? Number(text) : exit(`--${name} is "${text}". Pass a positive integer`);
 }
@@ -33,14 +37,20 @@ const steps = STEPS.filter((step) => new RegExp(only).test(step) && (journal ===
 if (steps.length === 0) exit(`--only matches no fault. Choose from: ${STEPS.join(", ")}`);
 
 const directory = mkdtempSync(join(tmpdir(), "concord-chaos-hub-"));
-const faults = journal === undefined ? `${seconds} s of faults` : `${steps.length} faults, journal in ${journal}`;
+const restores = values.restores === undefined ? undefined : integer("restores", 0);
+const amount = restores ? `${restores} restores` : journal ? `${steps.length} faults` : `${seconds} s of faults`;
+const faults = journal === undefined ? amount : `${amount}, journal in ${journal}`;
 console.log(`Seed ${seed}, ${faults}, ${rate} messages a second, in ${directory}`);
 // Exiting ends the servers, also those that are paused.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 
 const progress = (line: string) => console.log(`${(performance.now() / 1000).toFixed(1).padStart(7)} s  ${line}`);
 const options = { seed, seconds, rate, directory, progress };
-const { figures, violations } = await (journal ? runAtScale({ ...options, journal, steps }) : runChaos(options));
+const { figures, violations } = await (restores
+  ? runRestores({ ...options, journal, restores })
+  : journal
+    ? runAtScale({ ...options, journal, steps })
+    : runChaos(options));
 const rows = Object.entries(figures).map(([label, value]) => {
   const [, first = "", rest] = /^(\S+) (.*)/.exec(label) ?? [];
   const heading = /\d/.test(first) ? `Rule ${first}` : HEADINGS[first];

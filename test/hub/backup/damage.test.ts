@@ -1,0 +1,134 @@
+import { cpSync, globSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { describe, expect, test } from "vitest";
+import { History } from "../../../hub/history/index.ts";
+import { Release } from "../../compat/released/release.ts";
+import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
+import { hubCommand, temporaryPaths, textsOf } from "./rig.ts";
+
+/** Ann has three Parquet files and an attachment, which Bob can read as a member of her group. Eve has one file. */
+async function filled(dataDir: string): Promise<History> {
+  const history = await History.open({ dataDir, partitions: 2 });
+  const { id } = await history.upload("ann", Buffer.alloc(100_000, "a"), { name: "a.txt" });
+  await history.append("ann", { text: "1", files: [{ id }], copyTo: ["bob"] });
+  await history.append("eve", { text: "intact" });
+  for (const text of ["2", "3", undefined]) {
+    await history.flush();
+    if (text !== undefined) await history.append("ann", { text });
+  }
+  return history;
+}
+
+function flipByte(path: string): void {
+  const bytes = readFileSync(path);
+  bytes[bytes.length >> 1]! ^= 1;
+  writeFileSync(path, bytes);
+}
+
+const parquet = (name: string) => (folder: string) => globSync(join(folder, `messages/*/${name}.parquet`))[0]!;
+const content = (folder: string) => globSync(join(folder, "files/*/fi_*")).find((path) => !path.endsWith(".info"))!;
+const description = (folder: string) => `${content(folder)}.info`;
+
+const DAMAGE = [
+  { what: "a truncated Parquet file", find: parquet("2-2-2"), spoil: (path: string) => truncateSync(path, 100) },
+  { what: "a changed Parquet file", find: parquet("2-2-2"), spoil: flipByte },
+  { what: "a missing Parquet file", find: parquet("2-2-2"), spoil: rmSync },
+  { what: "a missing newest file", find: parquet("3-3-3"), spoil: rmSync },
+  { what: "a changed attachment", find: content, spoil: flipByte },
+  { what: "an empty attachment", find: content, spoil: (path: string) => truncateSync(path, 0) },
+  { what: "a missing attachment", find: content, spoil: rmSync },
+  { what: "a changed description", find: description, spoil: flipByte },
+  { what: "a missing description", find: description, spoil: rmSync },
+];
+
+describe.runIf(RUNS_SLOW)("damage", () => {
+  test.for(DAMAGE)("a backup names $what, and saves everything else", async ({ what, find, spoil }) => {
+    const at = temporaryPaths();
+    await (await filled(at("hub"))).close();
+    const damaged = find(at("hub/history"));
+    spoil(damaged);
+    await using history = await History.open({ dataDir: at("hub"), partitions: 2 });
+    const path = relative(at("hub/history"), damaged);
+    expect(await history.backup(at("backup"))).toMatchObject({ people: 3, damagedFiles: [path] });
+
+    const verified = await hubCommand(["verify", at("backup")]);
+    expect(verified).toMatchObject({ status: 74, out: expect.stringContaining(path) });
+    if (!IS_DEEP && !what.includes("newest") && !what.includes("empty")) return;
+    const restore = [
+      "restore",
+      at("backup"),
+      `--data-dir=${at("new")}`,
+      `--encryption-key-file=${at("hub/encryption.key")}`,
+    ];
+    expect(await hubCommand(restore)).toMatchObject({ status: 74, err: expect.stringContaining("--allow-damage") });
+    expect(globSync(at("new"))).toEqual([]);
+    expect(await hubCommand([...restore, "--allow-damage"])).toMatchObject({
+      status: 0,
+      err: expect.stringContaining(path),
+    });
+    await using restored = await History.open({ dataDir: at("new"), partitions: 2 });
+    expect(await textsOf(restored, "eve")).toEqual(["intact"]);
+  });
+
+  test("verification finds any damage to a backup, with or without the key file and the manifest", async () => {
+    const at = temporaryPaths();
+    await using history = await filled(at("hub"));
+    expect(await history.backup(at("backup"))).toMatchObject({ damagedFiles: [] });
+    const key = `--encryption-key-file=${at("hub/encryption.key")}`;
+    const verify = async (change: (copy: string) => unknown, ...flags: string[]) => {
+      rmSync(at("copy"), { recursive: true, force: true });
+      cpSync(at("backup"), at("copy"), { recursive: true });
+      change(at("copy"));
+      const { status, out, err } = await hubCommand(["verify", at("copy"), ...flags]);
+      return `${status} ${out}${err}`;
+    };
+    const dropManifest = (copy: string) => rmSync(join(copy, "manifest.jsonl.zst"));
+    expect(await verify(() => undefined, key)).toMatch(/^0 The backup .* is intact \(people: 3, .*\)\n$/);
+    expect(await verify(dropManifest)).toMatch(/^0 .*nothing was decrypted.*no manifest/s);
+    for (const { what, find, spoil } of DAMAGE) {
+      const path = relative(at("backup"), find(at("backup/history")));
+      const change = (copy: string) => spoil(join(copy, path));
+      expect(await verify(change), what).toContain(`74 ${path} is`);
+      expect(await verify((copy) => [change, dropManifest].map((each) => each(copy)), key), what).toContain(
+        `74 ${path} is`,
+      );
+    }
+    for (const name of ["store.zst", "manifest.jsonl.zst", "history/_history-id"])
+      expect(await verify((copy) => truncateSync(join(copy, name), 20)), name).toMatch(/^[1-9]/);
+    for (const name of ["store.zst", "history/_history-id"])
+      expect(await verify((copy) => rmSync(join(copy, name)))).toContain(`lacks ${name}`);
+    writeFileSync(at("other.key"), Buffer.alloc(32).toString("base64"));
+    expect(await verify(() => undefined, `--encryption-key-file=${at("other.key")}`)).toMatch(/^[1-9].*lacks the key/);
+  });
+
+  test("the command warns of damage, fails on request, and the status shows the file", async () => {
+    const at = temporaryPaths();
+    await using hub = await startTestHub();
+    await hub.engine.append("ann", [{ text: "cached" }]);
+    await hub.engine.flush();
+    const damaged = parquet("1-1-1")(join(hub.dataDir, "history"));
+    flipByte(damaged);
+    const path = relative(join(hub.dataDir, "history"), damaged);
+    const backUp = (...words: string[]) =>
+      hubCommand(["backup", ...words, `--url=${hub.url}`, `--data-dir=${hub.dataDir}`]);
+    const report = { out: expect.stringContaining("damaged files: 1"), err: expect.stringContaining(path) };
+    expect(await backUp(at("a"))).toMatchObject({ status: 0, ...report });
+    expect(await backUp(at("b"), "--fail-on-damage")).toMatchObject({ status: 74, ...report });
+    expect(hub.engine.status().damagedFiles).toEqual([path]);
+  });
+
+  test("a backup of 0.2.0 is verified and restored", async () => {
+    const at = temporaryPaths();
+    const release = Release.all().find(({ version }) => version === "0.2.0")!;
+    release.unpack("hub/backup", at("backup"));
+    const key = `--encryption-key-file=${release.path("hub/encryption.key")}`;
+    const { status, out } = await hubCommand(["verify", at("backup"), key, "--output=json"]);
+    expect([status, JSON.parse(out)]).toMatchObject([0, { decrypted: true, hasManifest: false, problems: [] }]);
+    expect((await hubCommand(["restore", at("backup"), key, `--data-dir=${at("new")}`])).out).toContain(
+      "--partitions=4",
+    );
+    await using restored = await History.open({ dataDir: at("new"), partitions: 4 });
+    expect((await restored.people()).items).toHaveLength((JSON.parse(out) as { people: number }).people);
+  });
+});

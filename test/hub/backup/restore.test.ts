@@ -1,0 +1,277 @@
+import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { unpacked } from "../../../common/objects/packing.ts";
+import { fileLocation } from "../../../common/objects/file-location.ts";
+import type { Folder } from "../../../common/objects/location.ts";
+import { History } from "../../../hub/history/index.ts";
+import { openEngine } from "../../../hub/history/open.ts";
+import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
+import { startHub } from "../../../hub/server.ts";
+import { connect } from "../../../node/client/connect.ts";
+import { Concord } from "../../../node/index.ts";
+import { FakeBucket } from "../../support/aws/fake-bucket.ts";
+import { runCommand } from "../../support/command.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
+import { SILENT_LOGGER } from "../../support/silent-logger.ts";
+import { HubCluster } from "../cluster/rig.ts";
+import { filesWith, hubCommand, temporaryPaths, textsOf } from "./rig.ts";
+
+const nothing = () => Promise.resolve();
+
+async function newCluster(): Promise<Concord> {
+  const cluster = await Concord.open({ memory: true, listenClientUrls: ["http://127.0.0.1:0"] });
+  onTestFinished(() => cluster.close());
+  return cluster;
+}
+
+async function newBucket(): Promise<FakeBucket> {
+  const bucket = await FakeBucket.open();
+  onTestFinished(() => bucket.close());
+  return bucket;
+}
+
+/** Returns a history whose backup has Ann in a file, and Bob in the journal. */
+async function backedUp() {
+  const at = temporaryPaths();
+  const store = await Concord.open({ dataDir: at("hub/store") });
+  const engine = await openEngine({ dataDir: at("hub"), store, partitions: 2 });
+  onTestFinished(() => engine.close().then(() => store.close()));
+  await engine.append("ann", [{ text: "filed" }]);
+  await engine.flush();
+  await engine.append("bob", [{ text: "journaled" }]);
+  await engine.backup(at("backup"));
+  const encryptionKeyFile = at("hub/encryption.key");
+  const restore = (flags: string[], env = {}, backup = at("backup")) =>
+    hubCommand(["restore", backup, `--encryption-key-file=${encryptionKeyFile}`, ...flags], env);
+  const keyEntry = async (name: string) => (await store.read(`hub/data/people/${engine.pseudonymOf(name)}`))!.value;
+  return { at, engine, restore, keyEntry, options: { encryptionKeyFile, partitions: 2 } };
+}
+
+describe.runIf(RUNS_SLOW)("a restore", () => {
+  test("applies later erasures when it is given the current folder, and warns otherwise", async () => {
+    const { at, engine, restore, keyEntry, options } = await backedUp();
+    const key = await keyEntry("ann");
+    await engine.erase("ann");
+    expect((await restore([`--data-dir=${at("plain")}`])).err).toContain("erased after this backup are back");
+    expect(filesWith(at("plain"), key)).not.toEqual([]);
+
+    const result = await restore([`--data-dir=${at("new")}`, `--current-history=${at("hub/history")}`]);
+    expect(result).toMatchObject({ status: 0, out: expect.stringContaining("erased since: 1"), err: "" });
+    expect(filesWith(at("new"), key)).toEqual([]);
+    await using restored = await History.open({ dataDir: at("new"), ...options });
+    expect((await restored.people()).items).toMatchObject([{ name: "bob" }]);
+
+    // The erasure is passed on by the restored folder, and by its backups.
+    await restored.backup(at("later"));
+    const again = await restore([`--data-dir=${at("again")}`, `--current-history=${at("later/history")}`]);
+    expect(again.out).toContain("erased since: 1");
+  });
+
+  test("has no trace of a key that was erased before the backup", async () => {
+    const { at, engine, keyEntry } = await backedUp();
+    const key = Buffer.from(await keyEntry("ann"));
+    const snapshotOf = async (name: string) =>
+      Buffer.concat(await Array.fromAsync(unpacked(fileLocation(at(name, "store.zst")))));
+    await engine.erase("ann");
+    await engine.backup(at("later"));
+    expect([(await snapshotOf("backup")).includes(key), (await snapshotOf("later")).includes(key)]).toEqual([
+      true,
+      false,
+    ]);
+  });
+
+  test("does not bring back a person who was erased during the backup", async () => {
+    const at = temporaryPaths();
+    let meanwhile: (() => Promise<unknown>) | undefined;
+    const wrapFolder = (folder: Folder): Folder => ({
+      ...folder,
+      async readEnd(name, bytes) {
+        const work = meanwhile;
+        meanwhile = undefined;
+        await work?.();
+        return folder.readEnd(name, bytes);
+      },
+    });
+    await using history = await History.open({ dataDir: at("hub"), partitions: 2, wrapFolder });
+    await history.append("ann", { text: "filed" });
+    await history.flush();
+    await history.append("ann", { text: "journaled" });
+    meanwhile = () => history.erase("ann");
+    expect(await history.backup(at("backup"))).toMatchObject({ people: 0, damagedFiles: [] });
+    const flags = [`--encryption-key-file=${at("hub/encryption.key")}`, `--data-dir=${at("new")}`];
+    expect((await hubCommand(["restore", at("backup"), ...flags])).out).toContain("erased since: 1");
+    await using restored = await History.open({ dataDir: at("new"), partitions: 2 });
+    expect((await restored.people()).items).toEqual([]);
+  });
+
+  test("of an embedded store with a topic needs that topic only if the backup is of 0.2.0", async () => {
+    const [at, broker] = [temporaryPaths(), await newCluster()];
+    const topic = Object.assign(new ConcordJournal(broker, "topic/"), { id: "topic", close: nothing, trim: nothing });
+    const openKafka = () => Promise.resolve(topic);
+    {
+      await using history = await History.open({ dataDir: at("hub"), partitions: 2, openKafka });
+      for (const person of ["ann", "bob"]) await history.append(person, { text: "in the topic" });
+      await history.backup(at("backup"));
+      await history.erase("bob");
+    }
+    cpSync(at("backup"), at("old"), { recursive: true, filter: (path) => !path.endsWith(".jsonl.zst") });
+    for (const name of ["backup", "old"]) {
+      const flags = [`--encryption-key-file=${at("hub/encryption.key")}`, `--current-history=${at("hub/history")}`];
+      const { out } = await hubCommand(["restore", at(name), `--data-dir=${at(`from-${name}`)}`, ...flags]);
+      expect(out.includes("still needs its topic")).toBe(name === "old");
+      await using restored = await History.open({
+        dataDir: at(`from-${name}`),
+        partitions: 2,
+        ...(name === "old" && { openKafka }),
+      });
+      expect([await textsOf(restored, "ann"), await textsOf(restored, "bob")]).toEqual([["in the topic"], []]);
+    }
+  });
+
+  test("overwrites nothing", async () => {
+    const [{ at, restore }, cluster] = await Promise.all([backedUp(), newCluster()]);
+    mkdirSync(at("used"));
+    writeFileSync(at("used/file"), "mine");
+    await cluster.put("hub/data/key", "mine");
+    const [fresh, endpoints] = [`--data-dir=${at("new")}`, `--endpoints=${cluster.clientUrls[0]}`];
+    for (const [flags, cause] of [
+      [[`--data-dir=${at("used")}`], "is not empty"],
+      [[`--data-dir=${at("hub")}`], "is not empty"],
+      [[`--data-dir=${at("backup/new")}`], "overlaps"],
+      [[fresh, `--history=${at("used")}`], "is not empty"],
+      [[fresh, `--history=${at("hub/history")}`], "is not empty"],
+      [[fresh, `--current-history=${at("used")}`], "not a folder of the history"],
+      [[fresh, "--prefix=other/"], "Check --prefix"],
+      [[endpoints], "--history"],
+      [[endpoints, `--history=${at("new")}`], "has keys below"],
+    ] as const)
+      expect((await restore([...flags])).err, flags.join(" ")).toContain(cause);
+    expect([globSync(at("used/*")), existsSync(at("new"))]).toEqual([[at("used/file")], false]);
+    expect((await cluster.list({ prefix: "" })).map(({ key }) => key)).toEqual(["hub/data/key"]);
+  });
+
+  test.for(["a directory", "a cluster"])("to %s that fails opens nothing, and can be repeated", async (kind) => {
+    const [{ at, restore, options }, store, bucket] = await Promise.all([backedUp(), newCluster(), newBucket()]);
+    const [history, { env }] = ["s3://bucket/new", bucket];
+    const flags = [
+      `--history=${history}`,
+      kind === "a cluster" ? `--endpoints=${store.clientUrls[0]}` : `--data-dir=${at("new")}`,
+    ];
+    const open = () =>
+      History.open({ ...options, history, env, ...(kind === "a cluster" ? { store } : { dataDir: at("new") }) });
+    let idWrites = 0;
+    for (const fails of [
+      /^PUT .*parquet/,
+      { test: (request: string) => /^PUT .*_history-id/.test(request) && ++idWrites > 1 },
+    ]) {
+      bucket.answers = (request) => (fails.test(request) ? [403] : undefined);
+      expect((await restore(flags, env)).status).toBe(74);
+      await expect(open()).rejects.toThrow(/did not finish|belongs to another store/);
+    }
+    bucket.answers = () => undefined;
+    expect((await restore(flags, env)).status).toBe(0);
+    await using restored = await open();
+    expect([await textsOf(restored, "ann"), await textsOf(restored, "bob")]).toEqual([["filed"], ["journaled"]]);
+    expect((await restored.append("bob", { text: "new" })).changed).toBeGreaterThan(2);
+  });
+
+  test("lets the operator sign in, also after the manual's steps, and keeps the old token valid", async () => {
+    const at = temporaryPaths();
+    const start = async (name: string) => {
+      const fixed = { flushAfter: 300_000, encryption: "on", prefix: "hub/", auth: "on", personRate: 0 } as const;
+      const hub = await startHub(
+        { ...fixed, dataDir: at(name), listen: { host: "127.0.0.1", port: 0 } },
+        {},
+        SILENT_LOGGER,
+      );
+      const run = async (...words: string[]) =>
+        (await hubCommand([...words, `--url=${hub.url}`, `--data-dir=${at(name)}`])).status;
+      return { run, [Symbol.asyncDispose]: () => hub.close() };
+    };
+    {
+      await using hub = await start("hub");
+      expect(await hub.run("backup", at("backup"))).toBe(0);
+    }
+    await hubCommand([
+      "restore",
+      at("backup"),
+      `--data-dir=${at("new")}`,
+      `--encryption-key-file=${at("hub/encryption.key")}`,
+    ]);
+    await runCommand(["snapshot", "restore", at("backup/store.zst"), `--data-dir=${at("manual/store")}`]);
+    cpSync(at("backup/history"), at("manual/history"), { recursive: true });
+    cpSync(at("hub/encryption.key"), at("manual/encryption.key"));
+    for (const name of ["new", "manual"]) {
+      await using hub = await start(name);
+      expect(await hub.run("account", "list")).toBe(0);
+      expect(await hub.run("account", "list", `--token-file=${at("hub/store/root-token")}`)).toBe(0);
+    }
+    expect(readFileSync(at("new/store/root-token"))).not.toEqual(readFileSync(at("hub/store/root-token")));
+    // An operator who removes the file does not get another one.
+    rmSync(at("new/store/root-token"));
+    await (await start("new"))[Symbol.asyncDispose]();
+    expect(existsSync(at("new/store/root-token"))).toBe(false);
+  });
+});
+
+describe.runIf(RUNS_SLOW)("a backup of a cluster", () => {
+  test.for(["the store", "a topic"])("with the journal in %s goes to a cluster or to a single hub", async (where) => {
+    const [at, cluster, other, bucket] = [temporaryPaths(), await newCluster(), await newCluster(), await newBucket()];
+    await using store = await connect({ endpoints: cluster.clientUrls });
+    await store.put("other/key", "not the hub's");
+    const topic = Object.assign(new ConcordJournal(store, "topic/"), { id: "topic", close: nothing, trim: nothing });
+    const openKafka = where === "a topic" ? () => Promise.resolve(topic) : undefined;
+    const { env } = bucket;
+    const engine = await openEngine({ dataDir: at("hub"), store, partitions: 2, env, openKafka });
+    const long = "x".repeat(100_000);
+    await engine.append("ann", [{ text: "filed" }]);
+    await engine.flush();
+    await engine.append("ann", [{ text: long }]);
+    await engine.append("bob", [{ text: "erased later" }]);
+    expect(await engine.backup("s3://bucket/backup")).toMatchObject({ people: 2, damagedFiles: [] });
+    const erasedKey = `hub/data/people/${engine.pseudonymOf("bob")}`;
+    await engine.erase("bob");
+    await engine.close();
+
+    const encryptionKeyFile = at("hub/encryption.key");
+    const restore = [
+      "restore",
+      "s3://bucket/backup",
+      `--encryption-key-file=${encryptionKeyFile}`,
+      `--current-history=${at("hub/history")}`,
+    ];
+    expect(await hubCommand([...restore, `--data-dir=${at("single")}`], env)).toMatchObject({ status: 0, err: "" });
+    const toCluster = [`--endpoints=${other.clientUrls[0]}`, `--history=${at("shared")}`];
+    expect((await hubCommand([...restore, ...toCluster], env)).status).toBe(0);
+    expect(await other.count({ prefix: "other/" })).toBe(0);
+    for (let revision = 1; revision <= other.status().revision; revision++)
+      expect(other.get(erasedKey, { revision })).toBeUndefined();
+    for (const place of [{ dataDir: at("single") }, { store: other, history: at("shared"), openKafka }]) {
+      await using restored = await History.open({ ...place, encryptionKeyFile, partitions: 2 });
+      expect([await textsOf(restored, "ann"), await textsOf(restored, "bob")]).toEqual([["filed", long], []]);
+    }
+  });
+
+  test("has the people of all hubs, while they write, flush and merge", async () => {
+    const [at, cluster] = [temporaryPaths(), await HubCluster.open()];
+    const hubs = [await cluster.join(), await cluster.join()] as const;
+    const [{ engine }, people] = [hubs[0], hubs.map((hub) => hub.own())];
+    const state = { written: 0, isWriting: true };
+    const writing = (async () => {
+      for (; state.isWriting; state.written++) {
+        await Promise.all(people.map((person) => engine.append(person, [{ id: `m${state.written}`, text: "new" }])));
+        await Promise.all(people.map((person) => engine.update(person, "m0", { text: `edit ${state.written}` })));
+        await engine.flush();
+      }
+    })();
+    await expect.poll(() => state.written, { interval: 1, timeout: 60_000 }).toBeGreaterThan(14);
+    const { written } = state;
+    const report = await engine.backup(at("backup")).finally(() => (state.isWriting = false));
+    await writing;
+    expect(report).toMatchObject({ people: 2, damagedFiles: [] });
+    const flags = [`--encryption-key-file=${cluster.directory}/encryption.key`, `--data-dir=${at("new")}`];
+    expect((await hubCommand(["restore", at("backup"), ...flags])).status).toBe(0);
+    await using restored = await History.open({ dataDir: at("new"), partitions: 4 });
+    for (const person of people) expect((await textsOf(restored, person)).length).toBeGreaterThanOrEqual(written);
+  });
+});
