@@ -5,7 +5,6 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { digitsOf, toAscii } from "../../connectors/phone-numbers.ts";
 import { decrypt, encrypt, type Engine, type ForPerson, type PersonKey } from "../../history/internal.ts";
-import { isName } from "../storable.ts";
 import type { ActiveAccount } from "./accounts.ts";
 
 /** The stored entry of an address. It becomes invalid once the person has been erased. */
@@ -176,7 +175,7 @@ export class Directory {
     if (account.connector.address !== undefined || /^\+?\w*$/.test(address) || !/[+＋]/.test(address)) return;
     const digits = digitsOf(toAscii(address));
     if (digits === undefined) return;
-    for (const name of spellingRowsOf(personAt(account, digits)).filter(isName)) {
+    for (const name of spellingRowsOf(personAt(account, digits))) {
       const known = await this.alias(name);
       if (known === undefined) return this.#save(name, person);
       if (known.person === person) return;

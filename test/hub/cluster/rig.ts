@@ -94,6 +94,7 @@ export class HubCluster {
       ...options.access,
       secrets: engine,
       hubs: engine.hubs,
+      names: delivery.names,
       auditDir: mkdtempSync(join(dataDir, "audit-")),
     });
     const observer = await Observer.open({ engine, delivery, audit: access.audit, logger });

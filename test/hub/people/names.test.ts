@@ -1,0 +1,221 @@
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { WebSocket } from "ws";
+import { History } from "../../../hub/history/index.ts";
+import { runCommand } from "../../support/command.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
+import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
+import { HubCluster } from "../cluster/rig.ts";
+import { DeliveryRig, started, until } from "../delivery/rig.ts";
+import type { Fields } from "../secured-hub.ts";
+import { of, openShop, type Shop } from "./shop.ts";
+
+const ANN = "whatsapp:4915123456789";
+const changedTo = (number: string) => ({ type: "system", system: { type: "user_changed_number", wa_id: number } });
+const othersIn = (headers: Headers): unknown => JSON.parse(decodeURIComponent(headers.get("concord-others") ?? "[]"));
+
+let shop: Shop;
+beforeAll(async () => {
+  shop = await openShop();
+  await shop.fromWhatsApp("4915123456789", "I am Ann");
+});
+afterAll(() => shop.close());
+
+describe("a name", () => {
+  test.each([
+    "+4915123456789",
+    "+49 151 23456789",
+    "+49-151-234.567.89",
+    "+49 (0)151 / 2345–6789",
+    "(+49) 151 23456789",
+    "\u202a+49\u00a0151\u202f23456789\u202c",
+    "＋４９ １５１ ２３４５６７８９",
+    "+٤٩١٥١٢٣٤٥٦٧٨٩",
+    "whatsapp:+4915123456789",
+    "WhatsApp: 0049 151 23456789",
+    "whatsapp:49 151 23456789",
+  ])("such as %j finds the person", async (name) => {
+    const { json, headers } = await shop.root(`GET ${of(name)}/messages`);
+    expect(json["items"]).toMatchObject([{ person: ANN, text: "I am Ann" }]);
+    expect(headers.get("concord-person")).toBe(encodeURIComponent(ANN));
+  });
+
+  test.each(["4915123456789", "0049 151 23456789", "crm:+4915123456789", "sms:+4915123456789", "+49 151 2345678"])(
+    "such as %j has an empty history",
+    async (name) => expect(await shop.texts(name)).toEqual([]),
+  );
+
+  test("finds a person over gRPC and a WebSocket", async () => {
+    using client = shop.grpc();
+    expect(await client.ok("List", { person: "+49 151 23456789" })).toMatchObject({ items: [{ person: ANN }] });
+    const token = await shop.hub.personToken(ANN);
+    const socket = new WebSocket(`${shop.hub.url}${of("+49 151 23456789")}/events?after=0&token=${token}`);
+    expect(JSON.parse(String((await once(socket, "message"))[0]))).toMatchObject({ data: { text: "I am Ann" } });
+    socket.terminate();
+  });
+
+  test("that is exact wins, and an id of Telegram is no phone number", async () => {
+    await shop.root(`POST ${of("+15555550101")}/messages`, { text: "web" });
+    await shop.root(`POST ${of("telegram:15555550102")}/messages`, { text: "telegram" });
+    await shop.fromWhatsApp("15555550101", "phone");
+    expect(await shop.texts("+15555550101")).toEqual(["web"]);
+    expect(await shop.texts("+15555550102")).toEqual([]);
+    const { headers } = await shop.root(`DELETE ${of("+15555550101")}`);
+    expect(othersIn(headers)).toEqual(["whatsapp:15555550101"]);
+    expect(await shop.texts("whatsapp:15555550101")).toEqual(["phone"]);
+  });
+
+  test("finds a number that its channel keeps as it was typed, and one with an optional digit", async () => {
+    await shop.send("sms", "+1 (555) 555-0103", { text: "typed" });
+    await shop.fromSms("+15555550104", "compact");
+    await shop.fromWhatsApp("5215512345600", "Mexico");
+    await shop.fromWhatsApp("551187654321", "Brazil");
+    expect(await shop.texts("+15555550103")).toEqual(["typed"]);
+    expect(await shop.texts("sms:1 555 555 0104")).toEqual(["compact"]);
+    expect(await shop.texts("+52 55 1234 5600")).toEqual(["Mexico"]);
+    expect(await shop.texts("+55 11 98765-4321")).toEqual(["Brazil"]);
+    await shop.fromSms("+1-555-555-0103", "another history");
+    expect(await shop.texts("+15555550103")).toEqual([]);
+  });
+
+  test.runIf(RUNS_SLOW)("reveals nothing to a caller without the permission on the person", async () => {
+    const own = await shop.hub.user("numbers", "read,write,delete hub/person/+ --prefix");
+    const stranger = await shop.hub.personToken("bob");
+    const responses = async (name: string) => {
+      const all = [
+        await shop.hub.call(own, `GET ${of(name)}/messages`),
+        await shop.hub.call(own, `DELETE ${of(name)}`),
+        await shop.hub.call(stranger, `GET ${of(name)}/messages`),
+      ];
+      return all.map(({ status, headers, json }) => ({
+        status,
+        headers: [...headers.keys()],
+        said: [json["items"], String(json["detail"]).replace(name, ""), headers.get("concord-found")],
+      }));
+    };
+    expect(await responses("+4915123456789")).toEqual(await responses("+4915100000000"));
+    const reader = await shop.hub.user("reader", `read hub/person/${ANN}`);
+    expect((await shop.hub.call(reader, `DELETE ${of("+4915123456789")}`)).status).toBe(403);
+    expect(await shop.texts("+4915123456789", reader)).toEqual(["I am Ann"]);
+  });
+});
+
+describe.runIf(RUNS_SLOW)("a write under another spelling", () => {
+  test("goes to the person, and so do a group's copy, an import and a token", async () => {
+    const [person, typed] = ["whatsapp:15555550110", "+1 555 555 0110"];
+    await shop.fromWhatsApp("15555550110", "hello");
+    const file = (await shop.root(`POST ${of(typed)}/files?name=a.txt`, "content")).json;
+    await shop.root(`POST ${of(typed)}/messages`, { text: "note", files: [file] });
+    await shop.root(`POST ${of("team")}/messages`, { text: "copy", copyTo: [typed, person] });
+    const path = join(shop.hub.dataDir, "import.jsonl");
+    writeFileSync(path, '{"text": "imported"}\n');
+    await shop.command("import", `whatsapp:${typed}`, path);
+    const token = await shop.hub.personToken(typed);
+    for (const name of [person, typed])
+      expect(await shop.texts(name, token)).toEqual(["hello", "note", "copy", "imported"]);
+  });
+
+  test("uploads to the history that a send to the same address uses", async () => {
+    await shop.fromSms("15555550111", "hello");
+    const { id } = (await shop.root(`POST ${of("sms:+15555550111")}/files?name=a.txt`, "content")).json;
+    expect(await shop.send("sms", "+15555550111", { files: [{ id }] })).toMatchObject({ person: "sms:+15555550111" });
+  });
+
+  test("gets no token for a number that the person has given up", async () => {
+    await shop.fromWhatsApp("15555550112", "private");
+    await shop.fromWhatsApp("15555550112", changedTo("15555550113"));
+    expect(await shop.texts("+15555550112", await shop.hub.personToken("+15555550112"))).toEqual([]);
+    expect(await shop.texts("+15555550113", await shop.hub.personToken("+15555550113"))).toContain("private");
+  });
+});
+
+describe("an erasure", () => {
+  test("by a changed number says what it has erased, and the audit log has the real person", async () => {
+    const person = "whatsapp:15555550120";
+    await shop.fromWhatsApp("15555550120", "old phone");
+    await shop.fromWhatsApp("15555550120", changedTo("15555550121"));
+    await shop.root(`POST ${of(person)}/files?name=a.txt`, "content");
+    const { length } = await shop.messages(person);
+    const out = `Erased the history of "${person}"\nMessages: ${length}, attachments: 1\n`;
+    expect(await shop.command("erase", "+1 555 555 0121")).toEqual({ status: 0, out, err: "" });
+    expect(await shop.texts(person)).toEqual([]);
+
+    const { pseudonym } = (await shop.root(`GET ${of(person)}/pseudonym`)).json;
+    const query = ["audit", "query", join(shop.hub.dataDir, "audit"), "--for-key", String(pseudonym), "-o", "json"];
+    const lines = async () => (JSON.parse((await runCommand(query)).out) as { lines: Fields[] }).lines;
+    await expect.poll(async () => (await lines())[0]).toMatchObject({ operation: "erase", target: { found: true } });
+
+    await shop.fromWhatsApp("15555550121", "next owner");
+    expect(await shop.messages("+15555550121")).toMatchObject([{ person: "whatsapp:15555550121" }]);
+  });
+
+  test("says that there is no such person, with the same status on every API", async () => {
+    const { status, headers } = await shop.root(`DELETE ${of("+15555550130")}`);
+    expect([status, headers.get("concord-found")]).toEqual([204, "false"]);
+    using client = shop.grpc();
+    expect(await client.call("Erase", { person: "nobody" })).toMatchObject({
+      status: 0,
+      metadata: { "concord-found": "false" },
+    });
+    const erased = await shop.command("erase", "nobody");
+    expect([erased.status, erased.out]).toEqual([0, expect.stringContaining("no such person")]);
+    const exported = await shop.command("export", "nobody", join(shop.hub.dataDir, "nobody.zip"));
+    expect([exported.status, exported.err]).toEqual([0, expect.stringContaining("no such person")]);
+    await using history = await History.open({ memory: true });
+    expect(await history.erase("nobody", { report: true })).toMatchObject({ found: false, messages: 0 });
+  });
+
+  test("of a number that fits two people erases neither, and names both", async () => {
+    await shop.fromWhatsApp("15555550140", "one");
+    await shop.fromSms("+15555550140", "two");
+    const { status, out } = await shop.command("erase", "+1 555 555 0140", "-o", "json");
+    expect(status).toBe(0);
+    expect(JSON.parse(out)).toMatchObject({ erased: false, others: ["sms:+15555550140", "whatsapp:15555550140"] });
+    expect(await shop.texts("whatsapp:+1 555 555 0140")).toEqual(["one"]);
+    expect(await shop.texts("sms:+1 555 555 0140")).toEqual(["two"]);
+  });
+
+  test("leaves no row of an address, even one that leads to a second history", async () => {
+    const rig = await DeliveryRig.open();
+    const meta = await rig.addAccount("wa", new MockWhatsApp());
+    const rows = async () => (await rig.storage.store.list({ prefix: "hub/data/aliases/" })).length;
+    meta.waIds.set("525512345678", "5215512345678").set("15555550150", "15555550151");
+    await rig.receive(meta.hook(meta.message("5215512345678", "reply")), "wa");
+    for (const to of ["525512345678", "15555550150"])
+      await rig.reached("sent", await rig.send(to, "hello", { account: "wa" }));
+    expect(await rows()).toBe(2);
+    await rig.engine.erase("whatsapp:525512345678");
+    await rig.engine.erase("whatsapp:15555550150");
+    expect(await rows()).toBe(0);
+    expect(await rig.send("525512345678", "hello", { account: "wa" })).toMatchObject({
+      person: "whatsapp:525512345678",
+    });
+  });
+
+  test("by an earlier version has its rows removed at the next start", async () => {
+    const rig = await DeliveryRig.open();
+    const { store } = rig.storage;
+    const key = `hub/data/aliases/${rig.engine.pseudonymOf("shop:new")}`;
+    const row = { pseudonym: rig.engine.pseudonymOf("shop:old"), personId: "0".repeat(32) };
+    await rig.restart(() => store.put(key, JSON.stringify(row)));
+    await until(() => store.read(key)).toBeUndefined();
+  });
+
+  test.runIf(RUNS_SLOW)("finds the person at either of two hubs", async () => {
+    const cluster = await HubCluster.open();
+    const hubs = [await cluster.join(), await cluster.join()] as const;
+    const meta = await started(new MockWhatsApp());
+    await hubs[0].delivery.accounts.put("wa", meta.account);
+    await until(() => hubs[1].delivery.accounts.find("wa")).toBeDefined();
+    for (const [at, hub] of hubs.entries()) {
+      await hubs[0].receive("wa", meta.hook(meta.message(`1555555016${at}`, "hello")));
+      await hubs[0].receive("wa", meta.hook(meta.message(`1555555016${at}`, changedTo(`1555555017${at}`))));
+      const { headers } = await hub.call(`DELETE ${of(`+1 555 555 017${at}`)}`);
+      expect(headers.get("concord-person")).toBe(`whatsapp%3A1555555016${at}`);
+      expect(headers.get("concord-found")).toBe("true");
+    }
+    expect((await cluster.store.list({ prefix: "hub/data/aliases/" })).length).toBe(0);
+  });
+});
