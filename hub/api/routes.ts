@@ -144,10 +144,10 @@ export const ROUTES: readonly Route[] = [
     headers: { "Last-Event-ID": "Overrides `after` when a client reconnects." },
     response: { "text/event-stream": schema.HistoryEvent },
     responseHeaders: { "Concord-Changed": "The number after which the stream misses no change." },
-    handle({ engine, exchange, names, query }) {
+    handle({ engine, access, admission, exchange, names, query }) {
       const lastId = exchange.header("Last-Event-ID") ?? "";
       const after = lastId === "" ? query.after : readInteger("Last-Event-ID", lastId);
-      return engine.follow(names.person, { after });
+      return access.untilErased(admission, engine.follow(names.person, { after }));
     },
   }),
   route({

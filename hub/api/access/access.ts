@@ -4,7 +4,8 @@ import type { Logger } from "../../../common/observability/log.ts";
 import { isAuthRejection } from "../../../node/service/access/denials.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
 import type { NameUse, PeopleByName } from "../../delivery/people-by-name.ts";
-import type { Acting } from "../../history/model/backend.ts";
+import type { Engine } from "../../history/engine.ts";
+import type { Acting, Following } from "../../history/model/backend.ts";
 import { withoutContent } from "../../history/model/messages.ts";
 import type { Message } from "../../history/model/schema.ts";
 import { type Action, Audit } from "./audit.ts";
@@ -22,7 +23,7 @@ export interface AccessOptions {
   readonly store: StoreAddress;
   /** The prefix of the keys on which permissions are granted, such as `hub/`. */
   readonly prefix: string;
-  readonly secrets: { secret(purpose: string): KeyObject };
+  readonly secrets: { secret(purpose: string): KeyObject; readonly revocations: Engine["revocations"] };
   /** The folder of the audit log. Without it, the log goes to standard output. */
   readonly auditDir: string | undefined;
   readonly personIssuer?: PersonIssuer | undefined;
@@ -80,7 +81,12 @@ export class Access {
     this.#prefix = options.prefix;
     this.#names = options.names;
     this.#users = new Users(options.store, options.prefix);
-    this.#personTokens = new PersonTokens(secrets.secret("person-tokens"), options.personIssuer, logger);
+    this.#personTokens = new PersonTokens(
+      secrets.secret("person-tokens"),
+      secrets.revocations,
+      options.personIssuer,
+      logger,
+    );
     this.#rates = {
       person: new Rate("--person-rate", options.personRate, options.hubs),
       user: new Rate("--user-rate", options.userRate, options.hubs),
@@ -120,6 +126,11 @@ export class Access {
   /** Returns the person whom a name in `copyTo` stands for. */
   async memberNamed(admission: Admission, person: string): Promise<string> {
     return (await this.#resolved({ ...admission, person })).person ?? person;
+  }
+
+  /** See `PersonTokens.untilErased`. */
+  untilErased({ caller }: Admission, following: Following): Following {
+    return this.#personTokens.untilErased(caller, following);
   }
 
   /** Throws unless the caller may write to the history of every member in a `copyTo`. */

@@ -4,11 +4,14 @@ import { type Static, Type } from "typebox";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { downloadKeys, downloadUrlOf, type Environment } from "../../../node/security/jwks-download.ts";
+import type { Engine } from "../../history/engine.ts";
+import type { Following } from "../../history/model/backend.ts";
+import type { HistoryEvent } from "../../history/model/schema.ts";
 import { type Caller, personKey, type Verb, VERBS } from "./caller.ts";
 
 const OWN_ISSUER = "concord-hub";
 export const TTL_SECONDS = 3600;
-/** The longest lifetime of a token. It is bounded because a single token cannot be revoked. */
+/** The longest lifetime of a token. A single token cannot be revoked, and `Revocations` keeps an erasure this long. */
 export const TTL_SECONDS_MAX = 7 * 24 * 3600;
 const DOWNLOAD_TIMEOUT_MS = 5_000;
 /** Tokens with an unknown key cause at most one download in this time. */
@@ -45,12 +48,18 @@ export interface PersonIssuer {
   readonly env: Environment;
 }
 
+/** Rejects if the token's person has been erased since it was issued. */
+type ErasureCheck = (isExact: boolean) => Promise<void>;
+
 /** Issues and verifies the JWTs of people. */
 export class PersonTokens {
+  readonly #revocations: Engine["revocations"];
+  readonly #checks = new WeakMap<Caller, ErasureCheck>();
   readonly #key: KeyObject;
   readonly #provider: (PersonIssuer & { readonly keys: ReturnType<typeof createRemoteJWKSet> }) | undefined;
 
-  constructor(key: KeyObject, issuer: PersonIssuer | undefined, logger: Logger) {
+  constructor(key: KeyObject, revocations: Engine["revocations"], issuer: PersonIssuer | undefined, logger: Logger) {
+    this.#revocations = revocations;
     this.#key = key;
     this.#provider = issuer && { ...issuer, keys: keysOf(issuer, logger) };
   }
@@ -58,7 +67,9 @@ export class PersonTokens {
   async issue(person: string, verbs: readonly Verb[], ttlSeconds = TTL_SECONDS): Promise<PersonToken & { id: string }> {
     const id = randomBytes(6).toString("hex");
     const exp = Math.ceil(Date.now() / 1000) + ttlSeconds;
-    const claims = { iss: OWN_ISSUER, sub: person, verbs, exp, jti: id };
+    // The token records the last erasure instead of its own time, so that no clock can make it look newer.
+    const erased = await this.#revocations.lastErasureOf(person)(true);
+    const claims = { iss: OWN_ISSUER, sub: person, verbs, exp, jti: id, erased };
     const token = await new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).sign(this.#key);
     return { id, token, expiresAt: new Date(1000 * exp).toISOString() };
   }
@@ -71,20 +82,64 @@ export class PersonTokens {
     try {
       if (iss === OWN_ISSUER) {
         const { payload } = await jwtVerify(token, this.#key, { algorithms: ["HS256"], requiredClaims });
-        return callerOf(payload, payload.jti);
+        return await this.#checked(callerOf(payload, payload.jti), payload, payload["erased"]);
       }
       // The same provider may also issue access tokens for applications. Those have another audience.
       if (provider === undefined || iss !== provider.url || ![aud].flat().includes(provider.audience)) return undefined;
       const { url: issuer, audience } = provider;
       const options = { issuer, audience, requiredClaims, clockTolerance: PROVIDER_CLOCK_TOLERANCE_SECONDS };
-      return callerOf((await jwtVerify(token, provider.keys, options)).payload);
+      const { payload } = await jwtVerify(token, provider.keys, options);
+      return await this.#checked(callerOf(payload), payload, undefined);
     } catch (error) {
       if (ConcordError.is(error)) throw error;
       const reason = error instanceof errors.JWTExpired ? "has expired" : `is invalid (${(error as Error).message})`;
       throw new ConcordError("CONCORD_TOKEN_INVALID", `The person's token ${reason}. Request a new one`);
     }
   }
+
+  /** Ends a person's own subscription after the event of their erasure, because later events are somebody else's. */
+  untilErased(caller: Caller, following: Following): Following {
+    const check = this.#checks.get(caller);
+    if (check === undefined) return following;
+    const events = following[Symbol.asyncIterator]();
+    let isAfterErasure = false;
+    const end = async (): Promise<IteratorResult<HistoryEvent>> =>
+      (await events.return?.()) ?? { done: true, value: undefined };
+    const next = async (): Promise<IteratorResult<HistoryEvent>> => {
+      try {
+        if (isAfterErasure) await check(true);
+        const result = await events.next();
+        isAfterErasure = result.done !== true && result.value.type === "person.erased";
+        if (result.done !== true && !isAfterErasure) await check(false);
+        return result;
+      } catch (error) {
+        await end();
+        throw error;
+      }
+    };
+    return { started: following.started, [Symbol.asyncIterator]: () => ({ next, return: end }) };
+  }
+
+  /** @param knownErasure - the last erasure that the hub knew when it issued the token */
+  async #checked(caller: Caller, { iat, exp = 0 }: JWTPayload, knownErasure: unknown): Promise<Caller> {
+    const { person = "" } = caller;
+    const lastErasure = this.#revocations.lastErasureOf(person);
+    // Without `iat`, as in the tokens of release 0.2.0, a token counts as being as old as the hub's own can be.
+    const issuedMs = Math.min(Date.now(), 1000 * (iat ?? exp - TTL_SECONDS_MAX));
+    const isRevokedBy = (erasedMs: number): boolean =>
+      erasedMs > 0 && (knownErasure === undefined ? issuedMs <= erasedMs : knownErasure !== erasedMs);
+    const check: ErasureCheck = async (isExact) => {
+      if ((isExact || isRevokedBy(await lastErasure(false))) && isRevokedBy(await lastErasure(true))) throw revoked();
+    };
+    await check(false);
+    if (knownErasure === undefined && (await this.#revocations.mayHaveChangedOwner(person, issuedMs))) throw revoked();
+    this.#checks.set(caller, check);
+    return caller;
+  }
 }
+
+const revoked = (): ConcordError =>
+  new ConcordError("CONCORD_TOKEN_INVALID", "The person's token is from before an erasure. Request a new one");
 
 function unverifiedClaims(token: string): JWTPayload {
   if (!token.startsWith("eyJ")) return {};

@@ -27,6 +27,11 @@ let hub: SecuredHub;
 /** Each token, with its permissions for the person `ann`. */
 const callers: Record<string, { token: string; has: string[] }> = {};
 
+async function issueAnnsTokens(): Promise<void> {
+  for (const verb of ALL)
+    callers[`ann's ${verb}`] = { token: await hub.personToken("ann", { verbs: [verb] }), has: [verb] };
+}
+
 beforeAll(async () => {
   hub = await securedHub();
   callers["root"] = { token: hub.root, has: [...ALL, "readAll", "send", "admin", "operate"] };
@@ -43,8 +48,8 @@ beforeAll(async () => {
   };
   for (const verb of ALL) {
     callers[verb] = { token: await hub.user(verb, `${verb} hub/person/ann`), has: [verb] };
-    callers[`ann's ${verb}`] = { token: await hub.personToken("ann", { verbs: [verb] }), has: [verb] };
   }
+  await issueAnnsTokens();
   for (const name of ["an", "anna", "ann/", "ann ", "Ann", "../admin", "../account/sandbox"])
     callers[`${name}'s all`] = { token: await hub.personToken(name, { verbs: ALL }), has: [] };
 });
@@ -73,9 +78,12 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
     const isPublic = required === "nothing";
     expect(await outcome(undefined)).toBe(isPublic ? "admitted" : "401 CONCORD_CREDENTIALS_MISSING");
     expect(await outcome("wrong")).toBe(isPublic ? "admitted" : "401 CONCORD_TOKEN_INVALID");
-    for (const [name, { token, has }] of Object.entries(callers)) {
+    for (const [name, { has }] of Object.entries(callers)) {
+      const token = tokenOf(name);
       const may = isPublic || (has.includes(required) && !(id === "createToken" && name.includes("'s")));
       expect([name, await outcome(token)]).toEqual([name, may ? "admitted" : `403 ${DENIED}`]);
+      // An erasure revokes the person's tokens.
+      if (id === "erase" && may) await issueAnnsTokens();
     }
   },
 );
