@@ -86,6 +86,15 @@ export class Model {
   erase(person: string): void {
     this.of(person).files.clear();
     this.#people.set(person, new PersonModel(this.of(person).nextChange - 1));
+    // The name leaves the messages of groups and the members' copies, each by a change that is not copied.
+    for (const history of this.#people.values())
+      for (const old of history.live.filter(({ group, copyTo = [] }) => [group, ...copyTo].includes(person))) {
+        const message = { ...old, changed: history.nextChange };
+        if (message.copyTo !== undefined) message.copyTo = message.copyTo.filter((name) => name !== person);
+        if (message.group === person) delete message.group;
+        history.versions.push(message);
+        history.messages.set(message.id, message);
+      }
   }
 
   #change(version: Message, isNew: boolean): Message {

@@ -1,0 +1,63 @@
+import { SignJWT } from "jose";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { RUNS_SLOW } from "../../support/depth.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
+import { openIdProvider, send } from "../secured-hub.ts";
+
+const P = "/v1/people/ann";
+const DAY_MS = 86_400_000;
+const seconds = (offsetMs = 0): number => Math.floor((Date.now() + offsetMs) / 1000);
+
+async function start() {
+  const provider = await openIdProvider();
+  const personIssuer = { url: provider.url, audience: "people", env: {} };
+  const hub = await startTestHub({ access: { personIssuer } });
+  onTestFinished(async () => {
+    vi.useRealTimers();
+    await Promise.all([hub[Symbol.asyncDispose](), provider[Symbol.asyncDispose]()]);
+  });
+  return {
+    hub,
+    own: async () => (await send(hub.url, hub.token, `POST ${P}/tokens`)).json["token"] as string,
+    provided: (claims: object) => provider.sign({ aud: "people", sub: "ann", ...claims }),
+    statuses: (tokens: readonly string[]) =>
+      Promise.all(tokens.map(async (token) => (await send(hub.url, token, `GET ${P}/messages`)).status)),
+  };
+}
+
+test.runIf(RUNS_SLOW)(
+  "no token from before an erasure, and none of its streams, reaches the next owner of the name",
+  async () => {
+    const { hub, own, provided, statuses } = await start();
+    const beforeHistory = await own();
+    await hub.engine.append("ann", [{ text: "I am Ann" }]);
+    const released = await new SignJWT({ iss: "concord-hub", sub: "ann", verbs: ["read"], exp: seconds(DAY_MS) })
+      .setProtectedHeader({ alg: "HS256" })
+      .sign(hub.engine.secret("person-tokens"));
+    const old = [beforeHistory, await own(), released, await provided({ iat: seconds() }), await provided({})];
+    expect(await statuses(old)).toEqual(old.map(() => 200));
+    const stream = await fetch(`${hub.url}${P}/events?token=${beforeHistory}`);
+
+    await hub.engine.erase("ann");
+    await hub.engine.append("ann", [{ text: "I am Bob" }]);
+    expect(await statuses(old)).toEqual(old.map(() => 401));
+    const events = await stream.text();
+    expect(events).toMatch(/person\.erased[^]*CONCORD_TOKEN_INVALID/);
+    expect(events).not.toContain("Bob");
+    expect(await statuses([await own(), await provided({ iat: seconds(2000) })])).toEqual([200, 200]);
+  },
+);
+
+test("the record of an erasure is dropped after a week, and a provider's longer token stays revoked", async () => {
+  const { hub, provided, statuses } = await start();
+  const exp = seconds(30 * DAY_MS);
+  const old = await provided({ iat: seconds(-2000), exp });
+  await hub.engine.erase("ann");
+  await hub.engine.append("ann", [{ text: "I am Bob" }]);
+  const next = await provided({ iat: seconds(2000), exp });
+
+  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 8 * DAY_MS, shouldAdvanceTime: true });
+  await hub.engine.revocations.dropExpired();
+  expect(await hub.engine.revocations.lastErasureOf("ann")(true)).toBe(0);
+  await expect.poll(() => statuses([old, next])).toEqual([401, 200]);
+});
