@@ -52,7 +52,8 @@ export async function rewrite(job: Rewrite): Promise<Rewritten> {
 }
 
 function encodeFile(name: string, rows: readonly Pick<Row, "origin" | "mark" | "json">[], job: Rewrite): Uint8Array {
-  const messages = rows.map(messageOf);
+  // Parsed content can take 30 times its size, and an encrypted file has no column for it.
+  const messages = rows.map((row) => (job.isEncrypted ? { ...messageOf(row), content: null } : messageOf(row)));
   const bytes = rows.reduce((sum, { json }) => sum + Buffer.byteLength(json), 0);
   const marks = rows.map(({ mark }) => mark);
   const summary = encrypt(job.key, summaryPurpose(name), JSON.stringify(summarize(messages, bytes, marks)));
