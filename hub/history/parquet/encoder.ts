@@ -14,7 +14,11 @@ export const rewriteInWorker = (job: Rewrite): Promise<Rewritten> => (current ??
 
 class Encoder {
   // Options of the program such as `--input-type` would stop the worker from starting.
-  readonly #worker = new Worker(new URL("./parquet-worker.ts", import.meta.url), { execArgv: [] });
+  readonly #worker = new Worker(new URL("./parquet-worker.ts", import.meta.url), {
+    execArgv: [],
+    // The default would take 50 MB or more of a small hub's memory.
+    resourceLimits: { maxYoungGenerationSizeMb: 8 },
+  });
   readonly #waiting = new Map<number, (response: WorkerResponse) => void>();
   #idle: NodeJS.Timeout | undefined;
   #jobs = 0;
