@@ -93,7 +93,7 @@ test("common/ imports no product, and the hub only listed files of the store", (
   expect(mayImport("common/objects/location.ts", "node/backup/save.ts")).toBe(false);
   expect(mayImport("common/errors.ts", "node/contract/rest.ts", true)).toBe(false);
   expect(mayImport("node/raft/core.ts", "common/timers.ts")).toBe(false);
-  expect(mayImport("hub/history/open.ts", "node/backup/restore.ts")).toBe(false);
+  expect(mayImport("hub/history/open.ts", "node/backup/save.ts")).toBe(false);
   expect(mayImport("hub/api/server.ts", "node/api/http/api.ts")).toBe(false);
 });
 
