@@ -1,4 +1,5 @@
 import { ConcordError } from "../../common/errors.ts";
+import { isHeld } from "../client/store/held.ts";
 import { contenders } from "../client/store/leaders.ts";
 import { renewalPeriodMs } from "../client/store/lease.ts";
 import { describeHolder, quotedBytes } from "./holder.ts";
@@ -116,7 +117,11 @@ export class WaitQueue {
       if (signal.aborted) throw new ConcordError("CONCORD_CANCELLED");
     } catch (error) {
       const stays = request.keepPlace === true && (isHeld(error) || isStopped(error));
-      if (isNew && !stays) await this.#leave(principal, key, createRevision).catch(() => undefined);
+      if (isNew && !stays)
+        await this.#leave(principal, key, createRevision).catch((cause: unknown) => {
+          // A caller who is told that the lock is held relies on having left the queue.
+          if (isHeld(error)) throw cause;
+        });
       throw isHeld(error) ? await this.#heldError(principal, request.name, createRevision) : error;
     }
     return { key, leaseId, createRevision };
@@ -257,9 +262,4 @@ export function queueEntryOf(name: Uint8Array, leaseId: bigint, createRevision: 
 /** Whether this member is stopping: the caller resumes at another one. */
 function isStopped(error: unknown): boolean {
   return ConcordError.is(error) && error.code === "CONCORD_STOPPED";
-}
-
-/** Whether the wait timed out while another contender was first. */
-function isHeld(error: unknown): boolean {
-  return ConcordError.is(error) && error.code === "CONCORD_LOCK_HELD";
 }

@@ -2,6 +2,7 @@ import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
 import type { Operation } from "../../contract/operations.ts";
 import type { RequestSettings, SessionRequest } from "../../contract/wire/types.ts";
 import { isRejection } from "../../../common/rejections.ts";
+import { isHeld } from "../store/held.ts";
 import type { Deadline } from "./deadline.ts";
 import type { WriteSession } from "./write-session.ts";
 
@@ -42,6 +43,7 @@ export class Attempts implements Disposable {
   #number: { readonly session: WriteSession; readonly sequence: number } | undefined;
   /** Whether an attempt was sent and has no response yet. */
   #open = false;
+  #count = 0;
   #uncertain: ConcordError | undefined;
   /** The number of restores that the client had followed at the previous attempt. */
   #restores = 0;
@@ -80,6 +82,7 @@ export class Attempts implements Disposable {
    */
   next(timeoutMs: number): Required<RequestSettings> {
     this.#open = true;
+    this.#count += 1;
     if (this.#isNumbered && this.#number === undefined) {
       const session = this.#sessionOf();
       this.#number = { session, sequence: session.begin() };
@@ -122,6 +125,9 @@ export class Attempts implements Disposable {
 
   /** Returns the error to report for the request, taking all attempts into account. */
   failure(error: unknown): unknown {
+    // A member removes only a queue entry that the same attempt created, so the caller must remove an earlier one's.
+    if (isHeld(error) && this.#count > 1)
+      return new ConcordError(error.code, error.message, { details: { ...error.details, wasRetried: true } });
     if (!ConcordError.is(error) || isRead(this.#request)) return error;
     // The outcome is unknown if an earlier attempt may have been applied, or if the last one has no response.
     if (error.outcome === "unknown" || (this.#uncertain === undefined && !this.#open)) return error;

@@ -15,6 +15,7 @@ import {
   textOf,
   unexpected,
 } from "./checks.ts";
+import { isHeld } from "./held.ts";
 import { type Converters, ignored, lenientOptions, numeric } from "./lenient.ts";
 import type { QueueEntries } from "./queue-entries.ts";
 import { holderLabel } from "./program-name.ts";
@@ -265,7 +266,7 @@ export async function contend(
   } catch (error) {
     // If this cleanup fails too, the queue entry expires with the lease.
     if (given === undefined) await lease.revoke().catch(() => undefined);
-    else if (isStillQueued || !isHeld(error))
+    else if (isStillQueued || !isHeld(error) || error.details["wasRetried"] === true)
       await backend.dispatch({ type: "unlock", name, lease: lease.id }, {}).catch(() => undefined);
     const leftMs = endsAt - performance.now();
     const isLeaseLost = ConcordError.is(error) && error.code === "CONCORD_LEASE_NOT_FOUND";
@@ -315,8 +316,4 @@ function checkNotCancelled(signal: AbortSignal | undefined): void {
 function isTransient(error: unknown): boolean {
   if (!ConcordError.is(error) || error.code === "CONCORD_STOPPED") return false;
   return error.retryable || error.outcome === "unknown";
-}
-
-function isHeld(error: unknown): boolean {
-  return ConcordError.is(error) && (error.code === "CONCORD_LOCK_HELD" || error.code === "CONCORD_ELECTION_HELD");
 }
