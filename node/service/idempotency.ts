@@ -19,6 +19,8 @@ const SESSION_ID_BYTES = 16;
 const PREFIX_BYTES_MAX = 17;
 /** The buffer of a longer command is not kept for the next one. */
 const REUSED_BYTES_MAX = 64 * 1024;
+/** A digest detects a number that is reused for another request, which a session in this process never does. */
+const NO_DIGEST = new Uint8Array(REQUEST_DIGEST_BYTES);
 
 export interface WriteOptions extends RequestOptions {
   /**
@@ -64,12 +66,15 @@ export class IdempotencyKeys {
     const { idempotencyKey, sessionWrite, memory, signal, timeoutMs, compress } = options;
     const name = nameOf(idempotencyKey, sessionWrite);
     if (name === undefined) return { memory, signal, timeoutMs, compress, actor, idempotency: undefined };
-    const request = digest(
-      REQUEST_DIGEST_BYTES,
-      writerOf(principal, user?.name),
-      this.#encode(command),
-      ...more.map((each) => Buffer.from(each)),
-    );
+    const request =
+      sessionWrite?.isInProcess === true
+        ? NO_DIGEST
+        : digest(
+            REQUEST_DIGEST_BYTES,
+            writerOf(principal, user?.name),
+            this.#encode(command),
+            ...more.map((each) => Buffer.from(each)),
+          );
     const { ttlMs, budgetBytes } = this.#options.idempotency;
     const idempotency = { key: name.key, inSession: name.inSession, request, ttlMs, budgetBytes };
     return { memory, signal, timeoutMs, compress, actor, idempotency };
@@ -106,7 +111,9 @@ function nameOf(
     throw invalidArgument(
       `The write has sequence number ${sequence} and acknowledges those below ${acknowledgedBelow}; the difference must be 0 to ${SESSION_WINDOW - 1}`,
     );
-  return { key: digest(KEY_DIGEST_BYTES, session), inSession: { sequence, acknowledgedBelow } };
+  // A client reaches a session only through the digest of its id, so it cannot name one whose id is used as it is.
+  const key = sessionWrite.isInProcess === true ? session : digest(KEY_DIGEST_BYTES, session);
+  return { key, inSession: { sequence, acknowledgedBelow } };
 }
 
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` for a key that is empty or too long. */

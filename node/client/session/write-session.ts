@@ -5,13 +5,15 @@ const ID_BYTES = 16;
 /** Numbers a client's writes, so that the cluster applies each once and can forget those that have finished. */
 export class WriteSession {
   readonly #id: Uint8Array;
+  readonly #isInProcess: boolean;
   /** The sequence numbers of pending writes. */
   readonly #open = new Set<number>();
   #next = 1;
   #acknowledgedBelow = 1;
 
-  constructor(id: Uint8Array = crypto.getRandomValues(new Uint8Array(ID_BYTES))) {
+  constructor(id: Uint8Array = crypto.getRandomValues(new Uint8Array(ID_BYTES)), isInProcess = false) {
     this.#id = id;
+    this.#isInProcess = isInProcess;
   }
 
   /** Whether the next number would be too far ahead of the oldest pending write. */
@@ -29,7 +31,10 @@ export class WriteSession {
 
   /** Returns the session fields for an attempt at a pending write. */
   attempt(sequence: number): SessionWrite {
-    return { session: this.#id, sequence, acknowledgedBelow: this.#acknowledgedBelow };
+    const [session, acknowledgedBelow] = [this.#id, this.#acknowledgedBelow];
+    return this.#isInProcess
+      ? { session, sequence, acknowledgedBelow, isInProcess: true }
+      : { session, sequence, acknowledgedBelow };
   }
 
   /** Marks a write as finished. It must not be sent again. */
@@ -44,11 +49,11 @@ export class WriteSession {
  * Returns a function that picks the session for the next write. There is usually one. A write that waits a long time
  * does not block later ones: they use another session.
  */
-export function writeSessions(): () => WriteSession {
+export function writeSessions({ isInProcess = false } = {}): () => WriteSession {
   const sessions: WriteSession[] = [];
   return () => {
     let session = sessions.find(({ isFull }) => !isFull);
-    if (session === undefined) sessions.push((session = new WriteSession()));
+    if (session === undefined) sessions.push((session = new WriteSession(undefined, isInProcess)));
     return session;
   };
 }

@@ -70,6 +70,8 @@ export interface SessionWrite {
   readonly sequence: number;
   /** The client no longer needs responses to writes with lower numbers, and will not resend them. */
   readonly acknowledgedBelow: number;
+  /** The member's own process numbers the writes, and never reuses a number for another one. It is never sent. */
+  readonly isInProcess?: boolean;
 }
 
 /** How far a write's number may be ahead of `acknowledgedBelow`. */
