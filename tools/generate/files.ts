@@ -19,6 +19,7 @@ import { failureReasons, hubErrorCodes } from "./hub-errors.ts";
 import { HUB_LIMIT_GROUPS } from "./hub-limits.ts";
 import { hubValuesSchema } from "./hub-values.ts";
 import { LIMIT_GROUPS } from "./limits.ts";
+import { logEvents } from "./log-events.ts";
 import { buildManifest } from "./manifest.ts";
 import { withGenerated } from "./markdown.ts";
 import {
@@ -55,6 +56,7 @@ const DOCUMENTS: readonly (readonly [path: string, parts: Readonly<Record<string
   ],
   ["docs/operate/monitoring.md", { metrics: nodeMetrics, channels: nodeChannels }],
   ["docs/reference/errors.md", { errors: errorCodes, "hub errors": hubErrorCodes, reasons: failureReasons }],
+  ["docs/reference/log-events.md", { events: logEvents }],
   ["docs/operate/kubernetes.md", { settings: operatorSettings }],
   ["docs/hub/running.md", { settings: hubSettings }],
   ["common/README.md", { rooms: () => mapOf("common") }],
