@@ -10,3 +10,4 @@ process.on("message", () => {
   process.send?.(longestMs);
   longestMs = 0;
 });
+process.on("disconnect", () => process.kill(process.pid, "SIGKILL"));
