@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { resolve } from "node:path";
+import { setFlagsFromString } from "node:v8";
 import { type Command, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
 import { ServiceManager } from "../../common/service-manager.ts";
@@ -10,6 +11,7 @@ import { ConcordError, exitStatus } from "../../common/errors.ts";
 import { jsonLogger, type LogLevel } from "../../common/observability/log.ts";
 import { packagePath } from "../../common/package.ts";
 import { shellWord } from "../../common/text/shell.ts";
+import { AMPLE_MEMORY_BYTES, MEMORY_BYTES } from "../history/model/memory.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
 import { clusterOptions } from "./cluster-options.ts";
 import { kafkaOptions } from "./kafka-options.ts";
@@ -100,6 +102,8 @@ export type ServerFlags = HubSettings & { readonly logLevel: LogLevel };
 /** Runs a hub until SIGTERM or SIGINT, or until its store fails. Returns the exit status. */
 export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> {
   const logger = jsonLogger({ level: flags.logLevel });
+  // V8 lets the heap of each thread grow as if it had half of the memory to itself.
+  if (MEMORY_BYTES <= AMPLE_MEMORY_BYTES / 2) setFlagsFromString("--heap-growing-percent=20");
   const interrupted = once(io.interrupted(), "abort");
   using manager = new ServiceManager(io.env, logger);
   let reload: (() => void) | undefined;

@@ -5,7 +5,7 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { Concord } from "../../../node/index.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
-import { MEMORY_BYTES } from "../../history/model/memory.ts";
+import { fitted, MEMORY_BYTES } from "../../history/model/memory.ts";
 import { Room } from "./room.ts";
 
 const MIB = 1024 * 1024;
@@ -16,7 +16,7 @@ export const QUOTA = { kept: 0.05, margin: 0.1, ofMemory: 0.6 } as const;
 /** Until it is trimmed, a change is also in the store's log and in two checkpoints, and needs room for the next. */
 const JOURNAL_COPIES = 5;
 /** Flushes keep the journal below this size. */
-const JOURNAL_BYTES_MAX = 256 * MIB;
+const JOURNAL_BYTES_MAX = fitted(256 * MIB);
 /** A record's keys and framing, and the two blocks of an attachment. */
 const OVERHEAD_BYTES = { message: 512, file: 8192 } as const;
 const MEASURE_MS = { embedded: 1000, cluster: 5000 } as const;

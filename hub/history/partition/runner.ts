@@ -2,6 +2,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Routing } from "../../cluster/hubs.ts";
 import type { Flusher } from "../files/flusher.ts";
 import { isStoreFull } from "../model/telemetry.ts";
+import { personTurn } from "../model/turns.ts";
 import type { Groups } from "./groups.ts";
 import { closedError, type People } from "./people.ts";
 import type { Person } from "./person.ts";
@@ -10,6 +11,9 @@ import { removeReleased } from "./writes.ts";
 /** Work on one person's history. It can be called at any hub, and runs at the person's owner. */
 export type ForPerson<Args, Result> = (pseudonym: string, args: Args, signal?: AbortSignal) => Promise<Result>;
 type Work<Args, Result> = (person: Person, args: Args, signal?: AbortSignal) => Promise<Result>;
+
+/** Up to this many requests for one person run without taking turns. */
+const BURST_WRITES = 4;
 
 /** Runs work on people's histories, and responds only with what is durable. */
 export class Runner {
@@ -79,7 +83,12 @@ export class Runner {
   write<Result>(pseudonym: string, write: (person: Person) => Promise<Result>): Promise<Result> {
     return this.use(pseudonym, async (person) => {
       // Backpressure comes first and has its own queue, so that writes keep their order while flushes continue.
-      await person.admitting.run(() => this.#flusher.admit(person.partition, person));
+      await person.admitting.run(async () => {
+        // A long queue of writes would otherwise pass the check together, and then run as one step.
+        if (person.users > person.followers.size + BURST_WRITES)
+          await person.writing.run(() => personTurn(person.pseudonym));
+        await this.#flusher.admit(person.partition, person);
+      });
       const startOffset = person.partition.writer.offset;
       const result = await person.writing
         .run(() => write(person))
