@@ -62,12 +62,14 @@ export async function handle(route: ProtectedRoute, call: Call, usage: Usage): P
   usage.occupy(route.id);
   markDecoded(call.body);
   if (!STORING.includes(route.id)) return route.handle(call);
-  if (route.id !== "upload") {
+  // An upload's content is counted as it arrives, but it can create a person before that.
+  if (route.id === "upload") space.admitMessages(usage.caller, 0, 1);
+  else {
     const messages = messagesIn(call.body);
     const copies = 1 + Math.max(0, ...messages.map(copiesOf));
     space.admitMessages(usage.caller, copies * usage.bodyBytes, copies * messages.length);
   }
-  const result = await space.watch(async () => route.handle(call));
+  const result = await space.watch(() => Promise.resolve(route.handle(call)));
   if (route.id === "update") countEdit(result as Message, call.body as MessagePatch, usage);
   return result;
 }

@@ -59,7 +59,10 @@ async function main(): Promise<void> {
     let hub: Hub | undefined;
     for (const [index, [token, api, name]] of CASES.entries()) {
       if (token !== kind || !new RegExp(values.only).test(`${token} ${api} ${name}`)) continue;
-      if (hub !== undefined && !isRunning(hub.child)) hub = void (await hub[Symbol.asyncDispose]());
+      if (hub !== undefined && !isRunning(hub.child)) {
+        await hub[Symbol.asyncDispose]();
+        hub = undefined;
+      }
       hub ??= await startHub(kind, values.cgroup);
       const figures = await measure(hub, index, 1000 * Number(values.seconds));
       console.log(`${token.padEnd(13)}${api.padEnd(10)}${name.padEnd(30)}${figures}`);
@@ -108,7 +111,10 @@ async function startHub(kind: TokenKind, cgroup: string | undefined): Promise<Hu
     env: { MALLOC_ARENA_MAX: "2", ...process.env },
   });
   const exited = once(child, "exit");
-  parts.defer(async () => void (child.kill("SIGKILL"), await exited));
+  parts.defer(async () => {
+    child.kill("SIGKILL");
+    await exited;
+  });
   let output = "";
   child.stdout!.on("data", (text: Buffer) => output.includes("Try it") || (output += text.toString()));
   while (!output.includes("Try it") && isRunning(child)) await sleep(20);
@@ -179,7 +185,8 @@ async function measure(
   let [waitMs, peak, failure] = [0, 0, ""];
   using _sampler = setInterval(() => (peak = Math.max(peak, residentBytes(child.pid ?? 0))), 50);
   const visitUntil = async (endMs: number): Promise<void> => {
-    for (let round = 0; performance.now() < endMs; round++, await sleep(5)) {
+    for (let round = 0; performance.now() < endMs; round++) {
+      await sleep(5);
       const fromMs = performance.now();
       await visit(port, other, round).catch((error: unknown) => (failure = (error as Error).message.slice(0, 200)));
       waitMs = Math.max(waitMs, performance.now() - fromMs);

@@ -87,7 +87,7 @@ test("a person's unread responses hold back only their own requests, until they 
   const session = connectHttp2(`http://${grpcAddress}`).on("error", () => undefined);
   const { path, requestSerialize } = methodOf("List");
   for (const token of tokens)
-    call(session, path, requestSerialize({ person: "ann" }), { authorization: `Bearer ${token}` });
+    void call(session, path, requestSerialize({ person: "ann" }), { authorization: `Bearer ${token}` });
   await expect.poll(() => shares.unread.heldBy("person ann")).toBe(4 * MIB);
   let status: number | undefined;
   const waiting = send(url, tokens[0], `GET ${ANN}/messages?limit=1`).then((response) => (status = response.status));

@@ -1,12 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ConcordError } from "../../../common/errors.ts";
 import { Shares } from "../../../hub/api/shares/shares.ts";
 import { Space, type SpaceSources } from "../../../hub/api/shares/space.ts";
 import { Concord } from "../../../node/index.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { HubCluster } from "../cluster/rig.ts";
 import { send } from "../secured-hub.ts";
 
 const MIB = 2 ** 20;
@@ -24,7 +26,7 @@ async function serve(hub: TestHub, store: Concord, sources: Partial<SpaceSources
     asRoot,
     probes: () => Promise.all(["livez", "readyz", "health"].map((path) => asRoot(`GET /${path}`))),
     /** Writes as Ann until even a small write is rejected. */
-    async fill(line: string, bodyOf: (text: string) => unknown): Promise<void> {
+    fill: async (line: string, bodyOf: (text: string) => unknown): Promise<void> => {
       for (let bytes = 128 * 1024; bytes >= 1024;) {
         const { code } = await send(url, json["token"] as string, line, bodyOf(randomBytes(bytes / 2).toString("hex")));
         if (code === undefined) continue;
@@ -74,4 +76,25 @@ test.runIf(RUNS_SLOW)("one person cannot fill the store, and health reports when
   expect(await asRoot("GET /v1/people/bob/messages")).toBe(200);
   await store.compact((await store.delete({ prefix: "filler/" })).revision);
   await expect.poll(unaware.probes).toEqual([200, 200, 200]);
+});
+
+test.runIf(RUNS_SLOW)("a hub on a full cluster still reads a partition whose write was rejected", async () => {
+  const cluster = await HubCluster.open();
+  const { engine, call } = await cluster.join();
+  await engine.append("ann", [{ text: "Kept" }]);
+  const txn = cluster.store.txn.bind(cluster.store);
+  const full = vi
+    .spyOn(cluster.store, "txn")
+    .mockImplementation((request, ...rest) =>
+      JSON.stringify(request).includes('"put"')
+        ? Promise.reject(new ConcordError("CONCORD_NO_SPACE"))
+        : txn(request, ...rest),
+    );
+  onTestFinished(() => full.mockRestore());
+  expect((await call("POST /v1/people/ann/messages", { text: "Lost" })).code).toBe("CONCORD_NO_SPACE");
+  expect((await engine.list("ann")).items).toMatchObject([{ text: "Kept" }]);
+  expect((await call("GET /health")).status).toBe(503);
+  full.mockRestore();
+  expect((await call("POST /v1/people/ann/messages", { text: "Later" })).status).toBe(201);
+  expect((await call("GET /health")).status).toBe(200);
 });
