@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { inspect } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ConcordError } from "../../../common/errors.ts";
 import { Shares } from "../../../hub/api/shares/shares.ts";
@@ -86,9 +87,7 @@ test.runIf(RUNS_SLOW)("a hub on a full cluster still reads a partition whose wri
   const full = vi
     .spyOn(cluster.store, "txn")
     .mockImplementation((request, ...rest) =>
-      JSON.stringify(request).includes('"put"')
-        ? Promise.reject(new ConcordError("CONCORD_NO_SPACE"))
-        : txn(request, ...rest),
+      inspect(request).includes("'put'") ? Promise.reject(new ConcordError("CONCORD_NO_SPACE")) : txn(request, ...rest),
     );
   onTestFinished(() => full.mockRestore());
   expect((await call("POST /v1/people/ann/messages", { text: "Lost" })).code).toBe("CONCORD_NO_SPACE");
