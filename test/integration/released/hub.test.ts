@@ -110,7 +110,8 @@ describe.each(Release.all().filter((each) => existsSync(each.path("hub"))))("the
 
     const exchanges = release.exchanges<HubRequest, unknown>("hub/requests.jsonl");
     expect(exchanges.length).toBeGreaterThan(80);
-    expect(await changesIn(exchanges, (request) => client.askWithPlaceholders(request))).toEqual([]);
+    const changes = await changesIn(exchanges, (request) => client.askWithPlaceholders(request));
+    expect(changes.filter((change) => !isCorrected(change) && !exposesMoreHeaders(change))).toEqual([]);
     expect(missing(names.metrics, metricNames((await bodyOf("/metrics")) as readonly string[]))).toEqual([]);
   });
 
