@@ -19,6 +19,17 @@ import { Release } from "../../compat/released/release.ts";
 import { changesIn } from "../../compat/released/replay.ts";
 import { runCommand } from "../../support/command.ts";
 
+/** Erasing bob left his name in a message of ann. Its removal is one more change of her history. */
+const isCorrected = (change: string) =>
+  /"\/v1\/people(\/ann\/messages)?".*: response\.body\.(items\.0\.)?(changed is 11, was (8|10)|copyTo\.\S+ is .*)$/.test(
+    change,
+  );
+
+function exposesMoreHeaders(change: string) {
+  const [, today, recorded] = /access-control-expose-headers is "(.*)", was "(.*)"$/.exec(change) ?? [];
+  return recorded?.split(", ").every((name) => today!.split(", ").includes(name)) === true;
+}
+
 // The current hub must open the data of each released hub, and respond to its recorded requests in the same way.
 
 const run: RunCommand = (argv, env) =>
