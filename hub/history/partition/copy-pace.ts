@@ -2,13 +2,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { within } from "../../cluster/within.ts";
 import type { Flusher } from "../files/flusher.ts";
+import { fitted } from "../model/memory.ts";
 import type { Partition } from "./partition.ts";
 import type { People } from "./people.ts";
 import type { Person } from "./person.ts";
 import { startOf } from "./positions.ts";
 
 /** Copies of this size, made within one period, are moved out of memory before large ones continue. */
-const BUDGET_BYTES = 12 * 1024 * 1024;
+const BUDGET_BYTES = fitted(48 * 1024 * 1024);
 /** An embedded store compacts by itself after this time. */
 const PERIOD_MS = 20_000;
 /** A flush may be waiting for these very copies, so they never wait longer than this for it. */
@@ -54,17 +55,23 @@ export class CopyPace {
   }
 
   async #relieve(): Promise<void> {
-    await Promise.allSettled(this.#people.partitions.map((partition) => this.#empty(partition)));
+    const { partitions } = this.#people;
+    // One partition at a time keeps few files in memory, and leaves the encoder free for other flushes in between.
+    for (const partition of partitions) await this.#flush(partition).catch(ignore);
+    await Promise.allSettled(partitions.map((partition) => this.#trim(partition)));
     await this.#people.services.erasures.purge?.compact().catch(ignore);
     this.#restart();
   }
 
-  async #empty(partition: Partition): Promise<void> {
+  async #flush(partition: Partition): Promise<void> {
     const people = [...partition.retaining].filter(({ tail }) => tail.copies.length === 0);
     await within(
       FLUSH_WAIT_MS,
       mapInParallel(people, (person) => this.#flusher().flush(person)),
     );
+  }
+
+  async #trim(partition: Partition): Promise<void> {
     let end = partition.writer.durableEnd.at;
     for (const { needs } of partition.retaining) end = Math.min(end, needs?.at ?? end);
     // The feed holds entries back until the delivery has saved its next checkpoint.

@@ -19,6 +19,8 @@ const SLICE_COPIES = 64;
 const SLICE_BYTES = 256 * 1024;
 /** Copies count as large if all members together get this much. */
 const LARGE_BYTES = 1024 * 1024;
+/** Large copies go to this many members at once, because the writes of other callers queue behind them. */
+const LARGE_MEMBERS = 4;
 
 type Copy = Omit<PendingCopy, "members">;
 
@@ -90,13 +92,14 @@ export class Groups {
           group,
           pending.map(({ row }) => row),
         );
-        await mapInParallel([...byMember], async ([name, all]) => {
-          const partition = hubs.partitionOf(keys.pseudonymOf(name));
-          for (const copies of slicesOf(all))
-            await this.#copy(partition, { group: source, name, copies, isLarge: bytes >= LARGE_BYTES }).catch(
-              skipDamaged,
-            );
-        });
+        const isLarge = bytes >= LARGE_BYTES;
+        const members = [...byMember];
+        while (members.length > 0)
+          await mapInParallel(members.splice(0, isLarge ? LARGE_MEMBERS : Infinity), async ([name, all]) => {
+            const partition = hubs.partitionOf(keys.pseudonymOf(name));
+            for (const copies of slicesOf(all))
+              await this.#copy(partition, { group: source, name, copies, isLarge }).catch(skipDamaged);
+          });
         group.confirmCopies(last.row.changed);
       });
     });

@@ -155,7 +155,7 @@ test.runIf(RUNS_SLOW)(
   async () => {
     await using rig = await Rig.open({ partitions: 16 });
     const { engine } = rig;
-    const copyTo = Array.from({ length: 20 }, (_, at) => `member-${at}`);
+    const copyTo = Array.from({ length: 40 }, (_, at) => `member-${at}`);
     const batch = Array.from({ length: 10 }, (_, at) => ({ id: `m${at}`, text: "a".repeat(240_000), copyTo }));
     let peakBytes = 0;
     rig.intercept = (_, perform) => {
@@ -163,7 +163,7 @@ test.runIf(RUNS_SLOW)(
       return perform();
     };
     await engine.append("group", batch);
-    expect(peakBytes).toBeLessThan(30_000_000);
+    expect(peakBytes).toBeLessThan(70_000_000);
     for (const name of copyTo)
       expect((await messages(engine, name)).map(({ id }) => id)).toEqual(batch.map(({ id }) => id));
   },
