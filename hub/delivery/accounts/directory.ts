@@ -127,7 +127,7 @@ export class Directory {
   }
 
   /**
-   * Removes the rows of an erased person. It may be repeated.
+   * Removes the rows of an erased person, and revokes the tokens of their addresses. It may be repeated.
    *
    * @param aliases - the result of `aliasesOf`
    */
@@ -137,6 +137,9 @@ export class Directory {
     if ((await this.alias(name)) !== undefined && (await this.#keyOf(name)) === undefined)
       await this.#write(own, { pseudonym: own, personId });
     await mapInParallel([...new Set([own, ...aliases])], async (pseudonym) => {
+      // A token may have been issued for an address before it turned out to be an alias.
+      if (pseudonym !== own && (await this.#engine.keyOf(pseudonym)) === undefined)
+        await this.#store.txn({ then: [this.#engine.revocations.put(pseudonym, Date.now())] });
       const row = await this.#store.read(this.#prefix + pseudonym);
       if (row !== undefined) await this.#removeIfInvalid(pseudonym, row.text());
     });

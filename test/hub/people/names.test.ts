@@ -151,6 +151,15 @@ describe("an erasure", () => {
     expect(await shop.messages("+15555550121")).toMatchObject([{ person: "whatsapp:15555550121" }]);
   });
 
+  test("revokes a token that was issued for an address before it became an alias", async () => {
+    const token = String((await shop.root(`POST ${of("whatsapp:15555550126")}/tokens`, {})).json["token"]);
+    await shop.fromWhatsApp("15555550125", "old phone");
+    await shop.fromWhatsApp("15555550125", changedTo("15555550126"));
+    await shop.root(`DELETE ${of("whatsapp:15555550125")}`);
+    await shop.fromWhatsApp("15555550126", "next owner");
+    expect((await shop.hub.call(token, `GET ${of("whatsapp:15555550126")}/messages`)).status).toBe(401);
+  });
+
   test("says that there is no such person, with the same status on every API", async () => {
     const { status, headers } = await shop.root(`DELETE ${of("+15555550130")}`);
     expect([status, headers.get("concord-found")]).toEqual([204, "false"]);
