@@ -24,7 +24,7 @@ const HISTORY: readonly Module[] = [
   {
     folder: "hub/history/keys/",
     purpose: "People's keys and pseudonyms, what ties a store to its folder and key file, and what notices a restore.",
-    imports: [...HISTORY_BASE, "hub/cluster/"],
+    imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/")],
     packages: [ANY],
   },
   {
