@@ -2,7 +2,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { InvariantError } from "../../../common/assert.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { isMoved } from "../../cluster/ownership.ts";
-import { STORAGE_CODES } from "../../history/internal.ts";
+import { personTurn, STORAGE_CODES } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
 import type { Backlogs } from "./backlogs.ts";
 import type { SharedPace } from "./pace.ts";
@@ -70,6 +70,8 @@ export class Queues {
     if (worker === undefined)
       throw new ConcordError("CONCORD_DATA_NEWER", `The hub has queued work of the kind "${kind}". Upgrade Concord`);
     const run = async (task: Task, attempt: Attempt): Promise<Outcome> => {
+      // A batch starts hundreds of tasks at once, which must not run in one iteration of the event loop.
+      await personTurn(key);
       // After a pause of the process, a timer can fire before the hub has noticed that it lost the partition.
       this.#backlogs.of(task.pseudonym);
       return worker.run(name, task, attempt);

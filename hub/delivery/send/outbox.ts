@@ -27,6 +27,8 @@ import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
 
 /** The lane in which batches wait for their turns on the event loop. */
 const BATCHES = "send batches";
+/** A batch is written for this many people at a time, because their writes become durable and continue together. */
+const PARALLEL_PEOPLE = 64;
 
 export interface SendOptions {
   readonly idempotencyKey?: string | undefined;
@@ -107,13 +109,16 @@ export class Outbox {
     );
     const groups = [...Map.groupBy(resolved, ({ person }) => person)];
     // Each person has their own lock and partition, so a batch for several is checked before any of it is written.
-    const appendAll = (isDryRun: boolean): Promise<PromiseSettledResult<Appended>[]> =>
-      Promise.allSettled(
-        groups.map(async ([person, group]) => {
-          if (groups.length > 1) await personTurn(BATCHES);
-          return this.#appendFor(person, group, options, isDryRun);
-        }),
-      );
+    const appendAll = async (isDryRun: boolean): Promise<PromiseSettledResult<Appended>[]> => {
+      const settled: PromiseSettledResult<Appended>[] = [];
+      for (let at = 0; at < groups.length; at += PARALLEL_PEOPLE) {
+        if (at > 0) await personTurn(BATCHES);
+        const slice = groups.slice(at, at + PARALLEL_PEOPLE);
+        const appends = slice.map(([person, group]) => this.#appendFor(person, group, options, isDryRun));
+        settled.push(...(await Promise.allSettled(appends)));
+      }
+      return settled;
+    };
     for (const check of groups.length > 1 ? await appendAll(true) : [])
       if (check.status === "rejected") throw check.reason;
     const outcomes = await appendAll(false);
