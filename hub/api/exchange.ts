@@ -142,6 +142,7 @@ export class Exchange {
   /** Sends a download. Its headers wait for the first chunk, so that an early failure can still be a problem. */
   async download(content: AsyncIterable<Uint8Array>, file: FileInfo | Pick<FileInfo, "name">): Promise<void> {
     const { response, signal } = this;
+    this.usage.download(file);
     const start = (): void => {
       if (!response.headersSent) response.attachment(file.name).writeHead(200, "id" in file ? fileHeaders(file) : {});
     };

@@ -168,9 +168,11 @@ class Follower {
 
   async #sendNext(): Promise<boolean> {
     const next = await this.#events.next();
-    await stepTurn(this.#usage.caller);
+    // The events of one person have had their turn. Each follower has its own copy, which must not wait in memory.
+    if (this.#admission.person === undefined) await stepTurn(this.#usage.caller);
     if (next.done === true || !this.#mayGoOn()) return false;
     const json = JSON.stringify(next.value);
+    if (this.#admission.person !== undefined) dropContent(next.value);
     // Only the stream of one person can be resumed.
     const id = this.#admission.person === undefined ? "" : `id: ${next.value.data.changed}\n`;
     if (this.#webSocket === undefined) this.socket.write(`${id}data: ${json}\n\n`);
@@ -185,6 +187,11 @@ class Follower {
     if (expired !== undefined) this.end(expired);
     return !this.#hasEnded;
   }
+}
+
+/** Frees the parsed content of an event that was sent, which its paused generator would keep until the next one. */
+export function dropContent({ data }: HistoryEvent): void {
+  if ("content" in data) Reflect.deleteProperty(data, "content");
 }
 
 /** Returns the error that ends a stream once its token has expired. */

@@ -45,7 +45,7 @@ export const SHARE_LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Uploads, downloads, exports and followers of all people",
         bound: `1/${shares.MEMORY_DIVISORS.transfers} of the memory`,
         beyond:
-          `Additional ones are ${TOO_MANY} An upload or download counts as ${transfer("upload")}, an export as ` +
+          `Additional ones are ${TOO_MANY} An upload counts as ${transfer("upload")}, a download as up to ${bytesText(shares.DOWNLOAD_BYTES_MAX)}, an export as ` +
           `${transfer("export")}, and a follower as ${transfer("followAll")}.`,
       },
       {

@@ -7,7 +7,7 @@ import type { FileInfo } from "../../history/model/schema.ts";
 import { inTurns } from "../../history/model/turns.ts";
 import type { Admission } from "../access/access.ts";
 import { checkHeaders, demandOf, handle, rowsOf } from "../dispatch.ts";
-import { expiryOf, TICKS } from "../followers.ts";
+import { dropContent, expiryOf, TICKS } from "../followers.ts";
 import { splitRows } from "../json.ts";
 import type { Observation } from "../observability/events.ts";
 import type { Overload } from "../overload.ts";
@@ -152,6 +152,7 @@ class GrpcExchange implements CommonExchange {
   }
 
   async download(content: AsyncIterable<Uint8Array>, file: Pick<FileInfo, "name">): Promise<void> {
+    this.#stream.usage.download(file);
     let description: object | undefined = file;
     for await (const chunk of content)
       for (let at = 0; at < chunk.length; at += CHUNK_BYTES, description = undefined)
@@ -181,7 +182,8 @@ class GrpcExchange implements CommonExchange {
     using _rechecks = setInterval(recheck, TICKS.recheck * tickMs);
     for (let next = await events.next(); next.done !== true; next = await events.next()) {
       checkExpiry();
-      await this.#write(next.value);
+      const event = next.value;
+      await this.#write(event, admission.person === undefined ? undefined : () => dropContent(event));
       this.observation.rows += 1;
     }
     // Cancelling is how a client ends a subscription, so it is not a failure.
@@ -208,8 +210,8 @@ class GrpcExchange implements CommonExchange {
     return message && this.#stream.decode(message);
   }
 
-  async #write(json: unknown): Promise<void> {
-    const bytes = await this.#stream.write(json);
+  async #write(json: unknown, onEncoded?: () => void): Promise<void> {
+    const bytes = await this.#stream.write(json, onEncoded);
     this.observation.bytes += bytes;
   }
 }

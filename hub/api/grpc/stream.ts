@@ -114,11 +114,16 @@ export class Stream {
     this.#hasResponded = true;
   }
 
-  /** Resolves with the size of the message, once the client is ready for another. */
-  async write(json: unknown): Promise<number> {
+  /**
+   * Resolves with the size of the message, once the client is ready for another.
+   *
+   * @param onEncoded - frees a message that has had its turn already
+   */
+  async write(json: unknown, onEncoded?: () => void): Promise<number> {
     const { usage } = this;
-    if (this.method.responseStream === true) await stepTurn(usage.caller);
+    if (this.method.responseStream === true && onEncoded === undefined) await stepTurn(usage.caller);
     const message = await inTurns(usage.caller, encode(this.method.resolvedResponseType as Type, json));
+    onEncoded?.();
     this.signal.throwIfAborted();
     const { length } = message;
     this.respond();

@@ -34,6 +34,8 @@ export const TRANSFER_BYTES: Readonly<Record<string, number>> = {
   export: 16 * MIB,
 };
 
+export const DOWNLOAD_BYTES_MAX = 2 * MIB;
+
 export class Shares {
   /** Hooks have their own pool, because they are read before they can be authenticated. */
   readonly bodies = {
@@ -126,6 +128,14 @@ export class Usage {
     this.isHandling = !["upload", "follow", "followAll"].includes(operation);
     // A transfer lasts as long as its client wants, so it must not keep the caller's other requests waiting.
     if (bytes !== undefined || operation === "follow" || operation === "sql") this.#leave();
+  }
+
+  /** Counts the buffers of a download once its size is known. A file is read, decrypted and sent in large pieces. */
+  download(file: object): void {
+    const { transfers } = this.shares;
+    const hold = this.#holdIn(transfers);
+    const bytes = "bytes" in file ? Math.min(DOWNLOAD_BYTES_MAX, 4 * Number(file.bytes)) : 0;
+    if (bytes > hold.amount && !transfers.take(hold, bytes)) throw tooMany("transfers");
   }
 
   /** Passes on the content of an upload, within the caller's share of time and space. */
