@@ -157,10 +157,7 @@ export class Person {
   commit(given: Change): Row {
     const { type, message, delta, origin, timeMs, copyTo } = given;
     const { position, changed } = message;
-    invariant(
-      changed === this.nextChange || changed === this.tail.changed + 1,
-      "A change must have the person's next number",
-    );
+    invariant(changed === this.nextChange, "A change must have the person's next number");
     const isJump = changed > this.tail.changed + 1;
     const change = isJump ? { ...given, previous: this.tail.changed } : given;
     // The first change to a message after a flush is recorded whole, so that a replay never needs a file.
