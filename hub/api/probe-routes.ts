@@ -4,8 +4,10 @@ import { json, type PublicCall, type PublicRoute } from "./route.ts";
 
 /** The probes and the metrics, which need no token. */
 export const PROBE_ROUTES: readonly PublicRoute[] = [
-  publicRoute("livez", "/livez", "Responds with 200 while the hub is running", () => ({ status: "ok" })),
-  publicRoute("health", "/health", "Responds with 200 unless writes fail", async (call) => {
+  ...["livez", "health"].map((id) =>
+    publicRoute(id, `/${id}`, "Responds with 200 while the hub is running", () => ({ status: "ok" })),
+  ),
+  publicRoute("writez", "/writez", "Responds with 200 unless writes fail", async (call) => {
     const problem = await writeProblem(call);
     if (problem === undefined) return { status: "ok" };
     throw new ConcordError("CONCORD_UNHEALTHY", `${problem}, so writes fail. Check the hub's storage and its log`);

@@ -56,7 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "no check for a known id",
     file: "hub/history/partition/writes.ts",
-    find: "rows.get(id) ?? fresh.get(id)",
+    find: "row ?? fresh.get(id)",
     replace: "fresh.get(id)",
     foundBy: rule("when the requests are concurrent"),
   },
@@ -98,8 +98,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "members get a group's changes in another order",
     file: "hub/history/partition/groups.ts",
-    find: "pending.flatMap(",
-    replace: "pending.toReversed().flatMap(",
+    find: "} of pending) {",
+    replace: "} of pending.toReversed()) {",
     foundBy: rule("in the order of the group"),
   },
   {
@@ -209,8 +209,8 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "an erasure does not wait for the copies of groups",
-    file: "hub/history/files/removal.ts",
-    find: "await groups.finishCopies();",
+    file: "hub/history/files/eraser.ts",
+    find: "await this.#groups.finishCopies();",
     replace: "",
     foundBy: rule("when a group repeats its copies"),
   },

@@ -245,7 +245,16 @@ describe("the default values", () => {
     const { paths } = values["ingress"] as { paths: string[] };
     const all = [...ROUTES.map(({ path }) => path), "/v1/peers"];
     const hidden = all.filter((path) => !paths.some((prefix) => `${path}/`.startsWith(`${prefix}/`)));
-    expect(hidden).toEqual(["/livez", "/health", "/readyz", "/ready", "/metrics", "/openapi.json", "/v1/peers"]);
+    expect(hidden).toEqual([
+      "/livez",
+      "/health",
+      "/writez",
+      "/readyz",
+      "/ready",
+      "/metrics",
+      "/openapi.json",
+      "/v1/peers",
+    ]);
   });
 });
 

@@ -1,7 +1,7 @@
 import { dashboard, type Panel, quantile, RATE } from "./dashboard.ts";
 
 const HUBS = 'namespace="$namespace",job="$job"';
-const NO_PROBES = `${HUBS},operation!~"livez|readyz|health|ready|metrics"`;
+const NO_PROBES = `${HUBS},operation!~"livez|writez|readyz|health|ready|metrics"`;
 
 const sum = (metric: string, by: string, labels = HUBS): string => `sum by (${by}) (concord_hub_${metric}{${labels}})`;
 const rate = (metric: string, by: string, labels = HUBS): string =>

@@ -56,7 +56,7 @@ groups:
       - alert: ConcordHubRequestsFailing
         expr: >-
           sum by (namespace, job) (rate(concord_hub_requests_total{status=~"5..",operation!~"readyz|ready"}[5m]))
-          / sum by (namespace, job) (rate(concord_hub_requests_total{operation!~"livez|readyz|health|ready|metrics"}[5m]))
+          / sum by (namespace, job) (rate(concord_hub_requests_total{operation!~"livez|writez|readyz|health|ready|metrics"}[5m]))
           > 0.01
         for: 5m
         labels: { severity: critical }

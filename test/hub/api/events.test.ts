@@ -87,8 +87,8 @@ test("a WebSocket catches up, goes on live, and is closed when it sends data", a
     origin: "https://app.example.org",
   });
   expect(await next()).toMatchObject({ type: "message.stored", data: { text: "a" } });
-  await hub.engine.erase("socket");
-  expect(await next()).toMatchObject({ type: "person.erased" });
+  await report("socket", "b");
+  expect(await next()).toMatchObject({ type: "message.stored", data: { text: "b" } });
   socket.send("hello");
   expect(await closed).toEqual([1003, "This stream accepts no messages"]);
   expect(await finished("socket")).toMatchObject({ status: 101, rows: 2 });

@@ -17,7 +17,7 @@ const REQUIRED: Record<string, string[]> = {
     "listFailed",
   ]),
   operate: ["flush", "backup", "putAccount", "deleteAccount", "putEndpoint", "deleteEndpoint", "retry"],
-  nothing: ["livez", "readyz", "health", "ready", "metrics", "openapi"],
+  nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi"],
   verifyToken: ["verifyHook"],
 };
 const ALL = ["read", "write", "delete"];

@@ -25,7 +25,7 @@ async function serve(hub: TestHub, store: Concord, sources: Partial<SpaceSources
   const asRoot = async (line: string, body?: unknown) => (await send(url, hub.token, line, body)).status;
   return {
     asRoot,
-    probes: () => Promise.all(["livez", "readyz", "health"].map((path) => asRoot(`GET /${path}`))),
+    probes: () => Promise.all(["livez", "readyz", "writez"].map((path) => asRoot(`GET /${path}`))),
     /** Writes as Ann until even a small write is rejected. */
     fill: async (line: string, bodyOf: (text: string) => unknown): Promise<void> => {
       for (let bytes = 128 * 1024; bytes >= 1024;) {
@@ -92,8 +92,9 @@ test.runIf(RUNS_SLOW)("a hub on a full cluster still reads a partition whose wri
   onTestFinished(() => full.mockRestore());
   expect((await call("POST /v1/people/ann/messages", { text: "Lost" })).code).toBe("CONCORD_NO_SPACE");
   expect((await engine.list("ann")).items).toMatchObject([{ text: "Kept" }]);
-  expect((await call("GET /health")).status).toBe(503);
+  expect((await call("GET /writez")).status).toBe(503);
+  for (const probe of ["livez", "health", "readyz"]) expect((await call(`GET /${probe}`)).status).toBe(200);
   full.mockRestore();
   expect((await call("POST /v1/people/ann/messages", { text: "Later" })).status).toBe(201);
-  expect((await call("GET /health")).status).toBe(200);
+  expect((await call("GET /writez")).status).toBe(200);
 });

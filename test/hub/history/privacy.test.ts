@@ -111,7 +111,17 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<Re
     `files/${String(file["id"])}`,
   ])
     await ok(`GET ${P}/${path}`);
-  for (const path of ["v1/people", "v1/status", "livez", "readyz", "health", "ready", "metrics", "openapi.json"])
+  for (const path of [
+    "v1/people",
+    "v1/status",
+    "livez",
+    "readyz",
+    "health",
+    "writez",
+    "ready",
+    "metrics",
+    "openapi.json",
+  ])
     await ok(`GET /${path}`, undefined, { "x-request-id": root });
   await ok(`POST ${P}/sql`, { sql: `select text, '${query}' from messages where sender = ?`, params: [sender] });
   await ok(`POST /v1/people/${erased}/messages`, { text });

@@ -117,7 +117,8 @@ test
     "select range(30000000)",
     "select repeat('x', 3000) from range(100000)",
   ])("%s is too large, and the next query works", async (sql) => {
-  const { query } = open();
+  // A busy machine must not reach the time limit first.
+  const { query } = open({ queryMs: 120_000 });
   const ann = new ListSource("ann", ["one"]);
   expect(await codeOf(query(ann, sql))).toBe("CONCORD_REQUEST_TOO_LARGE");
   expect(await query(ann)).toEqual(["one"]);
