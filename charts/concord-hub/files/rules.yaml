@@ -55,7 +55,7 @@ groups:
           runbook_url: https://github.com/concord-kv/concord/blob/main/docs/hub/runbooks.md#concordhubfilesdamaged
       - alert: ConcordHubRequestsFailing
         expr: >-
-          sum by (namespace, job) (rate(concord_hub_requests_total{status=~"5..",operation!~"readyz|ready"}[5m]))
+          sum by (namespace, job) (rate(concord_hub_requests_total{status=~"5..",operation!~"writez|readyz|ready"}[5m]))
           / sum by (namespace, job) (rate(concord_hub_requests_total{operation!~"livez|writez|readyz|health|ready|metrics"}[5m]))
           > 0.01
         for: 5m

@@ -53,7 +53,9 @@ export class Marking {
    * person's floor, which belongs in the transaction that deletes the key.
    */
   async retire(person: Person): Promise<TxnOperation> {
-    await this.#saving.run(() => Promise.resolve(this.#drop(person)));
+    this.#drop(person);
+    // A running save may have read the key before that.
+    await this.#saving.run(() => Promise.resolve());
     const key = this.#floorKey(person.pseudonym);
     // The padding makes the order of the texts that of the numbers.
     const floor = String(person.tail.changed).padStart(16, "0");

@@ -206,6 +206,6 @@ describe("snapshot restore", () => {
     writeFileSync(join(target, "half"), "");
     expect(await restore("a", "restored")).toMatchObject({ status: 0 });
     (await openDataDirectory(target)).close();
-    expect(readdirSync(target).sort()).toEqual(["checkpoint-1", "lock", "lock-holder", "log"]);
+    expect(readdirSync(target).sort()).toEqual(["checkpoint-1", "lock", "lock-holder", "log", "restored"]);
   });
 });
