@@ -65,6 +65,7 @@ export const HUB_ERROR_GROUPS: readonly (readonly [title: string, codes: Meaning
         "A setting or the configuration file is invalid, or the store, folder, key file and journal do not belong together.",
       CONCORD_USAGE: "The command line is invalid, or `concord hub migrate` found the hub still running.",
       CONCORD_DATA_DIR_LOCKED: "Another hub or `History.open` is using the data directory or the history.",
+      CONCORD_RESTORE_UNFINISHED: "A restore to the data directory was interrupted. Run `concord hub restore` again.",
       CONCORD_DATA_NEWER: "A newer version wrote the data. Start that version, or a later one.",
     },
   ],
