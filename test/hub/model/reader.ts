@@ -163,7 +163,9 @@ export class ModelFollower {
     this.#person = person;
     this.#after = after;
     this.#mayOverflow = mayOverflow;
-    this.#view = new Map(person.versions.filter(({ changed }) => changed <= after).map((message) => [message.id, message]));
+    this.#view = new Map(
+      person.versions.filter(({ changed }) => changed <= after).map((message) => [message.id, message]),
+    );
   }
 
   disconnect(): void {
