@@ -97,7 +97,7 @@ export interface Retry {
   readonly result: "retry";
   /**
    * - `conversation`: this conversation is too fast.
-   * - `account`: the account is too fast.
+   * - `account`: the account is too fast, so all of its calls wait.
    * - `channel`: the channel has a problem.
    * - `attention`: the owner of the account must act, for example replace a token.
    */
@@ -112,6 +112,11 @@ export interface Retry {
 /** A step that will never succeed. */
 export interface Rejected extends Failure {
   readonly result: "rejected";
+  /**
+   * The connector does not know this error, so it may concern the whole account. If such errors hit many conversations
+   * in a row, the account pauses and their messages wait. Otherwise the message fails.
+   */
+  readonly isUnknown?: boolean | undefined;
 }
 
 interface Addressed {
