@@ -1,5 +1,5 @@
 import type { TSchema } from "typebox";
-import type { Failure, Message, MessageFile } from "../history/model/schema.ts";
+import type { Failure, Message, MessageFile, Quote } from "../history/model/schema.ts";
 
 // A connector translates between the hub's messages and one channel. It does no I/O: its generators yield HTTP
 // requests and receive the responses. The hub adds timeouts, pacing, retries and storage.
@@ -132,10 +132,11 @@ interface Addressed {
 /** The hub downloads a file that has a `channelId`, by passing it to `Connector.download`. It keeps a `url` as a link. */
 export type IncomingFile = Pick<MessageFile, "channelId" | "url" | "name" | "type" | "bytes" | "error">;
 
-type Content = Pick<
-  Message,
-  "text" | "sender" | "senderName" | "choice" | "location" | "reaction" | "thread" | "album" | "native"
-> & { readonly files?: readonly IncomingFile[] };
+type Author = Pick<Message, "sender" | "senderName" | "senderUsername" | "senderLanguage">;
+type Content = Author &
+  Pick<Message, "text" | "choice" | "location" | "reaction" | "thread" | "album" | "native"> & {
+    readonly files?: readonly IncomingFile[];
+  };
 type Loose<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefined };
 
 /** Something that a person wrote or pressed, including a reaction. An `echo` was written by the account. */
@@ -146,6 +147,11 @@ export interface MessageReceived extends Addressed, Loose<Content> {
   readonly key?: string | undefined;
   /** The channel's id of the message that this one quotes or reacts to. */
   readonly replyTo?: string | undefined;
+  /**
+   * What the channel repeats of the quoted message. The hub keeps it if it is `partial`, or if the history lacks the
+   * original. An erasure finds it by its `sender`, so give that whenever the channel does.
+   */
+  readonly quote?: Loose<Quote> | undefined;
   /** The `Outgoing.reference` that came back with an echo. */
   readonly reference?: string | undefined;
 }

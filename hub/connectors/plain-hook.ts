@@ -1,8 +1,8 @@
 import { Type } from "typebox";
 import { matches } from "../../common/schema-check.ts";
 import { channelFields, Failure, FileReference, optional } from "../history/model/schema.ts";
-import type { ChannelEvent, Hook, Limits, Received } from "./connector.ts";
-import { fieldsOf, idOf, isFields, present } from "./content.ts";
+import type { ChannelEvent, Hook, Limits, MessageReceived, Received } from "./connector.ts";
+import { fieldsOf, idOf, isFields, present, textOf } from "./content.ts";
 
 // The JSON that the hooks of `webhook` and `sandbox` accounts accept.
 
@@ -68,11 +68,15 @@ function messageOf(native: unknown, position: string | undefined): ChannelEvent 
   const { from, channelId: id, replyTo, text, sender, senderName, choice, reaction, location, ...others } = item;
   const { time, files, edited, deleted, ...unknown } = others;
   const channelId = idOf(id);
+  // Release 0.2.0 accepted any value in these fields and kept them in `native`, where programs may read them.
+  const { senderUsername, senderLanguage, quote } = fieldsOf(unknown);
   const content = {
     address: String(from),
     text,
     sender,
     senderName,
+    senderUsername: textOf(senderUsername),
+    senderLanguage: textOf(senderLanguage),
     choice,
     reaction,
     location,
@@ -81,9 +85,22 @@ function messageOf(native: unknown, position: string | undefined): ChannelEvent 
     native: Object.keys(unknown).length > 0 ? native : undefined,
   };
   if (!edited && !deleted)
-    return { kind: "message", ...content, channelId, key: channelId ?? position, replyTo: idOf(replyTo) };
+    return {
+      kind: "message",
+      ...content,
+      channelId,
+      key: channelId ?? position,
+      replyTo: idOf(replyTo),
+      quote: quoteOf(quote),
+    };
   if (channelId === undefined) return { kind: "notice", address: content.address, native };
   return deleted ? { kind: "delete", address: content.address, channelId } : { kind: "edit", ...content, channelId };
+}
+
+function quoteOf(given: unknown): MessageReceived["quote"] {
+  const { text, sender, senderName } = fieldsOf(given);
+  if (textOf(text) === undefined) return undefined;
+  return { text: textOf(text), sender: idOf(sender), senderName: textOf(senderName) };
 }
 
 function receiptOf(native: unknown): ChannelEvent {

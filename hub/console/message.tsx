@@ -58,12 +58,12 @@ export function Bubble(props: { message: Message; original: Message | undefined;
   const { direction, role, status, text, reaction, location: place, template, choice, error } = message;
   const side = direction ?? (role === "assistant" ? "out" : "in");
   const sender = message.senderName ?? message.sender ?? (direction && (side === "in" ? "Customer" : "Application"));
-  const quote =
-    original && original.status !== "deleted" ? <q dir="auto">{summary(original)}</q> : "an earlier message";
+  const quoted = message.quote?.text ? { ...message, text: message.quote.text } : original;
+  const quote = quoted && quoted.status !== "deleted" ? <q dir="auto">{summary(quoted)}</q> : "an earlier message";
   const parts = useMemo(() => readable(text ?? "").split(URL_IN_TEXT), [text]);
   return (
     <article class={`bubble ${role === "system" ? "system" : side}`}>
-      {message.replyTo !== undefined && (
+      {(message.replyTo ?? message.quote) !== undefined && (
         <blockquote>
           {reaction === undefined ? "Reply to" : "Reaction to"} {quote}
         </blockquote>
@@ -110,6 +110,7 @@ export function Bubble(props: { message: Message; original: Message | undefined;
       {error && <p class="invalid small">{failureText(error)}</p>}
       <div class="row wrap muted small">
         <bdi>{readable((role === "system" ? "Notice" : (sender ?? role)) ?? "")}</bdi>
+        {message.senderUsername !== undefined && <bdi>@{readable(message.senderUsername)}</bdi>}
         <Time ms={Date.parse(message.time)} />
         {message.edited !== undefined && <span>edited</span>}
         {choice !== undefined && <code>choice: {visible(choice)}</code>}

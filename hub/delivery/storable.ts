@@ -1,12 +1,25 @@
 import { Type } from "typebox";
-import type { MessageEdited, MessageReceived } from "../connectors/connector.ts";
+import type { MessageReceived } from "../connectors/connector.ts";
 import { checked, checkedName, checkSize, Message } from "../history/internal.ts";
 import type { ActiveAccount } from "./accounts/accounts.ts";
 import { personAt } from "./accounts/directory.ts";
 
 // A channel's delivery is never rejected for its content, so these functions make any content fit the history.
 
-const FIELDS = ["text", "sender", "senderName", "choice", "location", "reaction", "thread", "album", "files"] as const;
+const FIELDS = [
+  "text",
+  "sender",
+  "senderName",
+  "senderUsername",
+  "senderLanguage",
+  "quote",
+  "choice",
+  "location",
+  "reaction",
+  "thread",
+  "album",
+  "files",
+] as const;
 const Content = Type.Pick(Message, [...FIELDS, "channelId", "native"]);
 export type Content = Pick<Message, (typeof FIELDS)[number] | "channelId" | "native">;
 
@@ -45,7 +58,7 @@ export interface Storable {
   readonly overflow?: string;
 }
 
-export function storable(event: Partial<MessageReceived> | Partial<MessageEdited>): Storable {
+export function storable(event: Partial<Omit<MessageReceived, "kind">>): Storable {
   const wellFormed = (value: unknown): unknown => (typeof value === "string" ? value.toWellFormed() : value);
   const fields = Object.fromEntries(FIELDS.map((field) => [field, wellFormed(event[field])]));
   const channelId = isName(event.channelId) ? event.channelId : undefined;
@@ -54,7 +67,9 @@ export function storable(event: Partial<MessageReceived> | Partial<MessageEdited
     name: wellFormed(file.name),
     pending: file.channelId !== undefined && file.error === undefined ? true : undefined,
   }));
-  const known = { ...fields, channelId, files: files?.length === 0 ? undefined : files };
+  const quote =
+    event.quote && Object.fromEntries(Object.entries(event.quote).map(([name, value]) => [name, wellFormed(value)]));
+  const known = { ...fields, channelId, quote, files: files?.length === 0 ? undefined : files };
   const text = typeof event.text === "string" ? event.text.toWellFormed() : undefined;
   // Each candidate keeps everything, in a form that is less convenient than the one before.
   const candidates = [

@@ -166,24 +166,33 @@ export class Conversation {
     event: MessageReceived | MessageEdited | MessageDeleted,
   ): Promise<void> {
     const { address, channelId, timeMs } = event;
-    const { key = channelId, replyTo } = event as Partial<MessageReceived>;
+    const { key = channelId, replyTo, quote } = event as Partial<MessageReceived>;
     const derived = await this.#idFor(address, key);
     // A person can know this id in advance, from the `replyTo` of a message that has overtaken this one.
     const { id, row } = await placeOf(this.#person, derived, await findRow(this.#person, derived));
     if (row !== undefined) return;
     const time = timeOf(timeMs);
+    const quoted = isName(replyTo) ? await this.#quoted(address, replyTo) : undefined;
+    // A quote must not bring back the content of a deleted message.
+    const keepsQuote = quoted?.row === undefined || (isLive(quoted.row) && quote?.partial === true);
     const input: MessageInput = {
       status: type,
       time,
       address,
       direction: type === "sent" ? "out" : "in",
-      ...(await this.#contentOf(event)),
+      ...(await this.#contentOf(keepsQuote ? event : { ...event, quote: undefined })),
       ...(type === "sent" && { sent: time }),
       ...(event.kind === "edit" && { edited: time }),
-      // The quoted message may arrive later, and then gets this id.
-      ...(isName(replyTo) && { replyTo: (await this.#find(replyTo))?.id ?? (await this.#idFor(address, replyTo)) }),
+      ...(quoted && { replyTo: quoted.id }),
     };
     this.#commit(type, id, input);
+  }
+
+  /** Finds the message that a reply quotes. If it arrives later, it gets the returned id. */
+  async #quoted(address: string, channelId: string): Promise<{ id: string; row: Row | undefined }> {
+    const id = await this.#idFor(address, channelId);
+    const row = (await this.#find(channelId)) ?? (await findRow(this.#person, id));
+    return { id: row?.id ?? id, row };
   }
 
   async #notice({ address, channelId, native, timeMs }: Notice): Promise<void> {

@@ -43,13 +43,15 @@ export class Mentions {
 
   /**
    * Returns the message without the person: itself if it does not name them, and undefined if it must be deleted.
-   * Another member's message loses only the channel's JSON, which can quote them.
+   * Another member's message loses only its quote of them, and the channel's JSON if that names them.
    */
   async removedFrom(message: Message): Promise<Message | undefined> {
     await personTurn("mentions");
     if (this.isAddress(message.sender) || (await this.#isInOverflow(message))) return undefined;
-    const { native, ...rest } = message;
-    if (native === undefined || !(await this.#isIn(JSON.stringify(native)))) return message;
+    const { quote, ...unquoted } = message;
+    const kept: Message = this.isAddress(quote?.sender) ? unquoted : message;
+    const { native, ...rest } = kept;
+    if (native === undefined || !(await this.#isIn(JSON.stringify(native)))) return kept;
     // An event that did not fit the fields of a message is kept as text, so its sender is unknown.
     return message.role === "system" || typeof native === "string" ? undefined : rest;
   }

@@ -90,8 +90,10 @@ export class SharedHistories {
     return total;
   }
 
-  #isShared({ person, account, direction, address = "", sender = address }: Message): boolean {
+  #isShared({ person, account, direction, address = "", sender = address, quote }: Message): boolean {
     if (account === undefined) return false;
+    // A reply can quote a message from another chat.
+    if ((quote?.sender ?? address) !== address) return true;
     if (person.startsWith(ACCOUNT) || (direction === "in" && sender !== address)) return true;
     return this.#context.accounts.find(account)?.connector.isGroup?.(address) === true;
   }
@@ -108,11 +110,11 @@ export class SharedHistories {
     const mentions = new Mentions(engine, wanted);
     let changed = 0;
     for await (const rows of readableBlocks(person)) {
-      const found = new Map<number, "deleted" | "updated">();
+      const found = new Map<number, Message | undefined>();
       for (const row of rows.filter((each) => isLive(each) && MAY_NAME_OTHERS.test(each.json))) {
         const message = messageOf(row);
         const rest = await mentions.removedFrom(message);
-        if (rest !== message) found.set(row.position, rest === undefined ? "deleted" : "updated");
+        if (rest !== message) found.set(row.position, rest);
       }
       if (found.size > 0) await engine.runner.write(pseudonym, (locked) => commitAll(locked, key.id, found));
       changed += found.size;
@@ -123,18 +125,24 @@ export class SharedHistories {
   }
 }
 
-/** The caller holds the person's lock. */
+/**
+ * The caller holds the person's lock.
+ *
+ * @param found - what remains of the message at each position. The message may have changed since it was read.
+ */
 async function commitAll(
   person: Person,
   personId: string,
-  found: ReadonlyMap<number, "deleted" | "updated">,
+  found: ReadonlyMap<number, Message | undefined>,
 ): Promise<void> {
-  for (const [position, type] of found) {
+  for (const [position, rest] of found) {
+    const type = rest === undefined ? "deleted" : "updated";
     const row = await rowFor(person, { personId, position });
     if (row === undefined) continue;
     const old = messageOf(row);
     const message = type === "deleted" ? deletedMessage(old, 0) : old;
-    delete message.native;
+    if (rest?.native === undefined) delete message.native;
+    if (rest?.quote === undefined) delete message.quote;
     // WhatsApp's id of a message contains the number of its sender.
     if (type === "deleted") delete message.channelId;
     commitStep(person, row, { type, message }, type === "deleted" ? attachmentsOf(old) : undefined);

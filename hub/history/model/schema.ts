@@ -73,6 +73,15 @@ export const Template = Type.Object(
   CLOSED,
 );
 
+/** What a channel repeats of the message that a reply quotes. */
+export const Quote = Type.Object({
+  text: optional(text("The quoted text or caption.")),
+  sender: optional(text("The address of its author.")),
+  senderName: optional(text("The display name of its author.")),
+  partial: optional(Type.Boolean({ description: "The text is a passage that the person selected." })),
+});
+export type Quote = Static<typeof Quote>;
+
 export const FAILURE_REASONS = [
   "window_closed",
   "unreachable",
@@ -160,6 +169,9 @@ export const Message = Type.Object({
     Type.Array(Type.String(), { description: "All ids, if the message was sent in several parts." }),
   ),
   senderName: optional(text("The sender's display name on the channel.")),
+  senderUsername: optional(text("The sender's username on the channel, without `@`. People can change it.")),
+  senderLanguage: optional(text("The language of the sender's app, as an IETF tag such as `pt-br`.")),
+  quote: optional(Quote),
   choice: optional(text("The id of the choice that the person picked.")),
   album: optional(text("An identifier shared by files that were sent together as separate messages.")),
   ...channelFields,

@@ -106,6 +106,27 @@ describe.runIf(RUNS_SLOW)("an erasure", () => {
     expect(await textsIn(rig, "shop:team")).toEqual(["I agree", "Bye"]);
   });
 
+  test("removes the quotes of the person from other chats, and a later reply does not bring one back", async () => {
+    const rig = await DeliveryRig.open();
+    const quote = { sender: ANN, senderName: "Ann", text: "Elm Road" };
+    const messages = [
+      { from: "team", sender: ANN, channelId: "1", text: "Elm Road" },
+      { from: "team", sender: BOB, replyTo: "1", text: "Seen", quote },
+      { from: BOB, replyTo: "2", text: "Unseen", quote, senderUsername: "bob", senderLanguage: "de" },
+      { from: BOB, replyTo: "3", text: "Other", quote: { sender: "carl", text: "Oak Lane" } },
+    ];
+    await post(rig, { messages });
+    const quotesIn = async (name: string) => (await rig.history(name)).map((message) => message.quote?.text);
+    expect(await quotesIn("shop:team")).toEqual([undefined, undefined]);
+    expect((await rig.history(`shop:${BOB}`))[0]).toMatchObject({ quote, senderUsername: "bob", senderLanguage: "de" });
+
+    await rig.engine.erase(`shop:${ANN}`);
+    expect(await quotesIn(`shop:${BOB}`)).toEqual([undefined, "Oak Lane"]);
+    expect(JSON.stringify(await rig.history(`shop:${BOB}`))).not.toContain("Elm Road");
+    await post(rig, { messages: [{ ...messages[1], text: "Later" }] });
+    expect(await quotesIn("shop:team")).toEqual([undefined, undefined]);
+  });
+
   test("finds a group chat that 0.2.0 stored, and a member by their alias", async () => {
     const rig = await DeliveryRig.open();
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
