@@ -11,7 +11,19 @@ test.each([
   [{ url: "https://files.example/100%.mp4", name: "Trailer" }, "Trailer", "video/mp4", "video"],
   [{ url: "https://files.example/" }, "file", "application/octet-stream", "document"],
 ])("describes the file %j", (file, name, type, kind) => {
-  expect(describeFile(file)).toEqual({ name, type, kind });
+  expect(describeFile(file)).toEqual({ name, type, format: type, kind });
+});
+
+test.each([
+  ["audio/mp4", ["audio/x-m4a", "Audio/M4A; codecs=mp4a.40.2", "binary/octet-stream"]],
+  ["audio/mpeg", ["audio/mp3", "audio/x-mpeg-3"]],
+  ["audio/ogg", ["audio/opus", "application/ogg"]],
+  ["audio/wav", ["audio/x-wav", "audio/vnd.wave"]],
+  ["image/jpeg", ["image/pjpeg"]],
+  ["video/mp4", ["video/x-m4v"]],
+  ["application/pdf", ["application/x-pdf"]],
+])("%s is the format of %j", (format, types) => {
+  for (const type of types) expect(describeFile({ name: "a.m4a", type })).toMatchObject({ format });
 });
 
 test("counts an emoji as one character", () => {

@@ -41,7 +41,34 @@ export interface DescribedFile {
   readonly name: string;
   /** The media type in lower case, without parameters. */
   readonly type: string;
+  /** The standard name of that type, such as `audio/mp4` for `audio/x-m4a`. Channels accept few other names. */
+  readonly format: string;
   readonly kind: "image" | "audio" | "video" | "document";
+}
+
+/** The names that browsers, phones and libraries use for the formats that channels know. */
+const ALIASES: Readonly<Record<string, RegExp>> = {
+  "image/jpeg": /^image\/(x-)?(p?jpe?g|jfif)$/,
+  "image/png": /^image\/x-png$/,
+  "audio/aac": /^audio\/(x-aac|aacp|x-hx-aac-adts|vnd\.dlna\.adts)$/,
+  "audio/amr": /^audio\/(x-amr|amr-nb)$/,
+  "audio/mp4": /^audio\/(x-)?(m4a|mp4a?|mp4a-latm)$/,
+  "audio/mpeg": /^audio\/(x-)?(mp3|mpg|mpeg(-?3)?)$/,
+  "audio/ogg": /^(audio\/(x-)?(opus|ogg|oga|opus\+ogg)|application\/(x-)?ogg)$/,
+  "audio/wav": /^audio\/(x-|x-pn-|vnd\.)?wave?$/,
+  "video/3gpp": /^video\/(x-)?3gpp?$/,
+  "video/mp4": /^(video\/(x-)?(m4v|mp4|mpeg4)|application\/mp4)$/,
+  "application/pdf": /^(application\/(x-pdf|acrobat|vnd\.pdf)|text\/(x-)?pdf)$/,
+  "application/msword": /^application\/(x-msword|vnd\.ms-word)$/,
+  "application/vnd.ms-excel": /^application\/(x-)?(ms-?)?excel$/,
+  "application/vnd.ms-powerpoint": /^application\/(x-)?(ms-?)?powerpoint$/,
+};
+/** These types say less than a file's extension. Programs that look at the content take an Office file for a ZIP. */
+const VAGUE_TYPE = /^(binary\/octet-stream|application\/(unknown|(x-|force-)?download|(x-)?zip(-compressed)?))$/;
+
+function formatOf(type: string, guessed: string): string {
+  const best = VAGUE_TYPE.test(type) && guessed !== UNKNOWN_TYPE ? guessed : type;
+  return Object.keys(ALIASES).find((format) => ALIASES[format]?.test(best)) ?? best;
 }
 
 /** Completes the name and type of a file from each other and from its URL. */
@@ -53,7 +80,7 @@ export function describeFile(file: Pick<MessageFile, "name" | "type" | "url">): 
   const extension = type === UNKNOWN_TYPE ? null : mime.getExtension(type);
   const name = textOf(file.name) ?? textOf(linked) ?? (extension === null ? "file" : `file.${extension}`);
   const kind = (["image", "audio", "video"] as const).find((each) => type.startsWith(`${each}/`)) ?? "document";
-  return { name, type, kind };
+  return { name, type, format: formatOf(type, guessed), kind };
 }
 
 /**

@@ -1,5 +1,6 @@
 import { firstIndex } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
+import type { Rejection } from "./unknown-errors.ts";
 
 /** Tasks that run one at a time, in order. */
 export class Lane {
@@ -10,6 +11,7 @@ export class Lane {
   failingSinceMs = 0;
   failedMs = 0;
   retryAtMs = 0;
+  rejection: Rejection | undefined;
   heldFor: string | undefined;
   heldUntilMs = 0;
   /** The last id that was released during the running task, whose hold may not have begun yet. */
@@ -61,8 +63,16 @@ export class Line {
     }
   }
 
-  shift(): void {
-    this.#out.pop();
+  /** Returns a lane that has joined recently, or else the first. */
+  get recent(): Lane | undefined {
+    while (this.#in.length > 0 && this.#in.at(-1)?.line !== this) this.#in.pop();
+    return this.#in.at(-1) ?? this.first;
+  }
+
+  /** Removes the lane that `first` or `recent` has returned. */
+  take(lane: Lane): void {
+    (this.#out.at(-1) === lane ? this.#out : this.#in).pop();
+    lane.line = undefined;
   }
 }
 

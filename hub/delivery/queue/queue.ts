@@ -1,8 +1,10 @@
 import { backoffMs, TIMER_MS_MAX } from "../../../common/timing.ts";
 import type { Limits, Retry } from "../../connectors/connector.ts";
+import type { Failure } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
 import { indexOf, Lane, Line } from "./lane.ts";
 import { PACE_SLACK_MS, type SharedPace } from "./pace.ts";
+import { UnknownErrors } from "./unknown-errors.ts";
 
 /** Delays a lane until `release` names the id, or the time has passed. */
 export interface Hold {
@@ -10,10 +12,29 @@ export interface Hold {
   readonly ms: number;
 }
 
+/** The other side has responded. */
+interface Done {
+  readonly result: "done";
+  /** The task runs again. */
+  readonly more?: boolean;
+  /** The response was a known error, which does not show that the other side accepts messages. */
+  readonly isRejected?: boolean;
+  readonly limits?: Limits;
+  readonly hold?: Hold | undefined;
+}
+
+/** The channel has rejected the task with an unknown error. If that is final, the next `Attempt` has the failure. */
+interface Unknown {
+  readonly result: "unknown";
+  readonly failure: Failure;
+  /** The queue's problem if it pauses. */
+  readonly problem: string;
+}
+
 /** The result of running a task. */
 export type Outcome =
-  /** The other side has responded. With `more`, the task runs again. */
-  | { readonly result: "done"; readonly more?: boolean; readonly limits?: Limits; readonly hold?: Hold | undefined }
+  | Done
+  | Unknown
   /** The task made no call, so it does not count against the rate or the other side's health. */
   | { readonly result: "skipped"; readonly more?: boolean }
   | Retry;
@@ -26,6 +47,8 @@ export interface Attempt {
   readonly failures: number;
   /** For how long it has failed, if another lane has succeeded since its last attempt. Otherwise 0. */
   readonly failingAloneMs: number;
+  /** An unknown error of the last attempt that has turned out to be final. The task must record it and make no call. */
+  readonly failure?: Failure | undefined;
 }
 
 export interface Timing {
@@ -40,6 +63,8 @@ export interface QueueOptions extends Timing {
   readonly perSecond?: () => number;
   /** Shares the send rate with the queues of other hubs. */
   readonly sharedPace?: SharedPace | undefined;
+  /** The queue of the same account whose rate limit also stops this one. */
+  readonly throttledBy?: Queue | undefined;
   /** It must not reject. */
   readonly run: (task: Task, attempt: Attempt) => Promise<Outcome>;
   readonly finished: (task: Task) => void;
@@ -52,6 +77,10 @@ export interface Health {
 }
 
 const FAILURES_BEFORE_PAUSE = 10;
+/** A task with an unknown error waits for this many times `retryMs`, to see whether other lanes get one too. */
+const UNKNOWN_WAITS = 2;
+/** Telegram reports a limit of the account as it does one of a conversation. This many in a row are the account's. */
+const LIMITED_LANES = 5;
 const SLICE_TASKS = 2000;
 
 /**
@@ -65,6 +94,8 @@ export class Queue {
   readonly #lanes = new Map<string, Lane>();
   readonly #lines = { fresh: new Line(), retrying: new Line(), bulk: new Line() };
   readonly #running = new Set<Promise<void>>();
+  readonly #unknown = new UnknownErrors();
+  #unknownProblem = "";
   #started = 0;
   #nextStartMs = 0;
   #timer: NodeJS.Timeout | undefined;
@@ -72,6 +103,7 @@ export class Queue {
   #failures = 0;
   #throttles = 0;
   #throttledUntilMs = 0;
+  readonly #limitedLanes = new Set<string>();
   #probeAtMs = 0;
   #lastFailure: Retry | undefined;
   #lastSuccessMs = 0;
@@ -83,12 +115,19 @@ export class Queue {
   }
 
   get health(): Health {
-    const state = this.#lastFailure?.cause === "attention" ? "attention" : this.#isPaused ? "paused" : "active";
-    return { state, waiting: this.size, ...(this.#lastFailure && { problem: this.#lastFailure.detail }) };
+    const isPaused = this.#isPaused || this.#throttles > 0;
+    const state = this.#lastFailure?.cause === "attention" ? "attention" : isPaused ? "paused" : "active";
+    const problem = this.#lastFailure?.detail ?? (this.#unknown.pausesQueue ? this.#unknownProblem : undefined);
+    return { state, waiting: this.size, ...(problem !== undefined && { problem }) };
+  }
+
+  /** The channel has told the whole account to make no calls for now. */
+  get isThrottled(): boolean {
+    return performance.now() < this.#throttledUntilMs;
   }
 
   get #isPaused(): boolean {
-    return this.#failures >= FAILURES_BEFORE_PAUSE;
+    return this.#failures >= FAILURES_BEFORE_PAUSE || this.#unknown.pausesQueue;
   }
 
   sizeOf(lane: string): number {
@@ -203,11 +242,13 @@ export class Queue {
 
   /** Forgets all failures and pauses, because the settings have changed. */
   reset(): void {
-    this.#recovered();
-    this.#options.sharedPace?.cancel();
     this.#nextStartMs = this.#throttledUntilMs = 0;
+    this.#recovered();
+    this.#unknown.clear();
+    this.#options.sharedPace?.cancel();
     for (const lane of this.#lanes.values()) {
       lane.failures = lane.retryAtMs = lane.pacedUntilMs = lane.restedAtMs = 0;
+      lane.rejection = undefined;
       this.#schedule(lane, false);
     }
     this.#pump();
@@ -261,27 +302,26 @@ export class Queue {
     clearTimeout(this.#timer);
     while (!this.#isStopped && this.#running.size < this.#options.parallel) {
       const line = this.#nextLine();
-      const lane = line?.first;
+      // If the errors concern a whole campaign, its remaining messages must not delay a new one by a test each.
+      const lane = this.#unknown.pausesQueue ? line?.recent : line?.first;
       const task = lane?.normal[0] ?? lane?.bulk[0];
       if (line === undefined || lane === undefined || task === undefined) return;
       const nowMs = performance.now();
-      const waitMs = Math.max(this.#nextStartMs, this.#throttledUntilMs, this.#isPaused ? this.#probeAtMs : 0) - nowMs;
+      const throttledUntilMs = Math.max(this.#throttledUntilMs, (this.#options.throttledBy ?? this).#throttledUntilMs);
+      const waitMs = Math.max(this.#nextStartMs, throttledUntilMs, this.#isPaused ? this.#probeAtMs : 0) - nowMs;
       if (waitMs > 0) return void (this.#timer = setTimeout(() => this.#pump(), Math.min(waitMs, TIMER_MS_MAX)));
       const intervalMs = 1000 / (this.#options.perSecond?.() ?? Infinity);
       if (this.#options.sharedPace?.take(line.length, intervalMs, () => this.#pump()) === false) return;
-      line.shift();
+      line.take(lane);
       this.#nextStartMs = Math.max(this.#nextStartMs, nowMs - PACE_SLACK_MS) + intervalMs;
       this.#probeAtMs = nowMs + this.#options.retryMs;
-      this.#started += 1;
-      lane.line = undefined;
+      const call = (this.#started += 1);
       lane.running = task;
-      const isAlone = lane.failures > 0 && this.#lastSuccessMs > lane.failedMs;
-      const attempt = { failures: lane.failures, failingAloneMs: isAlone ? nowMs - lane.failingSinceMs : 0 };
-      const running = this.#options.run(task, attempt).then((outcome) => {
+      const running = this.#options.run(task, this.#attemptAt(lane, task, nowMs)).then((outcome) => {
         this.#running.delete(running);
         lane.running = undefined;
         if (lane.evicted === undefined) {
-          if (lane.has(task)) this.#settle(lane, task, outcome, intervalMs);
+          if (lane.has(task)) this.#settle(lane, task, outcome, intervalMs, call);
           this.#schedule(lane, false);
         } else lane.evicted(isFinal(outcome) ? task : undefined);
         this.#pump();
@@ -290,10 +330,20 @@ export class Queue {
     }
   }
 
-  #settle(lane: Lane, task: Task, outcome: Outcome, intervalMs: number): void {
+  #attemptAt({ failures, failedMs, failingSinceMs, rejection }: Lane, task: Task, nowMs: number): Attempt {
+    const isAlone = failures > 0 && this.#lastSuccessMs > failedMs;
+    const failure = rejection?.task === task && this.#unknown.isFinal(rejection) ? rejection.failure : undefined;
+    return { failures, failingAloneMs: isAlone ? nowMs - failingSinceMs : 0, failure };
+  }
+
+  #settle(lane: Lane, task: Task, outcome: Outcome, intervalMs: number, call: number): void {
     const nowMs = performance.now();
     if (outcome.result === "retry") {
       this.#failed(lane, outcome, nowMs);
+      return;
+    }
+    if (outcome.result === "unknown") {
+      this.#rejected(lane, task, outcome, call, nowMs);
       return;
     }
     if (outcome.result === "skipped") {
@@ -302,8 +352,10 @@ export class Queue {
       this.#probeAtMs = 0;
     } else {
       this.#recovered();
+      if (outcome.isRejected !== true) this.#succeeded(call);
       this.#lastSuccessMs = nowMs;
       lane.failures = 0;
+      lane.rejection = undefined;
       lane.heldFor = outcome.hold?.id;
       lane.heldUntilMs = nowMs + (lane.released === lane.heldFor ? 0 : (outcome.hold?.ms ?? 0));
       if (outcome.limits !== undefined) {
@@ -323,7 +375,10 @@ export class Queue {
 
   #failed(lane: Lane, failure: Retry, nowMs: number): void {
     const { retryMs, retryMaxMs } = this.#options;
-    const { cause, afterMs } = failure;
+    const { afterMs } = failure;
+    const hasExactPause = failure.cause === "conversation" && afterMs !== undefined;
+    if (hasExactPause && this.#limitedLanes.size < LIMITED_LANES) this.#limitedLanes.add(lane.name);
+    const cause = hasExactPause && this.#limitedLanes.size === LIMITED_LANES ? "account" : failure.cause;
     if (cause === "account") {
       // Calls that were in flight together are rejected together, and count once.
       const pauseMs = nowMs < this.#throttledUntilMs ? 0 : backoffMs(this.#throttles++, retryMs, retryMaxMs);
@@ -332,7 +387,6 @@ export class Queue {
     } else {
       if (lane.failures === 0) lane.failingSinceMs = nowMs;
       lane.failedMs = nowMs;
-      const hasExactPause = cause === "conversation" && afterMs !== undefined;
       lane.retryAtMs =
         nowMs + Math.max(hasExactPause ? retryMs : backoffMs(lane.failures, retryMs, retryMaxMs), afterMs ?? 0);
       lane.failures += 1;
@@ -342,10 +396,36 @@ export class Queue {
     if (cause !== "account") this.#failures += cause === "attention" ? FAILURES_BEFORE_PAUSE : 1;
   }
 
+  #rejected(lane: Lane, task: Task, { failure, problem }: Unknown, call: number, nowMs: number): void {
+    const { retryMs, retryMaxMs } = this.#options;
+    const isRepeat = this.#unknown.has(lane.name);
+    this.#recovered();
+    this.#unknownProblem = problem;
+    lane.rejection = this.#unknown.rejected(task, failure, call, lane.rejection);
+    // A conversation waits for the others only once, so that many bad messages in it fail without a delay each.
+    if (lane.rejection.isOwnFault || (isRepeat && !this.#unknown.pausesQueue)) return;
+    lane.retryAtMs = nowMs + backoffMs(lane.failures++, UNKNOWN_WAITS * retryMs, retryMaxMs);
+  }
+
+  /** When a pause for unknown errors ends, the tasks that it has kept run at once. */
+  #succeeded(call: number): void {
+    if (!this.#unknown.succeeded(call)) return;
+    for (const lane of this.#lanes.values())
+      if (lane.rejection !== undefined) {
+        lane.retryAtMs = 0;
+        this.#schedule(lane, false);
+      }
+  }
+
   #recovered(): void {
-    this.#failures = this.#throttles = 0;
+    this.#failures = 0;
+    // A call that was already running when the rate limit began does not end it.
+    if (this.isThrottled) return;
+    this.#throttles = 0;
+    this.#limitedLanes.clear();
     this.#lastFailure = undefined;
   }
 }
 
-const isFinal = (outcome: Outcome): boolean => outcome.result !== "retry" && outcome.more !== true;
+const isFinal = (outcome: Outcome): boolean =>
+  (outcome.result === "done" || outcome.result === "skipped") && outcome.more !== true;

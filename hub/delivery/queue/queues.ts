@@ -15,6 +15,8 @@ export interface Worker {
   run(name: string, task: Task, attempt: Attempt): Promise<Outcome>;
   perSecond?(name: string): number;
   sharedPace?(name: string): SharedPace | undefined;
+  /** The kind of work whose rate limit for an account also stops this one. */
+  readonly throttledBy?: string;
 }
 
 /** The queues of all accounts and endpoints, named `<kind>/<name>`. Their tasks are kept in the backlogs. */
@@ -81,6 +83,7 @@ export class Queues {
       parallel: worker.parallel,
       perSecond: () => worker.perSecond?.(name) ?? Infinity,
       sharedPace: worker.sharedPace?.(name),
+      throttledBy: worker.throttledBy === undefined ? undefined : this.get(`${worker.throttledBy}/${name}`),
       run: (task, attempt) => run(task, attempt).catch((error: unknown) => this.#retry(key, error)),
       finished: (task) => this.finish(task),
     });

@@ -33,7 +33,7 @@ export class Downloads {
   constructor(context: Context) {
     this.#context = context;
     const run = (name: string, task: Task, attempt: Attempt): Promise<Outcome> => this.#run(name, task, attempt);
-    context.queues.register("download", { parallel: PARALLEL_DOWNLOADS, run });
+    context.queues.register("download", { parallel: PARALLEL_DOWNLOADS, throttledBy: "send", run });
   }
 
   consume(item: Changed): void {

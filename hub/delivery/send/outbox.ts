@@ -139,7 +139,7 @@ export class Outbox {
     const context = this.#context;
     const { engine, directory, http, signal } = context;
     const { account, address } = recipientOf(context, "request", checked("request", TypingRequest, given));
-    if (account.connector.typing === undefined) return;
+    if (account.connector.typing === undefined || queueOf(context, account.name).isThrottled) return;
     const { person, movedTo } = await directory.resolve(account, address);
     const last = await this.#lastReceived(engine.pseudonymOf(person), account.name);
     const exchange = account.connector.typing(movedTo ?? address, last, account);

@@ -56,7 +56,7 @@ export class Sender {
       parallel: PARALLEL_CALLS,
       perSecond: (name) => context.accounts.find(name)?.limits.perSecond ?? Infinity,
       sharedPace: (name) => paces.of(name),
-      run: (name, task) => this.#run(name, task),
+      run: (name, task, { failure }) => (failure ? this.#giveUp(name, task, failure) : this.#run(name, task)),
     });
     context.queues.register("expire", { parallel: PARALLEL_EXPIRIES, run: (name, task) => this.#expire(name, task) });
   }
@@ -108,10 +108,15 @@ export class Sender {
       DELIVERIES.publish({ ...report, ...times, result: "retry", reason: response.cause, code: response.code });
       return { ...response, detail: anonymous(account.redact(response.detail), message) };
     }
+    if (response.result === "rejected" && response.isUnknown === true) {
+      DELIVERIES.publish({ ...report, ...times, result: "retry", reason: "channel", code: response.code });
+      const failure = failureOf(response, account);
+      return { result: "unknown", failure, problem: anonymous(problemOfUnknown(failure), message) };
+    }
     if (response.result === "rejected") {
       DELIVERIES.publish({ ...report, ...times, result: "failed", reason: response.reason, code: response.code });
       await this.#persistently(() => this.#record(task, { status: "failed", error: failureOf(response, account) }));
-      return { result: "done", limits };
+      return { result: "done", isRejected: true, limits };
     }
     DELIVERIES.publish({ ...report, ...times, result: "ok" });
     const { channelId, more = false, holdMs } = response;
@@ -208,6 +213,10 @@ async function outgoingFor(person: Person, task: Task): Promise<Outgoing | undef
   const original = quoted !== undefined && isLive(quoted) ? messageOf(quoted) : undefined;
   return { ...message, address: message.address ?? "", part: partsOf(message).length, original, reference };
 }
+
+const problemOfUnknown = ({ code = "none", detail = "no description" }: Failure): string =>
+  `The channel rejects the messages of many conversations with an unknown error (code ${code}: ${detail}). ` +
+  "Check the account at the channel. The messages wait, and the first success ends the pause.";
 
 export function failureOf({ reason, code, detail }: Failure, account: ActiveAccount): Failure {
   return {

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Retry } from "../../../hub/connectors/connector.ts";
 import type { Task } from "../../../hub/delivery/queue/backlog.ts";
 import { TIMES } from "../../../hub/delivery/context.ts";
@@ -20,6 +20,12 @@ afterEach(() => void vi.useRealTimers());
 const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 const retry = (cause: Retry["cause"], afterMs?: number): Retry => ({ result: "retry", cause, afterMs, detail: cause });
 const never = () => new Promise<Outcome>(() => undefined);
+const after = (ms: number, outcome: Outcome) => new Promise<Outcome>((resolve) => setTimeout(resolve, ms, outcome));
+/** Names one task in each of many lanes: `xa1 xb1 …`. */
+const lanes = (count: number) =>
+  Array.from({ length: count }, (_, at) => `x${String(at).replace(/\d/g, (digit) => "abcdefghij"[+digit]!)}1`).join(
+    " ",
+  );
 const nameOf = ({ lane, order }: Task) => `${lane}${order}`;
 
 function queueWith(
@@ -113,15 +119,15 @@ test("pauses double from a second to 10 minutes, and only the conversation waits
 });
 
 test.each([
-  ["conversation", [100]],
-  ["account", [30_000]],
-] as const)("a rate limit of the %s lasts as long as the channel says", async (cause, other) => {
+  ["conversation", [100], "active"],
+  ["account", [30_000], "paused"],
+] as const)("a rate limit of the %s lasts as long as the channel says", async (cause, other, state) => {
   const outcomes = [retry(cause, 30_000)];
   const { queue, add, times } = queueWith(() => outcomes.shift() ?? DONE);
   add("a1");
   await pass(100);
   add("b1");
-  expect(queue.health.state).toBe("active");
+  expect(queue.health.state).toBe(state);
   await pass(60_000);
   expect([times("a"), times("b")]).toEqual([[0, 30_000], other]);
 });
@@ -131,6 +137,88 @@ test("calls that are rate-limited together double the pause once", async () => {
   add("a1 b1 c1");
   await pass(7000);
   expect(times("a")).toEqual([0, 1000, 3000, 7000]);
+});
+
+test("a rate limit of the account outlasts a running call that succeeds, and stops its other queues", async () => {
+  const outcomes = [after(500, DONE), retry("account", 60_000)];
+  const { queue, add } = queueWith(() => outcomes.shift() ?? DONE);
+  const downloads = queueWith(() => DONE, { throttledBy: queue });
+  add("a1 b1");
+  await pass(1000);
+  downloads.add("c1");
+  expect([queue.health, queue.isThrottled]).toEqual([{ state: "paused", waiting: 1, problem: "account" }, true]);
+  await pass(60_000);
+  expect([queue.health, downloads.times()]).toEqual([{ state: "active", waiting: 0 }, [60_000]]);
+});
+
+test("rate limits of five conversations in a row count as the account's", async () => {
+  const { queue, add, times } = queueWith(() => retry("conversation", 30_000), { perSecond: () => 10 });
+  add(lanes(150));
+  await pass(29_000);
+  expect([times().length, queue.health]).toEqual([5, { state: "paused", waiting: 150, problem: "conversation" }]);
+});
+
+describe("unknown errors", () => {
+  const UNKNOWN: Outcome = { result: "unknown", failure: { reason: "channel" }, problem: "unknown" };
+
+  function channelThat(respond: (name: string) => Outcome | Promise<Outcome>) {
+    const [calls, failed]: [string[], string[]] = [[], []];
+    const run = (name: string, { failure }: Attempt) => {
+      (failure ? failed : calls).push(name);
+      return failure ? SKIPPED : respond(name);
+    };
+    return { ...queueWith(run, { parallel: 512, perSecond: () => 80 }), calls, failed };
+  }
+
+  test("fail up to nine conversations without a second call", async () => {
+    const { queue, add, calls, failed } = channelThat(() => UNKNOWN);
+    add(`${lanes(9)} xa2 xa3 xa4`);
+    await pass(2500);
+    expect([calls.length, failed.length, queue.health]).toEqual([12, 12, { state: "active", waiting: 0 }]);
+  });
+
+  test("pause the account without losing the first messages, until the first success", async () => {
+    let outcome: Outcome = UNKNOWN;
+    const { queue, add, calls, failed, finished } = channelThat(() => outcome);
+    add(lanes(200));
+    await pass(3_600_000);
+    expect(queue.health).toEqual({ state: "paused", waiting: 200, problem: "unknown" });
+    expect(calls.length).toBeLessThan(3610);
+    outcome = DONE;
+    add("new1");
+    await pass(5000);
+    expect([failed, finished.length, queue.health]).toEqual([[], 201, { state: "active", waiting: 0 }]);
+  });
+
+  test("pause the account although earlier calls still succeed, or known errors come in between", async () => {
+    const { queue, add, failed } = channelThat((name) => {
+      if (name.startsWith("slow")) return after(500, DONE);
+      return name.includes("e") ? { result: "done", isRejected: true } : UNKNOWN;
+    });
+    add(`slow1 slower1 ${lanes(100)}`);
+    await pass(60_000);
+    expect([failed, queue.health.state]).toEqual([[], "paused"]);
+  });
+
+  test("of a whole campaign delay a good message by one test, and fail once that has succeeded", async () => {
+    const { queue, add, times, failed } = channelThat((name) => (name.startsWith("ok") ? DONE : UNKNOWN));
+    add(lanes(40));
+    await pass(5500);
+    add("ok1");
+    await pass(1000);
+    expect(times("ok")).toHaveLength(1);
+    await pass(60_000);
+    add("ok2");
+    await pass(5000);
+    expect([failed.length, queue.health]).toEqual([40, { state: "active", waiting: 0 }]);
+  });
+
+  test("between successes never pause the account for long", async () => {
+    const { queue, add, failed } = channelThat((name) => (name.startsWith("ok") ? after(400, DONE) : UNKNOWN));
+    add(lanes(50).replace(/x\w+/g, "$& ok$&"));
+    await pass(15_000);
+    expect([failed.length, queue.health]).toEqual([50, { state: "active", waiting: 0 }]);
+  });
 });
 
 test("after 10 failures in a row, single attempts test the other side until one succeeds", async () => {
