@@ -15,7 +15,7 @@ export const RESPONSE_BYTES_LEAST = 128 * MIB;
 
 /**
  * The lowest limit on the fields in a protobuf message, or the values in a JSON body. A put has about four, so puts of
- * 18 bytes or more reach the default `--max-request-bytes` first. Each stage of such a request takes up to a quarter of
+ * 18 bytes or more reach the default `--max-request-bytes` first. Each stage of such a request takes up to a tenth of
  * a second, which must stay well below the election timeout.
  */
 export const FIELDS_LEAST = 262_144;

@@ -2,7 +2,7 @@ import type { RangeOperation } from "../contract/operations.ts";
 import { Budget, type Sliced } from "./budget.ts";
 import type { Outcome } from "./commands.ts";
 import { PinnedTask } from "./pinned-task.ts";
-import { type RangeReply, readRange } from "./range.ts";
+import { type RangeReply, readRange, scansAllKeys } from "./range.ts";
 import type { ReplyMeter } from "./reply-meter.ts";
 import { ALL_CHANGES, type Store, type View } from "./store.ts";
 import type { RowEnds } from "./tables/row-ends.ts";
@@ -10,6 +10,9 @@ import type { RowEnds } from "./tables/row-ends.ts";
 type Applied = Extract<Outcome, { ok: true }>;
 /** The expiries of a write, and the revision before it. */
 type EndsInWrite = ReturnType<RowEnds["inWrite"]> & { readonly revision: number };
+
+/** A range with a limit is short unless it passes over deleted keys. After this many, a write defers those too. */
+const SKIPPED_MAX = 2_000_000;
 
 interface DeferredRead {
   readonly operation: RangeOperation;
@@ -27,6 +30,16 @@ interface DeferredRead {
 export class DeferredReads {
   #reads: DeferredRead[] = [];
   #ends: EndsInWrite | undefined;
+  #skipped = 0;
+
+  takes(operation: RangeOperation): boolean {
+    return scansAllKeys(operation) || (this.#skipped > SKIPPED_MAX && !operation.countOnly);
+  }
+
+  /** Counts the deleted keys that a range of the write passed over. */
+  countSkipped(keys: number): void {
+    this.#skipped += keys;
+  }
 
   /** Returns the range's reply, which is empty until the task of `finish` is done. */
   add(store: Store, view: View, operation: RangeOperation): RangeReply {
@@ -40,6 +53,7 @@ export class DeferredReads {
   /** Returns the outcome of the write, with a task that completes its reply if any range was deferred. */
   finish(store: Store, outcome: Applied, meter: ReplyMeter): Applied {
     const reads = this.#reads;
+    this.#skipped = 0;
     if (reads.length === 0) return checked(outcome, meter);
     const ends = this.#ends;
     this.#reads = [];
@@ -47,10 +61,10 @@ export class DeferredReads {
     const { root } = store.committed;
     const oldest = reads.reduce((least, { view }) => Math.min(least, oldestRevision(view)), store.revision);
     function* readAll(budget: Budget): Sliced<Outcome> {
-      const expiries = ends && new Expiries(store, ends);
+      const expiriesSeenBy = ends && replayExpiries(store, ends);
       for (const { operation, view, staged, reply } of reads) {
         if (meter.isIncomplete) break;
-        const endOf = expiries?.seenBy(view, staged);
+        const endOf = expiriesSeenBy?.(view, staged);
         Object.assign(reply, yield* readRange(store, { ...view, root, counted: false, endOf }, operation, budget));
         if (budget.spend()) yield;
       }
@@ -77,27 +91,18 @@ function oldestRevision({ revision, changes }: View): number {
 }
 
 /** Replays the expiries of a write for its ranges, in their order. Expiries have no versions to read them from. */
-class Expiries {
-  readonly #store: Store;
-  readonly #ends: EndsInWrite;
-  readonly #staged = new Map<number, number>();
-  #position = 0;
-
-  constructor(store: Store, ends: EndsInWrite) {
-    this.#store = store;
-    this.#ends = ends;
-  }
-
-  seenBy({ writer }: View, staged: number): (version: number) => number {
-    const { keys, versions } = this.#store;
-    const { before, revision } = this.#ends;
-    for (const [slot, endMs] of this.#ends.staged.slice(this.#position, staged)) this.#staged.set(slot, endMs);
-    this.#position = staged;
+function replayExpiries({ keys, versions }: Store, ends: EndsInWrite): (view: View, staged: number) => View["endOf"] {
+  const { before, revision } = ends;
+  const changed = new Map<number, number>();
+  let position = 0;
+  return ({ writer }, staged) => {
+    for (const [slot, endMs] of ends.staged.slice(position, staged)) changed.set(slot, endMs);
+    position = staged;
     return (version) => {
       const slot = versions.key(version);
-      if (writer) return this.#staged.get(slot) ?? before.get(slot);
+      if (writer) return changed.get(slot) ?? before.get(slot);
       // A range with a revision does not see the write, and only the newest version before it had an expiry.
       return versions.newestAt(keys.head(slot), revision) === version ? before.get(slot) : 0;
     };
-  }
+  };
 }

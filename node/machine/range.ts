@@ -14,7 +14,8 @@ export type RangeReply = Extract<Reply, { type: "range" }>;
 export function* readRange(store: Store, view: View, operation: RangeOperation, budget: Budget): Sliced<RangeReply> {
   if (budget.reply.skipsRows) return { type: "range", rows: [], count: 0, more: false };
   if (isSingleKey(operation)) return readSingle(store, view, operation, budget);
-  if (budget.deferred !== undefined && scansAllKeys(operation)) return budget.deferred.add(store, view, operation);
+  const { deferred } = budget;
+  if (deferred?.takes(operation) === true) return deferred.add(store, view, operation);
   if (operation.countOnly) {
     const count = yield* countRange(store, view, operation, budget);
     return { type: "range", rows: [], count, more: false };
@@ -22,6 +23,7 @@ export function* readRange(store: Store, view: View, operation: RangeOperation, 
   // One key beyond the limit is enough to set `more`.
   const requested = collectsAllKeys(operation) || operation.limit <= 0 ? Infinity : operation.limit + 1;
   const found = yield* collectRange(store, view, operation, requested, budget);
+  deferred?.countSkipped(found.skipped);
   let { versions } = found;
   if (budget.reply.isIncomplete) return { type: "range", rows: [], count: found.count, more: false };
   if (hasFilters(operation)) versions = versions.filter((version) => passes(store, version, operation));
@@ -69,17 +71,18 @@ export function* rangeVersions(store: Store, view: View, range: KeyRange, budget
   return (yield* collectRange(store, view, range, Infinity, budget)).versions;
 }
 
-/** At most `wanted` versions in key order, and how many there are in all. */
+/** At most `wanted` versions in key order, how many there are in all, and how many deleted keys it passed. */
 function* collectRange(
   store: Store,
   view: View,
   range: KeyRange,
   requested: number,
   budget: Budget,
-): Sliced<{ versions: number[]; count: number }> {
+): Sliced<{ versions: number[]; count: number; skipped: number }> {
   const cursor = cursorOf(store, view, range);
   const versions: number[] = [];
   let count = 0;
+  let skipped = 0;
   for (let slot = cursor.next(); slot !== 0; slot = cursor.next()) {
     const version = store.versionOf(view, slot);
     if (version !== 0) {
@@ -88,11 +91,11 @@ function* collectRange(
       if (versions.length < requested) {
         versions.push(version);
         budget.reply.collected(versions.length);
-      } else if (view.counted) return { versions, count: countLive(store, view, range) };
-    }
+      } else if (view.counted) return { versions, count: countLive(store, view, range), skipped };
+    } else skipped += 1;
     if (budget.spend()) yield;
   }
-  return { versions, count };
+  return { versions, count, skipped };
 }
 
 /** How many keys the view shows in the range. */

@@ -32,8 +32,10 @@ function pushHashes(operation: Operation, hashes: number[]): boolean {
 
 /** Joins two multiplicative hashes to 53 bits, so that different keys rarely collide even in the largest txn. */
 function hashOf(key: Bytes): number {
-  let [low, high] = [key.length, 1];
-  for (const byte of key) {
+  let low = key.length;
+  let high = 1;
+  for (let at = 0; at < key.length; at += 1) {
+    const byte = key[at] as number;
     low = Math.imul(low ^ byte, 0x01000193);
     high = Math.imul(high + byte + (low >>> 16), 0x9e3779b1);
   }

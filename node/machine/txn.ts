@@ -1,6 +1,7 @@
 import type {
   AddOperation,
   DeleteOperation,
+  KeyRange,
   KeyValue,
   Operation,
   PutOperation,
@@ -9,10 +10,11 @@ import type {
 import { overfills } from "./access/tenant-limits.ts";
 import { unreachable } from "../../common/assert.ts";
 import { atOnce, Budget, type Sliced } from "./budget.ts";
-import { evaluateCompare } from "./compare.ts";
+import { Compares } from "./compare.ts";
 import type { RejectionReason, Reply } from "./commands.ts";
 import { contentTypeBytes } from "./content-type.ts";
 import { checkAdd, counterBytes, sumOf } from "./counter.ts";
+import { DeletedRanges } from "./deleted-ranges.ts";
 import { EMPTY, isSingleKey } from "./key-range.ts";
 import { readRange, rangeVersions } from "./range.ts";
 import { rowBytes } from "./reply-meter.ts";
@@ -95,17 +97,23 @@ function endOf({ ends, versions }: Store, version: number): number {
 }
 
 /** Evaluates all compares, those of nested txns included, on the state before the txn. */
-export function* planTxn(store: Store, view: View, txn: TxnOperation, budget: Budget): Sliced<Plan> {
+export function* planTxn(
+  store: Store,
+  view: View,
+  txn: TxnOperation,
+  budget: Budget,
+  compares = new Compares(txn),
+): Sliced<Plan> {
   let succeeded = true;
   for (const compare of txn.compares)
-    if (!(yield* evaluateCompare(store, view, compare, budget))) {
+    if (!(yield* compares.evaluate(store, view, compare, budget))) {
       succeeded = false;
       break;
     }
   const operations = succeeded ? txn.success : txn.failure;
   const nested: Plan[] = [];
   for (const operation of operations)
-    if (operation.type === "txn") nested.push(yield* planTxn(store, view, operation, budget));
+    if (operation.type === "txn") nested.push(yield* planTxn(store, view, operation, budget, compares));
   return { succeeded, operations, nested };
 }
 
@@ -154,16 +162,29 @@ export function checkRevision(bounds: RevisionBounds, revision: number): "future
 }
 
 /** Executes a plan. With the store itself as `views`, reads see the preceding writes. */
-export function* applyPlan(store: Store, views: Views, plan: Plan, budget: Budget): Sliced<Reply> {
+export function* applyPlan(
+  store: Store,
+  views: Views,
+  plan: Plan,
+  budget: Budget,
+  deleted = new DeletedRanges(),
+): Sliced<Reply> {
   const replies: Reply[] = [];
   let nested = 0;
   for (const operation of plan.operations)
-    if (operation.type === "txn") replies.push(yield* applyPlan(store, views, plan.nested[nested++] as Plan, budget));
-    else replies.push(yield* applyOperation(store, views, operation, budget));
+    if (operation.type === "txn")
+      replies.push(yield* applyPlan(store, views, plan.nested[nested++] as Plan, budget, deleted));
+    else replies.push(yield* applyOperation(store, views, operation, budget, deleted));
   return { type: "txn", succeeded: plan.succeeded, replies };
 }
 
-export function* applyOperation(store: Store, views: Views, operation: SingleOperation, budget: Budget): Sliced<Reply> {
+export function* applyOperation(
+  store: Store,
+  views: Views,
+  operation: SingleOperation,
+  budget: Budget,
+  deleted?: DeletedRanges,
+): Sliced<Reply> {
   switch (operation.type) {
     case "put": {
       const reply = applyPut(store, operation, budget);
@@ -181,7 +202,7 @@ export function* applyOperation(store: Store, views: Views, operation: SingleOpe
       return reply;
     }
     case "delete":
-      return yield* applyDelete(store, operation, budget);
+      return yield* applyDelete(store, operation, deleted?.add(operation) ?? [operation], budget);
     case "touch": {
       const touched = store.touch(operation.key, operation.ttlMs === 0 ? 0 : endAfter(store, operation.ttlMs));
       if (budget.spend()) yield;
@@ -225,8 +246,16 @@ function applyAdd(store: Store, add: AddOperation): Reply {
 }
 
 /** Deletes in key order. The keys are collected first, because every delete changes the tree. */
-function* applyDelete(store: Store, operation: DeleteOperation, budget: Budget): Sliced<Reply> {
-  const versions = yield* rangeVersions(store, store.working, operation, budget);
+function* applyDelete(
+  store: Store,
+  operation: DeleteOperation,
+  parts: readonly KeyRange[],
+  budget: Budget,
+): Sliced<Reply> {
+  const versions: number[] = [];
+  for (const part of parts)
+    for (const version of yield* rangeVersions(store, store.working, part, budget)) versions.push(version);
+  if (budget.spend()) yield;
   const previous: KeyValue[] = [];
   for (const version of versions) {
     const row = operation.previous ? previousRow(store, version, budget) : undefined;

@@ -56,7 +56,7 @@ export class ValueOrder {
 }
 
 /** A corrupt value counts as empty, because all members must reach the same result and none may stop. */
-function plainValue({ versions, decompress }: Store, version: number, budget: Budget): Bytes {
+export function plainValue({ versions, decompress }: Store, version: number, budget: Budget): Bytes {
   const value = versions.value(version);
   if (!versions.isCompressed(version)) return value;
   budget.spend(DECOMPRESSION_UNITS);

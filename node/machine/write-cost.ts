@@ -10,22 +10,18 @@ import { isRecorded } from "./idempotent.ts";
 import { compareBytes, EMPTY, isOpenEnd, isSingleKey } from "./key-range.ts";
 import type { Idempotency } from "./machine-types.ts";
 import { PinnedTask } from "./pinned-task.ts";
-import { collectsAllKeys, countLive, cursorOf, scansAllKeys } from "./range.ts";
+import { collectsAllKeys, countLive, countRange, cursorOf, scansAllKeys } from "./range.ts";
 import { replyBytesMax, ReplyMeter, ROW_BYTES, rowBytes } from "./reply-meter.ts";
 import { VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import type { Store, View } from "./store.ts";
 import { KeyCursor } from "./tables/tree-node.ts";
 
-/** Keys that a write may visit in addition to its passes over the whole store. */
-export const REPEATED_VISITS_MAX = 2_000_000;
-/** A write may scan the whole store this often. */
-export const STORE_PASSES_MAX = 16;
 /** Sorting a key takes about as long as scanning this many. */
 const SORTED_VISITS = 8;
 
 /** The estimated cost of applying a write, along its most expensive branches. */
 export interface WriteCost {
-  /** Number of keys that it scans while all later writes wait. Deferred ranges do not count. */
+  /** Number of keys in the ranges that it scans while all later writes wait. Deferred ranges do not count. */
   readonly visits: number;
   readonly replyBytes: number;
 }
@@ -40,11 +36,8 @@ export class WriteCosts {
     this.#store = store;
   }
 
-  get max(): WriteCost {
-    return {
-      visits: REPEATED_VISITS_MAX + STORE_PASSES_MAX * this.#store.keys.count,
-      replyBytes: replyBytesMax(this.#store),
-    };
+  get replyBytesMax(): number {
+    return replyBytesMax(this.#store);
   }
 
   /** Listing the keys of a lease goes through the log, and sorts them. */
@@ -91,10 +84,11 @@ export class WriteCosts {
     return growths;
   }
 
-  /** Works on the current state, and stops early once the cost exceeds `max`. */
+  /** Works on the current state, and stops early once the reply exceeds `replyBytesMax`. */
   estimate(operation: Operation): PinnedTask<WriteCost> {
     const store = this.#store;
-    const begin = (budget: Budget): Sliced<WriteCost> => new Estimate(store, operation, this.max, budget).of(operation);
+    const begin = (budget: Budget): Sliced<WriteCost> =>
+      new Estimate(store, operation, this.replyBytesMax, budget).of(operation);
     return new PinnedTask(store.pin(store.revision), begin);
   }
 }
@@ -123,25 +117,19 @@ class Estimate {
   readonly #store: Store;
   readonly #view: View;
   readonly #budget: Budget;
-  readonly #max: WriteCost;
+  readonly #replyBytesMax: number;
   /** Counts the memory of the lists of keys that ranges sort or filter. */
   readonly #lists = new ReplyMeter();
-  /** The write's own puts by key, which its reads can return, each with the bytes of all rows up to it. */
-  readonly #puts: readonly { readonly key: Bytes; readonly bytesUpTo: number }[];
+  readonly #operation: Operation;
+  /** Sorting them takes long in a large write, so it waits until a range needs them. */
+  #puts: readonly OwnPut[] | undefined;
 
-  constructor(store: Store, operation: Operation, max: WriteCost, budget: Budget) {
+  constructor(store: Store, operation: Operation, replyBytesMax: number, budget: Budget) {
     this.#store = store;
     this.#view = store.committed;
     this.#budget = budget;
-    this.#max = max;
-    let bytesUpTo = 0;
-    this.#puts = putsAndAddsOf(operation)
-      .filter((each) => each.type === "put")
-      .sort((a, b) => compareBytes(a.key, b.key))
-      .map(({ key, value, compressed }) => {
-        bytesUpTo += ROW_BYTES + key.length + (compressed === true ? plainLength(value) : value.length);
-        return { key, bytesUpTo };
-      });
+    this.#replyBytesMax = replyBytesMax;
+    this.#operation = operation;
   }
 
   *of(operation: Operation): Sliced<WriteCost> {
@@ -150,13 +138,12 @@ class Estimate {
       case "put":
         return operation.previous ? yield* this.#stored({ key: operation.key, rangeEnd: EMPTY }, Infinity) : FREE;
       case "delete":
-        return yield* this.#stored(operation, operation.previous ? Infinity : 0);
+        return yield* operation.previous ? this.#stored(operation, Infinity) : this.#scan(operation);
       case "range":
         return yield* this.#range(operation);
       case "txn": {
-        const compares = yield* this.#all(operation.compares, (compare) =>
-          this.#stored(compare, 0, 0, compare.target === "count"),
-        );
+        const scanned = operation.compares.filter(({ target }) => target !== "count");
+        const compares = yield* this.#all(scanned, (compare) => this.#scan(compare));
         const success = yield* this.#all(operation.success, (each) => this.of(each));
         const failure = yield* this.#all(operation.failure, (each) => this.of(each));
         const visits = Math.max(success.visits, failure.visits);
@@ -165,6 +152,10 @@ class Estimate {
       default:
         return FREE;
     }
+  }
+
+  *#scan(range: KeyRange): Sliced<WriteCost> {
+    return { visits: yield* countRange(this.#store, this.#view, range, this.#budget), replyBytes: 0 };
   }
 
   *#range(range: RangeOperation): Sliced<WriteCost> {
@@ -183,7 +174,7 @@ class Estimate {
     let cost = FREE;
     for (const part of parts) {
       cost = sum(cost, yield* costOf(part));
-      if (cost.visits > this.#max.visits || cost.replyBytes > this.#max.replyBytes) break;
+      if (cost.replyBytes > this.#replyBytesMax) break;
     }
     return cost;
   }
@@ -210,7 +201,7 @@ class Estimate {
   }
 
   #own(range: KeyRange): WriteCost {
-    const puts = this.#puts;
+    const puts = (this.#puts ??= ownPutsOf(this.#operation));
     const before = (bound: Bytes, orEqual: boolean): number =>
       countWhile(puts.length, (at) => compareBytes(puts[at]?.key ?? bound, bound) < Number(orEqual));
     const from = before(range.key, false);
@@ -219,6 +210,23 @@ class Estimate {
     else if (!isOpenEnd(range.rangeEnd)) to = Math.max(from, before(range.rangeEnd, false));
     return { visits: to - from, replyBytes: (puts[to - 1]?.bytesUpTo ?? 0) - (puts[from - 1]?.bytesUpTo ?? 0) };
   }
+}
+
+/** A put of the write itself, which its reads can return, with the bytes of all such rows up to its key. */
+interface OwnPut {
+  readonly key: Bytes;
+  readonly bytesUpTo: number;
+}
+
+function ownPutsOf(operation: Operation): OwnPut[] {
+  let bytesUpTo = 0;
+  return putsAndAddsOf(operation)
+    .filter((each) => each.type === "put")
+    .sort((a, b) => compareBytes(a.key, b.key))
+    .map(({ key, value, compressed }) => {
+      bytesUpTo += ROW_BYTES + key.length + (compressed === true ? plainLength(value) : value.length);
+      return { key, bytesUpTo };
+    });
 }
 
 function putsAndAddsOf(command: Command): (PutOperation | AddOperation)[] {

@@ -92,15 +92,15 @@ export function readWithinMemory(
     const { machine, scheduler } = host;
     const task = machine.read(operation, valueBytesMax, meter, options.arena);
     return finish(scheduler, task, options, (result) => {
-      if (memory !== undefined && operation.type === "txn" && meter.bytes > machine.costs.max.replyBytes)
-        throw responseTooLarge(machine.costs.max.replyBytes);
+      if (memory !== undefined && operation.type === "txn" && meter.bytes > machine.costs.replyBytesMax)
+        throw responseTooLarge(machine.costs.replyBytesMax);
       return meter.isIncomplete ? new MemoryDenied(meter, result !== undefined) : result;
     });
   });
 }
 
 /**
- * Rejects a write that would cost too much to apply, and reserves memory for its rows. Returns undefined if it can be
+ * Rejects a write that would return too much, and reserves memory for its rows. Returns undefined if it can be
  * proposed at once.
  *
  * @throws ConcordError `CONCORD_REQUEST_TOO_LARGE`, `CONCORD_CANCELLED`
@@ -113,10 +113,8 @@ export function admitWrite(host: Host, command: Command, options: MemoryOptions)
       return reserveForWrite(memory, machine.costs.ofLeaseKeys(command.id));
     if (!isOperation(command) || !needsEstimate(command)) return undefined;
     const reserve = (cost: WriteCost): Promise<void> | undefined => {
-      const { max } = machine.costs;
-      const bytesMax = Math.min(max.replyBytes, memory.bytesMax);
+      const bytesMax = Math.min(machine.costs.replyBytesMax, memory.bytesMax);
       if (cost.replyBytes > bytesMax) throw responseTooLarge(bytesMax);
-      if (cost.visits > max.visits) throw tooManyVisits(max.visits);
       return reserveForWrite(memory, cost);
     };
     const cost = finish(scheduler, machine.costs.estimate(command), options, (result) => result);
@@ -164,15 +162,6 @@ function isOperation(command: Command): command is Command & Operation {
 }
 
 function responseTooLarge(bytesMax: number): ConcordError {
-  return tooLarge(`The response would exceed ${bytesMax} bytes; read fewer keys at a time`);
-}
-
-function tooManyVisits(visitsMax: number): ConcordError {
-  return tooLarge(
-    `The transaction's compares and deletes cover more than ${visitsMax} keys in total; use fewer or narrower ranges`,
-  );
-}
-
-function tooLarge(message: string): ConcordError {
+  const message = `The response would exceed ${bytesMax} bytes; read fewer keys at a time`;
   return new ConcordError("CONCORD_REQUEST_TOO_LARGE", message, { details: { isExplained: true } });
 }

@@ -71,7 +71,7 @@ const CASES: Readonly<Record<string, Case>> = {
     sender(api, url, withWrite(nested(api === "REST" ? [118] : [2], () => list("small/")))),
   "a write with 30 sorts": (api, url) =>
     sender(api, url, withWrite(nested([30], () => list("small/", { sortTarget: "value", limit: 1 })))),
-  "a write with most compares": (api, url) => sender(api, url, withCompares("small/", 56)),
+  "a write with most compares": (api, url) => sender(api, url, withCompares("small/", 127)),
   "100 reads of 1.4 MB at once": (api, url) => sender(api, url, txn([get("large")]), 100),
   "100 gzip messages of 2 MB": (api, url) => {
     const unknownFields = Buffer.alloc(2_000_000, Buffer.of(0x78, 0));

@@ -19,7 +19,7 @@ import {
 import { codecOf } from "../../node/api/etcd/wire.ts";
 import { decodeMessage } from "../../node/api/gateway/decode.ts";
 import { JsonSplitter, utf8Text } from "../../node/api/gateway/json-splitter.ts";
-import { parseJson } from "../../node/api/gateway/json.ts";
+import { allSteps, parseJson } from "../../node/api/gateway/json.ts";
 import { GATEWAY_PATHS, gatewayRoute } from "../../node/api/gateway/routes.ts";
 import { Connection } from "../../node/api/http2/connection.ts";
 import { FLAG, FRAME, PREFACE } from "../../node/api/http2/frames.ts";
@@ -217,7 +217,7 @@ export const API_TARGETS: readonly FuzzTarget[] = [
       const whole = rejecting(() => utf8Text(Buffer.from(input.subarray(1))));
       for (const text of [...(texts ?? []), ...(whole === undefined ? [] : [whole])]) {
         const json = rejecting(() => parseJson(text));
-        const message = json === undefined ? undefined : rejecting(() => decodeMessage(route.request, json));
+        const message = json === undefined ? undefined : rejecting(() => allSteps(decodeMessage(route.request, json)));
         if (message === undefined) continue;
         // The gateway re-encodes the message for the handler that gRPC also uses.
         const bytes = route.serialize(message);

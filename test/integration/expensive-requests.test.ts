@@ -81,13 +81,16 @@ describe("a member", () => {
       expect(await outcomeOf(nested([60, 60], () => get("large")))).toMatch(/would exceed \d+ bytes; read fewer/);
     });
 
-    test("rejects a write that returns or scans too many keys, and changes nothing", async () => {
+    test("applies a write that compares a prefix thousands of times", async () => {
+      const compares = txn(times(50, () => ({ ...withCompares("small/", 60), success: [] })));
+      expect(await outcomeOf(withWrite(compares))).toBe("ok");
+    });
+
+    test("rejects a write that returns too many keys, and changes nothing", async () => {
       const before = await revision();
       const rereads = txn([put("new", randomBytes(100_000)), nested([40, 40], () => get("new"))]);
-      const compares = txn(times(50, () => ({ ...withCompares("small/", 60), success: [] })));
       expect(await outcomeOf(withWrite(nested([60, 60], () => get("large"))))).toMatch(/would exceed/);
       expect(await outcomeOf(rereads)).toMatch(/would exceed/);
-      expect(await outcomeOf(withWrite(compares))).toMatch(/cover more than \d+ keys in total/);
       expect(await revision()).toBe(before);
     });
 
@@ -131,6 +134,14 @@ describe("a member", () => {
     const unknownFields = Buffer.alloc(600_000, Buffer.of(0x78, 0));
     for (const path of ["/etcdserverpb.KV/Range", "/etcdserverpb.Watch/Watch"])
       expect((await sendGrpc(url, path, unknownFields, { gzip: true })).outcome).toMatch(/more than 262144 fields/);
+  });
+
+  test("reads a long message of a gateway stream in slices, and keeps the order of its messages", async () => {
+    const long = (id: string): string => JSON.stringify({ ID: id, unknown: times(20_000, () => 0) });
+    const send = async (body: string): Promise<string> =>
+      (await fetch(`${url}/v3/lease/keepalive`, { method: "POST", body })).text();
+    expect((await send(`${long("71")}{"ID":"72"}${long("73")}`)).match(/(?<="ID":")\d+/g)).toEqual(["71", "72", "73"]);
+    expect(await send(long("x"))).toContain("expected a 64-bit integer");
   });
 
   test("keeps the order of a session's writes when an earlier one must be estimated first", async () => {

@@ -21,7 +21,6 @@ import {
 } from "../../node/contract/load-limits.ts";
 import { TXN_PARTS_MAX } from "../../node/contract/wire/operations.ts";
 import { REPEATED_BYTES_MAX, ROW_BYTES } from "../../node/machine/reply-meter.ts";
-import { REPEATED_VISITS_MAX, STORE_PASSES_MAX } from "../../node/machine/write-cost.ts";
 import { STALL_MS } from "../../node/service/load/slow-readers.ts";
 import { ACCESS_LIMITS } from "../../node/machine/access/shape.ts";
 import { LIMIT_CEILINGS } from "../../node/machine/limits.ts";
@@ -138,13 +137,6 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
           "Rejected with `CONCORD_REQUEST_TOO_LARGE`. List items and nested fields count, so a put has about four. " +
           "On etcd's API the limit is at least 24 times `--max-txn-ops`. " +
           `In a session, a transaction has at most ${TXN_PARTS_MAX} operations. Over REST, one JSON object has at most ${OBJECT_FIELDS_MAX} fields.`,
-        metrics: [REQUESTS],
-      },
-      {
-        what: "Total keys scanned by the compares and deletes of one write",
-        bound: `${REPEATED_VISITS_MAX} more than ${STORE_PASSES_MAX} times the keys in the store`,
-        beyond:
-          "Rejected with `CONCORD_REQUEST_TOO_LARGE`, because all later writes would wait. Its reads do not count.",
         metrics: [REQUESTS],
       },
       {

@@ -2,14 +2,14 @@ import { describe, expect, test } from "vitest";
 import { ConcordError } from "../../../common/errors.ts";
 import { decodeMessage } from "./decode.ts";
 import { encodeMessage } from "./encode.ts";
-import { JSON_NESTING_MAX, parseJson } from "./json.ts";
+import { allSteps, JSON_NESTING_MAX, parseJson, parseJsonInSteps, STEP_VALUES } from "./json.ts";
 import { GATEWAY_PATHS, gatewayRoute } from "./routes.ts";
 import { schemaOf } from "./schema.ts";
 import { types } from "../etcd/definition.ts";
 
 const messageSchema = (name: string) => schemaOf(types().lookupType(name));
 const read = (message: string, json: string): unknown =>
-  decodeMessage(messageSchema(`etcdserverpb.${message}`), parseJson(json));
+  allSteps(decodeMessage(messageSchema(`etcdserverpb.${message}`), parseJson(json)));
 const write = (message: string, value: object): string =>
   Buffer.concat(encodeMessage(messageSchema(`etcdserverpb.${message}`), value)).toString();
 
@@ -239,9 +239,15 @@ test("decoded requests serialize to the gRPC bytes, for every method", () => {
   expect(GATEWAY_PATHS).toHaveLength(51);
   for (const path of GATEWAY_PATHS) {
     const { request, serialize } = gatewayRoute(path)!;
-    expect(serialize(decodeMessage(request, parseJson("{}")))).toHaveLength(0);
+    expect(serialize(allSteps(decodeMessage(request, parseJson("{}"))))).toHaveLength(0);
   }
   const { request, serialize } = gatewayRoute("/v3/lease/grant")!;
-  const bytes = serialize(decodeMessage(request, parseJson('{"ID":"-1","TTL":"300"}')));
+  const bytes = serialize(allSteps(decodeMessage(request, parseJson('{"ID":"-1","TTL":"300"}'))));
   expect(bytes.toString("hex")).toBe("08ac0210ffffffffffffffffff01");
+});
+
+test("a large request is parsed and decoded in many steps", () => {
+  const text = JSON.stringify({ success: Array<object>(5 * STEP_VALUES).fill({ request_put: {} }) });
+  expect([...parseJsonInSteps(text)]).toHaveLength(10);
+  expect([...decodeMessage(messageSchema("etcdserverpb.TxnRequest"), parseJson(text))]).toHaveLength(10);
 });

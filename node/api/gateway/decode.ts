@@ -1,6 +1,6 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import { noWhereInEtcd } from "../http/query/where.ts";
-import { JsonNumber, JsonObject, format, type JsonValue } from "./json.ts";
+import { JsonNumber, JsonObject, format, STEP_VALUES, type JsonValue } from "./json.ts";
 import type { Field, FieldType, MessageSchema } from "./schema.ts";
 
 /** A message as protobufjs serialises it: only the fields that were given. */
@@ -9,40 +9,60 @@ type Message = Record<string, unknown>;
 /**
  * Decodes a message from JSON as etcd 3.7 does: fields by their name in rpc.proto or in camel case, 64-bit numbers as
  * numbers or strings, bytes as base64 in either alphabet, enums by name or number. Null means absent. Unknown fields
- * and enum names are ignored, except `where`.
+ * and enum names are ignored, except `where`. It yields every few milliseconds.
  *
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` that names the field.
  */
-export function decodeMessage(schema: MessageSchema, value: JsonValue, path = ""): Message {
-  if (!(value instanceof JsonObject)) throw rejected(path === "" ? "The body" : path, "an object", value);
-  const message: Message = {};
-  const given = new Set<Field>();
-  readMembers(schema, value, path, { message, given });
-  return message;
+export function decodeMessage(schema: MessageSchema, value: JsonValue): Steps<Message> {
+  return readMessage(schema, value, "", { values: 0 });
+}
+
+type Steps<T> = Generator<undefined, T, undefined>;
+
+/** Counts the values that have been read. */
+interface Progress {
+  values: number;
 }
 
 interface Reading {
   readonly message: Message;
-  readonly given: Set<Field>;
+  readonly given: Field[];
+  readonly progress: Progress;
 }
 
-function readMembers(schema: MessageSchema, object: JsonObject, path: string, reading: Reading): void {
-  const { message, given } = reading;
+function readMessage(schema: MessageSchema, value: JsonValue, path: string, progress: Progress): Steps<Message> {
+  if (!(value instanceof JsonObject)) throw rejected(path === "" ? "The body" : path, "an object", value);
+  return readMembers(schema, value, path, { message: {}, given: [], progress });
+}
+
+function* readMembers(schema: MessageSchema, object: JsonObject, path: string, reading: Reading): Steps<Message> {
+  const { message, given, progress } = reading;
   for (const [name, value] of object.members) {
+    if (endsStep(progress)) yield;
     const at = path === "" ? name : `${path}.${name}`;
     const field = schema.byName.get(name);
     if (field === undefined) {
       if (name === "where" && value !== null) throw noWhereInEtcd();
-      if (name === schema.wrapper && value instanceof JsonObject) readMembers(schema, value, at, reading);
+      if (name === schema.wrapper && value instanceof JsonObject) yield* readMembers(schema, value, at, reading);
       continue;
     }
-    if (given.has(field)) throw invalidArgument(`${at} is specified more than once`);
-    given.add(field);
+    if (given.includes(field)) throw invalidArgument(`${at} is specified more than once`);
+    given.push(field);
     if (value === null) continue;
-    if (field.inOneof) rejectSecond(schema, message, at);
-    const read = field.repeated ? readItems(field.type, value, at) : readValue(field.type, value, at);
+    if (field.inOneof && given.length > 1) rejectSecond(schema, message, at);
+    const { type } = field;
+    let read: unknown;
+    if (field.repeated) read = yield* readItems(type, value, at, progress);
+    else if (type.kind === "message") read = yield* readMessage(type.schema(), value, at, progress);
+    else read = readScalar(type, value, at);
     if (read !== undefined) message[field.name] = read;
   }
+  return message;
+}
+
+function endsStep(progress: Progress): boolean {
+  progress.values += 1;
+  return progress.values % STEP_VALUES === 0;
 }
 
 /** Only one field of a oneof may be set. */
@@ -51,18 +71,22 @@ function rejectSecond(schema: MessageSchema, message: Message, at: string): void
   if (first !== undefined) throw invalidArgument(`${at} and ${first.name} are mutually exclusive`);
 }
 
-function readItems(type: FieldType, value: JsonValue, path: string): unknown[] {
+function* readItems(type: FieldType, value: JsonValue, path: string, progress: Progress): Steps<unknown[]> {
   if (!Array.isArray(value)) throw rejected(path, "an array", value);
-  return (value as readonly JsonValue[])
-    .map((item, index) => readValue(type, item, `${path}[${index}]`))
-    .filter((item) => item !== undefined);
+  const items: unknown[] = [];
+  for (const [index, item] of (value as readonly JsonValue[]).entries()) {
+    if (endsStep(progress)) yield;
+    const at = `${path}[${index}]`;
+    const read =
+      type.kind === "message" ? yield* readMessage(type.schema(), item, at, progress) : readScalar(type, item, at);
+    if (read !== undefined) items.push(read);
+  }
+  return items;
 }
 
 /** @returns Undefined for an unknown enum name. */
-function readValue(type: FieldType, value: JsonValue, path: string): unknown {
+function readScalar(type: Exclude<FieldType, { kind: "message" }>, value: JsonValue, path: string): unknown {
   switch (type.kind) {
-    case "message":
-      return decodeMessage(type.schema(), value, path);
     case "bytes":
       return readBytes(value, path);
     case "string":

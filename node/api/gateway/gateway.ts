@@ -17,7 +17,7 @@ import { UNSCREENED_BYTES_MAX } from "../screening.ts";
 import { RESPONSE_HEADERS, errorBody, httpStatus } from "./response.ts";
 import { decodeMessage } from "./decode.ts";
 import { piecesOf, fullMessage } from "./encode.ts";
-import { type JsonValue, parseJson } from "./json.ts";
+import { allSteps, parseJsonInSteps, STEP_VALUES } from "./json.ts";
 import { utf8Text } from "./json-splitter.ts";
 import { gatewayRoute, type GatewayRoute } from "./routes.ts";
 import { GatewayStream } from "./stream.ts";
@@ -33,6 +33,8 @@ export interface GatewayOptions {
 
 /** JSON is larger than protobuf: base64 adds a third, and field names add more. */
 const JSON_EXPANSION = 2;
+/** JSON up to this length has at most one step's worth of values. */
+const UNSLICED_LENGTH_MAX = 2 * STEP_VALUES;
 /** The client is no longer waiting for the response. */
 const CANCELLED: GrpcStatus = { code: STATUS.cancelled, details: "" };
 const METADATA_PREFIX = "grpc-metadata-";
@@ -96,11 +98,8 @@ export class Gateway {
     if (body.length > UNSCREENED_BYTES_MAX) await method.screen?.(info);
     const admitted = admitJson(body, info.load);
     if (admitted !== undefined) await admitted;
-    const text = utf8Text(body);
-    const request =
-      admitted === undefined
-        ? this.#read(route, method.codec, text)
-        : await this.#readInStages(route, method.codec, text, info.load);
+    const steps = this.#read(route, method.codec, utf8Text(body));
+    const request = admitted === undefined ? allSteps(steps) : await info.load.inSlices(steps);
     // Converting a large request takes as long as handling it, so yield between the two.
     if (admitted !== undefined) await info.load.turn();
     const response = await beforeDeadline(() => method.handle(request, info), info.deadlineAt);
@@ -121,7 +120,11 @@ export class Gateway {
         open: method.open,
         read: (text) => {
           if (text.length > UNSCREENED_BYTES_MAX) method.screen?.(info);
-          return this.#read(route, method.codec, text);
+          const steps = this.#read(route, method.codec, text);
+          if (text.length <= UNSLICED_LENGTH_MAX) return allSteps(steps);
+          return Promise.resolve(admitJson(Buffer.from(text), info.load))
+            .then(() => info.load.inSlices(steps))
+            .finally(() => info.load.releaseAdmission());
         },
         requestBytesMax: this.#jsonBytesMax,
         statusOf: (error) => this.#statusOf(error),
@@ -144,36 +147,20 @@ export class Gateway {
     return JSON_EXPANSION * this.#options.messageBytesMax();
   }
 
-  #read<Request>(route: GatewayRoute, codec: MethodCodec<Request, unknown>, text: string): Request {
-    return codec.decode(this.#serialize(route, decodeMessage(route.request, parseBody(text, codec))));
-  }
-
-  /** Like `#read`, but other clients are served between the stages of a request with many fields. */
-  async #readInStages<Request>(
+  /** Transcodes a request in steps. An empty body is an empty message. */
+  *#read<Request>(
     route: GatewayRoute,
     codec: MethodCodec<Request, unknown>,
     text: string,
-    load: CallInfo["load"],
-  ): Promise<Request> {
-    const json = parseBody(text, codec);
-    await load.nextStage();
-    const message = decodeMessage(route.request, json);
-    await load.nextStage();
-    const bytes = this.#serialize(route, message);
-    await load.nextStage();
-    return codec.decode(bytes);
-  }
-
-  #serialize(route: GatewayRoute, message: object): Buffer {
+  ): Generator<undefined, Request, undefined> {
+    const json = yield* parseJsonInSteps(text.trim() === "" ? "{}" : text, codec.fieldsMax?.());
+    const message = yield* decodeMessage(route.request, json);
+    if (text.length > UNSLICED_LENGTH_MAX) yield;
     const bytes = route.serialize(message);
     if (bytes.length > this.#options.messageBytesMax()) throw new ConcordError("CONCORD_REQUEST_TOO_LARGE");
-    return bytes;
+    if (text.length > UNSLICED_LENGTH_MAX) yield;
+    return codec.decode(bytes);
   }
-}
-
-/** An empty body is an empty message. */
-function parseBody(text: string, codec: MethodCodec<unknown, unknown>): JsonValue {
-  return parseJson(text.trim() === "" ? "{}" : text, codec.fieldsMax?.());
 }
 
 /** Sends an error response, or aborts the response if it has already begun. */

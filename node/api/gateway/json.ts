@@ -34,10 +34,20 @@ export const JSON_NESTING_MAX = 128;
  *   `CONCORD_REQUEST_TOO_LARGE` for one with more than `valuesMax` values
  */
 export function parseJson(text: string, valuesMax = FIELDS_LEAST): JsonValue {
-  const reader = new Reader(text, valuesMax);
-  const value = reader.value(0);
-  reader.end();
-  return value;
+  return allSteps(parseJsonInSteps(text, valuesMax));
+}
+
+/** Like `parseJson`, but yields every few milliseconds. */
+export function parseJsonInSteps(text: string, valuesMax = FIELDS_LEAST): Generator<undefined, JsonValue, undefined> {
+  return new Reader(text).document(valuesMax);
+}
+
+/** Runs work that could yield to its end. */
+export function allSteps<T>(steps: Generator<undefined, T, undefined>): T {
+  for (;;) {
+    const step = steps.next();
+    if (step.done === true) return step.value;
+  }
 }
 
 /** Formats a value for an error message. */
@@ -48,6 +58,8 @@ export function format(value: JsonValue): string {
   return value instanceof JsonObject ? "an object" : "an array";
 }
 
+/** Reading this many values takes a few milliseconds. */
+export const STEP_VALUES = 8192;
 const SPACE = 0x20;
 const WHITE_SPACE = /[ \t\n\r]*/y;
 const NUMBER = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?/y;
@@ -55,67 +67,93 @@ const NUMBER = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?/y;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const LITERAL = /true|false|null/y;
 
+/** A short string of printable ASCII characters without escapes needs no decoding. */
+const PLAIN_STRING = /"[ !#-[\]-~]{0,64}"/y;
+
+/** An object or array whose end has not been read yet. */
+interface Open {
+  /** The position of its first member or item in the reader's list of them. */
+  readonly from: number;
+  /** The name of the member that is being read. An array has none. */
+  name: string | undefined;
+}
+
 class Reader {
   readonly #text: string;
-  readonly #valuesMax: number;
+  readonly #open: Open[] = [];
+  /** All open containers share these lists, so that each gets an array without spare capacity when it ends. */
+  readonly #members: [string, JsonValue][] = [];
+  readonly #items: JsonValue[] = [];
   #at = 0;
-  #values = 0;
 
-  constructor(text: string, valuesMax: number) {
+  constructor(text: string) {
     this.#text = text;
-    this.#valuesMax = valuesMax;
   }
 
-  value(depth: number): JsonValue {
-    this.#values += 1;
-    if (this.#values > this.#valuesMax) throw tooManyFields(this.#valuesMax);
-    this.#skipWhiteSpace();
-    switch (this.#text[this.#at]) {
-      case "{":
-        return this.#object(deeper(depth));
-      case "[":
-        return this.#array(deeper(depth));
-      case '"':
-        return this.#string();
-      default:
-        return this.#scalar();
-    }
-  }
-
-  /** Throws unless only white space remains. */
-  end(): void {
-    this.#skipWhiteSpace();
-    if (this.#at < this.#text.length) throw this.#unexpected("the end of the input");
-  }
-
-  #object(depth: number): JsonObject {
-    const members: [string, JsonValue][] = [];
-    this.#at += 1;
-    if (this.#takes("}")) return new JsonObject(members);
-    do {
+  *document(valuesMax: number): Generator<undefined, JsonValue, undefined> {
+    for (let values = 1; values <= valuesMax; values += 1) {
+      if (values % STEP_VALUES === 0) yield;
+      let value = this.#begin();
+      for (let parent = this.#open.at(-1); value !== undefined && parent !== undefined; parent = this.#open.at(-1))
+        value = this.#append(parent, value);
+      if (value === undefined) continue;
       this.#skipWhiteSpace();
-      if (this.#text[this.#at] !== '"') throw this.#unexpected("a quoted field name");
-      const name = this.#string();
-      if (!this.#takes(":")) throw this.#unexpected("a colon");
-      members.push([name, this.value(depth)]);
-    } while (this.#takes(","));
-    if (!this.#takes("}")) throw this.#unexpected("a comma or }");
-    return new JsonObject(members);
+      if (this.#at < this.#text.length) throw this.#unexpected("the end of the input");
+      return value;
+    }
+    throw tooManyFields(valuesMax);
   }
 
-  #array(depth: number): JsonArray {
-    const items: JsonValue[] = [];
+  /** Reads a value, or opens a container that is not empty and returns undefined. */
+  #begin(): JsonValue | undefined {
+    this.#skipWhiteSpace();
+    const first = this.#text[this.#at];
+    if (first === '"') return this.#string();
+    if (first !== "{" && first !== "[") return this.#scalar();
+    if (this.#open.length === JSON_NESTING_MAX)
+      throw invalidArgument(`The body is nested too deeply; the limit is ${JSON_NESTING_MAX} levels`);
     this.#at += 1;
-    if (this.#takes("]")) return items;
-    do items.push(this.value(depth));
-    while (this.#takes(","));
-    if (!this.#takes("]")) throw this.#unexpected("a comma or ]");
-    return items;
+    if (first === "[") {
+      if (this.#takes("]")) return [];
+      this.#open.push({ from: this.#items.length, name: undefined });
+    } else {
+      if (this.#takes("}")) return new JsonObject([]);
+      this.#open.push({ from: this.#members.length, name: this.#name() });
+    }
+    return undefined;
+  }
+
+  /** Adds a value to its container, and returns the container if it ends there. */
+  #append(parent: Open, value: JsonValue): JsonValue | undefined {
+    const { name, from } = parent;
+    if (name === undefined) this.#items.push(value);
+    else this.#members.push([name, value]);
+    if (this.#takes(",")) {
+      if (name !== undefined) parent.name = this.#name();
+      return undefined;
+    }
+    const closing = name === undefined ? "]" : "}";
+    if (!this.#takes(closing)) throw this.#unexpected(`a comma or ${closing}`);
+    this.#open.pop();
+    return name === undefined ? this.#items.splice(from) : new JsonObject(this.#members.splice(from));
+  }
+
+  #name(): string {
+    this.#skipWhiteSpace();
+    if (this.#text[this.#at] !== '"') throw this.#unexpected("a quoted field name");
+    const name = this.#string();
+    if (!this.#takes(":")) throw this.#unexpected("a colon");
+    return name;
   }
 
   /** Most input is long strings, so this only finds the closing quote and leaves the content to `JSON.parse`. */
   #string(): string {
     const from = this.#at;
+    PLAIN_STRING.lastIndex = from;
+    if (PLAIN_STRING.test(this.#text)) {
+      this.#at = PLAIN_STRING.lastIndex;
+      return this.#text.slice(from + 1, this.#at - 1);
+    }
     let to = from;
     do {
       to = this.#text.indexOf('"', to + 1);
@@ -176,9 +214,4 @@ class Reader {
       `The body is not valid JSON: unexpected ${what} at position ${this.#at}, expected ${expected}`,
     );
   }
-}
-
-function deeper(depth: number): number {
-  if (depth < JSON_NESTING_MAX) return depth + 1;
-  throw invalidArgument(`The body is nested too deeply; the limit is ${JSON_NESTING_MAX} levels`);
 }

@@ -1,5 +1,6 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import { TIMER_MS_MAX } from "../../../common/timing.ts";
+import type { Eventually } from "../../runtime/eventually.ts";
 import type { CallInfo, MessageStream, StreamListener, StreamMethod } from "../grpc/method.ts";
 import { DEADLINE_EXCEEDED, STATUS, type GrpcStatus } from "../grpc/status.ts";
 import type { Exchange } from "../http/exchange.ts";
@@ -12,8 +13,8 @@ import type { GatewayRoute } from "./routes.ts";
 export interface GatewayStreamOptions {
   readonly route: GatewayRoute;
   readonly open: StreamMethod["open"];
-  /** Decodes a request from JSON. */
-  readonly read: (text: string) => never;
+  /** Decodes a request from JSON. A long one takes several turns. */
+  readonly read: (text: string) => Eventually<object>;
   /** Maximum size of one request as JSON. */
   readonly requestBytesMax: number;
   /** Converts a thrown error to a status. */
@@ -202,9 +203,19 @@ export class GatewayStream implements MessageStream<object> {
   #receive(text: string): void {
     this.#requestCount += 1;
     this.load.handled();
-    this.#listener?.receive(this.#options.read(text));
+    const request = this.#options.read(text);
+    if (request instanceof Promise) {
+      const delivered = request.then((message) => this.#deliver(message));
+      void this.#yieldUntil(delivered.catch((error: unknown) => this.fail(this.#options.statusOf(error))));
+      return;
+    }
+    this.#deliver(request);
     const turn = this.load.afterMessage(text.length);
     if (turn !== undefined) void this.#yieldUntil(turn);
+  }
+
+  #deliver(request: object): void {
+    if (!this.#over) this.#listener?.receive(request as never);
   }
 
   async #yieldUntil(turn: Promise<void>): Promise<void> {

@@ -7,6 +7,8 @@ import type { HttpResponse } from "./messages.ts";
 
 /** Approximate length of each write. */
 const PIECE_LENGTH = 256 * 1024;
+/** Many small results take longer to serialize than their length suggests, so a write has at most this many texts. */
+const PIECE_TEXTS = 16_384;
 
 export function rowsJson(rows: readonly KeyValue[], keysOnly: boolean): Row[] {
   return rows.map((row) => later(() => rowJson(row, keysOnly)));
@@ -39,9 +41,11 @@ export async function sendPieces(
   const { response, load } = exchange;
   if (load.isResponseLarge) await load.turn();
   let text = "";
+  let count = 0;
   for (const piece of texts) {
     text += piece;
-    if (text.length < PIECE_LENGTH) continue;
+    count += 1;
+    if (text.length < PIECE_LENGTH && count % PIECE_TEXTS !== 0) continue;
     load.handled();
     if (!response.headersSent) exchange.begin(headers);
     // One long value makes a long text. As bytes it takes less memory while it waits for the client.
