@@ -379,8 +379,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "an event is set aside while its endpoint is down",
     file: "hub/delivery/queue/queue.ts",
-    find: "lane.failures > 0 && this.#lastSuccessMs > lane.failedMs",
-    replace: "lane.failures > 0",
+    find: "failures > 0 && this.#lastSuccessMs > failedMs",
+    replace: "failures > 0",
     foundBy: delivery("webhooks", "pauses and sets nothing aside"),
   },
 ];
