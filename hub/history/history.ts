@@ -15,6 +15,7 @@ import { type ConnectOptions, RemoteBackend } from "./client/remote.ts";
 import type * as schema from "./model/schema.ts";
 import { HistorySession, type SessionOptions } from "./client/session.ts";
 import { streamMessage } from "./client/stream.ts";
+import { readTranscript, recordMessages, type TranscriptEntry, type TranscriptOptions } from "./client/transcript.ts";
 import { measuredStream, observed } from "./model/telemetry.ts";
 import type { ImportOptions, ImportReport } from "./transfer/import.ts";
 
@@ -118,6 +119,19 @@ export class History implements AsyncDisposable {
     chunks: AsyncIterable<string> | Iterable<string>,
   ): Promise<schema.Message> {
     return this.#run("stream", (backend) => streamMessage(backend, person, message, chunks));
+  }
+
+  /**
+   * Like `append`, for what models and tools produce. It takes any number of messages, repairs text that was cut inside
+   * a character, and moves `text` and `content` into an attachment if they do not fit. `transcript` returns them whole.
+   */
+  record(person: string, messages: readonly schema.NewMessage[]): Promise<schema.Message[]> {
+    return this.#run("append", (backend) => recordMessages(backend, person, messages));
+  }
+
+  /** Returns the newest whole turns, oldest first, with the role and the text that a model should see. */
+  transcript(person: string, options?: TranscriptOptions): Promise<TranscriptEntry[]> {
+    return this.#run("list", (backend) => readTranscript(backend, person, options));
   }
 
   /** Returns a message by its id, or undefined if it is unknown or deleted. */

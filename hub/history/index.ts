@@ -34,5 +34,6 @@ export type {
   SqlResult,
 } from "./model/schema.ts";
 export type { HistorySession, SessionOptions } from "./client/session.ts";
+export type { TranscriptEntry, TranscriptOptions } from "./client/transcript.ts";
 export { type OperationEvent, OPERATIONS } from "./model/telemetry.ts";
 export type { ImportOptions, ImportReport } from "./transfer/import.ts";

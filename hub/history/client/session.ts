@@ -1,19 +1,20 @@
+import { getCallSites } from "node:util";
 import type { Backend } from "../model/backend.ts";
 import { checkedName } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
-import type { Message, NewMessage } from "../model/schema.ts";
-
-/** `text` repeats a part of the item. For a large item it is shortened, so that both fit into one message. */
-const LARGE_ITEM_BYTES = LIMITS.messageBytes / 3;
-const PREVIEW_LENGTH = 500;
+import type { NewMessage } from "../model/schema.ts";
+import { entryOf, recordMessages, shortened, type TranscriptEntry } from "./transcript.ts";
 
 export interface SessionOptions {
-  /**
-   * Makes `clearSession` start the session anew without deleting a message. `OpenAIResponsesCompactionSession` needs
-   * this, because it clears its underlying session for each compaction. @default false
-   */
+  /** Makes `clearSession` start the session anew without deleting a message. @default false */
   readonly keepMessages?: boolean | undefined;
 }
+
+/**
+ * The methods in which `OpenAIResponsesCompactionSession` clears its underlying session in order to refill it. Nothing
+ * but the caller tells that from an application that wants the conversation deleted.
+ */
+const COMPACTING = /^(replace|restore)UnderlyingSessionItems$/;
 
 /** A message with this in its `content` is the oldest one of the session. Earlier ones stay in the conversation. */
 const START = { startsSession: true } as const;
@@ -27,6 +28,8 @@ export class HistorySession {
   readonly #person: string;
   readonly #conversation: string;
   readonly #keepsMessages: boolean;
+  /** The results of functions whose call is no longer in the conversation. */
+  readonly #orphans = new WeakSet<object>();
 
   /** @internal Use `history.session`. */
   constructor(backend: Backend, person: string, conversation: string, options?: SessionOptions) {
@@ -48,14 +51,28 @@ export class HistorySession {
   async getItems<Item = unknown>(limit = Infinity): Promise<Item[]> {
     if (limit <= 0) return [];
     const items: Item[] = [];
-    for await (const { message, item } of this.#newestFirst(limit)) {
+    const withoutCall = new Map<unknown, object>();
+    for await (const { role, item } of this.#newestFirst(limit)) {
       items.push(item as Item);
-      if (items.length >= limit && message.role === "user") break;
+      const { type, callId } = Object(item) as Record<string, unknown>;
+      if (type === "function_call_result") withoutCall.set(callId, item as object);
+      if (type === "function_call") withoutCall.delete(callId);
+      // A message from a channel can arrive between a call and its result.
+      const isWhole = withoutCall.size === 0 || items.length >= limit + LIMITS.pageItems;
+      if (items.length >= limit && role === "user" && isWhole) break;
     }
+    for (const item of withoutCall.values()) this.#orphans.add(item);
     return items.reverse();
   }
 
-  /** Adds the items in order, in as many batches as the limits require. */
+  /** Turns a result whose call was deleted into a plain message, because a model would reject the whole request. */
+  prepareHistoryItemForModelInput<Item extends object>(item: Item): Item {
+    if (!this.#orphans.has(item)) return item;
+    const { name, output } = item as Record<string, unknown>;
+    return assistantItem(`[result of ${String(name)}: ${textOf(output)}]`, "completed") as Item;
+  }
+
+  /** Adds the items in order. One that does not fit into a message is stored as its attachment. */
   async addItems(items: readonly object[]): Promise<void> {
     await this.#append(items.map((item) => toMessage(item)));
   }
@@ -66,19 +83,8 @@ export class HistorySession {
   }
 
   async #append(messages: readonly NewMessage[]): Promise<void> {
-    let batch: NewMessage[] = [];
-    let batchBytes = 0;
-    for (const each of messages) {
-      const message = { conversation: this.#conversation, ...each };
-      const bytes = jsonBytes(message);
-      if (batch.length === LIMITS.batchMessages || (batch.length > 0 && batchBytes + bytes > LIMITS.requestBytes / 2)) {
-        await this.#backend.append(this.#person, batch);
-        [batch, batchBytes] = [[], 0];
-      }
-      batch.push(message);
-      batchBytes += bytes;
-    }
-    if (batch.length > 0) await this.#backend.append(this.#person, batch);
+    const complete = messages.map((each) => ({ conversation: this.#conversation, ...each }));
+    await recordMessages(this.#backend, this.#person, complete);
   }
 
   /** Deletes the newest item and returns it. */
@@ -90,28 +96,28 @@ export class HistorySession {
     return undefined;
   }
 
-  /** Deletes the conversation, unless the session has the option `keepMessages`. */
+  /** Deletes the conversation, unless the session has the option `keepMessages` or the SDK is compacting it. */
   async clearSession(): Promise<void> {
-    if (this.#keepsMessages) await this.#append([{ role: "system", content: START }]);
+    const isCompacting = getCallSites().some(({ functionName }) => COMPACTING.test(functionName));
+    if (this.#keepsMessages || isCompacting) await this.#append([{ role: "system", content: START }]);
     else await this.#backend.deleteConversation(this.#person, this.#conversation);
   }
 
-  async *#newestFirst(expected: number): AsyncGenerator<{ message: Message; item: unknown }> {
+  async *#newestFirst(expected: number): AsyncGenerator<TranscriptEntry & { item: unknown }> {
     const options = { conversation: this.#conversation, limit: Math.min(expected, LIMITS.pageItems), wholeTurns: true };
     let cursor: string | undefined;
     do {
       const page = await this.#backend.list(this.#person, { ...options, cursor });
       for (const message of page.items) {
-        const item = toItem(message);
-        if (item !== undefined) yield { message, item };
-        if ((message.content as Partial<typeof START> | null | undefined)?.startsSession === true) return;
+        const entry = await entryOf(this.#backend, this.#person, message);
+        const item = toItem(entry);
+        if (item !== undefined) yield { ...entry, item };
+        if ((entry.content as Partial<typeof START> | null | undefined)?.startsSession === true) return;
       }
       cursor = page.cursor;
     } while (cursor !== undefined);
   }
 }
-
-const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
 
 /**
  * Converts an item of the SDK to a message. The item's `id` is not used as the message's id, because providers repeat
@@ -121,8 +127,7 @@ function toMessage(item: object, isStart = false): NewMessage {
   const { type, role, content, output, name, arguments: input } = item as Record<string, unknown>;
   const isResult = /_(result|output)$/.test(String(type));
   const isCall = typeof name === "string" && typeof input === "string";
-  let text = isCall ? `${name}(${input})` : textOf(isResult ? output : content);
-  if (jsonBytes(item) > LARGE_ITEM_BYTES) text = text.slice(0, PREVIEW_LENGTH).replace(/[\ud800-\udbff]$/, "");
+  const text = shortened(isCall ? `${name}(${input})` : textOf(isResult ? output : content));
   return {
     role: typeof role === "string" ? role : isResult ? "tool" : type === "reasoning" ? type : "assistant",
     ...(text === "" ? {} : { text }),
@@ -141,10 +146,13 @@ function textOf(value: unknown): string {
  * Converts a message to an item of the SDK. One that no session wrote is converted by its text. A tool result of
  * another framework has no call here, so it is skipped.
  */
-function toItem({ content, role, status, text = typeof content === "string" ? content : undefined }: Message): unknown {
+function toItem({ role, text, content, message: { status } }: TranscriptEntry): unknown {
   if (typeof content === "object" && content !== null && "agentItem" in content) return content.agentItem;
-  if (text === undefined || role === "tool") return undefined;
-  if (role !== "assistant") return { type: "message", role: role === "system" ? role : "user", content: text };
-  const itemStatus = status === "complete" ? "completed" : "incomplete";
-  return { type: "message", role, status: itemStatus, content: [{ type: "output_text", text }] };
+  if (text === "" || role === "tool") return undefined;
+  if (role !== "assistant") return { type: "message", role, content: text };
+  return assistantItem(text, ["open", "interrupted", "failed"].includes(status) ? "incomplete" : "completed");
+}
+
+function assistantItem(text: string, status: "completed" | "incomplete"): object {
+  return { type: "message", role: "assistant", status, content: [{ type: "output_text", text }] };
 }

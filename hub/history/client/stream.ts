@@ -30,6 +30,7 @@ export async function streamMessage(
     try {
       for (let delta = sendable(); delta !== ""; delta = sendable()) {
         state.text = state.text.slice(delta.length);
+        delta = delta.toWellFormed();
         await backend.update(person, id, { delta, offset: state.offset }, { isMinimal: true });
         state.offset += Buffer.byteLength(delta);
       }
@@ -48,7 +49,8 @@ export async function streamMessage(
     }
     await writing;
     if (state.failure !== undefined) throw state.failure;
-    if (state.text !== "") throw invalidArgument("The text ends in half a surrogate pair");
+    // The source was cut in the middle of a character.
+    if (state.text !== "") await backend.update(person, id, { delta: "\ufffd", offset: state.offset });
     return await backend.update(person, id, { status: "complete" });
   } catch (error) {
     await writing;

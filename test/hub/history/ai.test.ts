@@ -21,7 +21,7 @@ import { tool as vercelTool } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { History, type Message } from "../../../hub/history/index.ts";
+import { History, type Message, type NewMessage } from "../../../hub/history/index.ts";
 import { fencedExamples } from "../../repository/documents.ts";
 
 // The real frameworks with fake models. Neither framework may export traces.
@@ -52,6 +52,25 @@ afterAll(() => history.close());
 
 const transcript = async () =>
   (await history.list("ann")).items.reverse().map(({ role, text }) => `${role ?? ""}: ${text ?? ""}`);
+
+const SCREENSHOT = `data:image/png;base64,${Buffer.alloc(4_000_000, 7).toString("base64")}`;
+
+/** Adds what a framework finds in a conversation that it shares, and returns what a model should see of it. */
+async function addForeignMessages(): Promise<string[]> {
+  const file = await history.upload("ann", Buffer.from("paid"), { name: "receipt.pdf" });
+  const messages: NewMessage[] = [
+    { role: "tool", text: "a result whose call is missing" },
+    { text: "Hello", content: { type: "human" } },
+    { role: "user", files: [file] },
+    { role: "assistant", text: "Bob here", content: [{ type: "text", text: "Bob here" }] },
+    { role: "user", text: "deleted", id: "gone" },
+    { role: "assistant", content: null, status: "interrupted" },
+    { metadata: { joined: true } },
+  ];
+  await history.append("ann", messages.map((each) => ({ conversation: "support", ...each })));
+  await history.delete("ann", "gone");
+  return ["Hello", "[file: receipt.pdf]", "Bob here"];
+}
 
 const CITY = z.object({ city: z.string() });
 const forecast = ({ city }: { city: string }) => `Snow in ${city}`;
@@ -155,10 +174,43 @@ describe("OpenAI's Agents SDK", () => {
     const items = [...large, ...Array.from({ length: 1100 }, (_, at) => user(String(at)))];
     await session.addItems(items);
     expect(await session.getItems()).toEqual(items);
-    await expect(session.addItems([user("small"), user("x".repeat(300_000))])).rejects.toMatchObject({
-      code: "CONCORD_REQUEST_TOO_LARGE",
-    });
-    expect(await session.getItems(1)).toEqual([user("1099")]);
+  });
+
+  const call = { type: "function_call", callId: "c1", name: "look", arguments: "{}" } as const;
+  const result = (output: unknown) => ({ type: "function_call_result", callId: "c1", name: "look", output });
+
+  test.each([
+    ["a screenshot", [{ type: "input_image", image: SCREENSHOT }], undefined],
+    ["a long text", "é".repeat(300_000), undefined],
+    ["deep nesting", JSON.parse("[".repeat(100) + "]".repeat(100)) as unknown, undefined],
+    ["half of an emoji", "\ude00a\\ud83d😀\ud83d", "\ufffda\\ud83d😀\ufffd"],
+    ["half of an emoji in a key", { "\ud83d": 1 }, { "\ufffd": 1 }],
+    ["bytes and big numbers", [Buffer.from("a"), new Uint8Array([98]).buffer, 1n, NaN], ["YQ==", "Yg==", "1", null]],
+  ])("keeps a turn whose tool returns %s", async (_, output, stored) => {
+    const session = history.session("ann", "trip");
+    await session.addItems([user("Look"), call, result(output), user("Thanks")]);
+    expect(await session.getItems()).toEqual([user("Look"), call, result(stored ?? output), user("Thanks")]);
+  });
+
+  test("the attachment of a large item is deleted with it, and its loss leaves the session readable", async () => {
+    const session = history.session("ann", "trip");
+    const long = user("x".repeat(300_000));
+    await session.addItems([long, long]);
+    const [second, first] = (await history.list("ann")).items.map(({ files }) => files![0]!.id!);
+    expect(await session.popItem()).toEqual(long);
+    await expect(history.download("ann", second!)).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+    await history.deleteFile("ann", first!);
+    expect(await session.getItems()).toMatchObject([user("x".repeat(500))]);
+  });
+
+  test("a model never gets a result without its call", async () => {
+    const session = history.session("ann", "trip");
+    await session.addItems([user("Look"), call, user("Hello?"), result("Snow")]);
+    expect(await session.getItems(1)).toHaveLength(4);
+    await history.delete("ann", (await history.list("ann")).items[2]!.id);
+    const model = new ScriptedModel([[assistantMessage("Yes.")]]);
+    await run(agentOf(model), "Well?", { session });
+    expect(model.lastCall?.request.input[2]).toMatchObject({ content: [{ text: "[result of look: Snow]" }] });
   });
 });
 
@@ -202,6 +254,38 @@ describe("Vercel's AI SDK", () => {
       { role: "assistant", content: [{ text: "It snows." }] },
       { role: "user", content: [{ text: "Where?" }] },
     ]);
+  });
+
+  const CALL: Part = { type: "tool-call", toolCallId: "call_0", toolName: "weather", input: '{"city":"Oslo"}' };
+
+  test.each([
+    ["a screenshot", SCREENSHOT],
+    ["half of an emoji", "Snow \ud83c"],
+  ])("keeps a response whose tool returns %s, and separates the text around the call", async (_, output) => {
+    const looking = { weather: vercelTool({ inputSchema: CITY, execute: () => output }) };
+    const model = modelOf(
+      [START, delta("One \udc00moment."), END[0]!, CALL, finish("tool-calls")],
+      [START, delta("It snows \ud83c"), ...END],
+      [START, delta("Oslo."), ...END],
+    );
+    for (const question of ["Weather?", "Where?"]) await respond(history, model, looking, "ann", question);
+    expect((await transcript()).slice(1, 3)).toEqual([
+      "assistant: One \ufffdmoment.\n\nIt snows \ufffd",
+      "user: Where?",
+    ]);
+    expect(model.doStreamCalls.at(-1)?.prompt[2]).toMatchObject({
+      content: [{ output: { value: output.toWellFormed() } }],
+    });
+  });
+
+  test("continues a conversation with foreign messages and a call that has no result", async () => {
+    const texts = await addForeignMessages();
+    const model = modelOf([START, delta("Wait."), END[0]!, CALL, finish("tool-calls")], [START, delta("No."), ...END]);
+    for (const question of ["Weather?", "Well?"])
+      await respond(history, model, { weather: { inputSchema: CITY } }, "ann", question);
+    expect(model.doStreamCalls.at(-1)?.prompt).toMatchObject(
+      [...texts, "Weather?", "Wait.", "Well?"].map((text) => ({ content: [{ text }] })),
+    );
   });
 
   test("a page that reloads in the middle of a response receives the text so far, then the rest", async () => {
@@ -279,5 +363,21 @@ describe("LangChain", () => {
     ]);
     expect(seen[2]).toBeInstanceOf(ToolMessage);
     expect((await transcript()).slice(1, 4)).toEqual(["assistant: ", "tool: Snow in Oslo", "assistant: It snows."]);
+  });
+
+  test("loads foreign messages and large results, and leaves out calls and results that lack their partner", async () => {
+    type Use<Result> = (...args: unknown[]) => Promise<Result>;
+    const { load, save } = await example<{ load: Use<BaseMessage[]>; save: Use<void> }>("@langchain/core");
+    const calling = (content: string, id: string) => new AIMessage({ content, tool_calls: [{ name: "f", args: {}, id }] });
+    const result = (content: string, id: string) => new ToolMessage({ content, tool_call_id: id });
+    const texts = await addForeignMessages();
+    await save(history, "ann", [result("no call", "a"), calling("no result", "b"), calling("Looking", "c")]);
+    await history.append("ann", { conversation: "support", text: "Hello?" });
+    await save(history, "ann", [result(SCREENSHOT, "c"), new AIMessage("Snow \ud83c")]);
+
+    const loaded = await load(history, "ann");
+    expect(loaded.map(({ text }) => text)).toEqual([...texts, "no result", "Looking", SCREENSHOT, "Hello?", "Snow \ufffd"]);
+    expect(loaded.map(({ type }) => type).join()).toBe("human,human,ai,ai,ai,tool,human,ai");
+    expect(loaded[3]).toMatchObject({ tool_calls: [] });
   });
 });

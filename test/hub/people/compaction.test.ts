@@ -54,3 +54,21 @@ test("with keepMessages, clearing and refilling a session deletes nothing", asyn
   expect(await history.session("bob", "trip").getItems()).toEqual([COMPACTION]);
   expect(await texts("bob")).toEqual(["Q1"]);
 });
+
+test("the SDK's compacting wrapper deletes nothing, unless the application clears it", async () => {
+  // These are the calls of `OpenAIResponsesCompactionSession`, whose package would need OpenAI's whole client.
+  class Wrapper {
+    readonly session = history.session("di", "trip");
+    async replaceUnderlyingSessionItems(): Promise<void> {
+      await this.session.clearSession();
+      await this.session.addItems([COMPACTION]);
+    }
+  }
+  const wrapper = new Wrapper();
+  await wrapper.session.addItems([{ role: "user", content: "Q1" }]);
+  await wrapper.replaceUnderlyingSessionItems();
+  expect(await wrapper.session.getItems()).toEqual([COMPACTION]);
+  expect(await texts("di")).toEqual(["Q1"]);
+  await wrapper.session.clearSession();
+  expect(await texts("di")).toEqual([]);
+});

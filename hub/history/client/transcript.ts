@@ -1,0 +1,186 @@
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { ConcordError } from "../../../common/errors.ts";
+import type { Backend } from "../model/backend.ts";
+import { checkedMessages, tooLarge } from "../model/input.ts";
+import { LIMITS } from "../model/limits.ts";
+import type { ListOptions, Message, NewMessage } from "../model/schema.ts";
+
+// Stores whatever a model or a tool produces, and reads any conversation in the form that a model needs (ADR 28).
+
+/** The attachment that holds the `text` and `content` of a message if they do not fit into it. */
+const OVERFLOW = { name: "message.json", type: "application/vnd.concord.message+json" } as const;
+/** A reader holds the whole attachment in memory. */
+const OVERFLOW_BYTES = 64 * 2 ** 20;
+const PREVIEW_LENGTH = 500;
+const SPEAKERS = new Map<string, TranscriptEntry["role"]>([
+  ["user", "user"],
+  ["assistant", "assistant"],
+  ["system", "system"],
+  ["developer", "system"],
+  ["tool", "tool"],
+  ["function", "tool"],
+  ["reasoning", "tool"],
+]);
+
+type Body = Pick<Message, "text" | "content">;
+
+export type TranscriptOptions = Pick<ListOptions, "conversation" | "limit">;
+
+/** A message as a model should see it. */
+export interface TranscriptEntry {
+  /** `tool` is anything that was not said in the conversation, such as a tool's result or a model's reasoning. */
+  readonly role: "user" | "assistant" | "system" | "tool";
+  /** The whole text, with a line in brackets for each file, location, template and reaction. It can be empty. */
+  readonly text: string;
+  /** The whole content, or undefined if there is none. */
+  readonly content: unknown;
+  readonly message: Message;
+}
+
+const jsonBytes = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
+
+/** Returns the beginning of a text that would take more than a third of a message. */
+export const shortened = (text: string): string =>
+  jsonBytes(text) > LIMITS.messageBytes / 3 ? text.slice(0, PREVIEW_LENGTH).replace(/[\ud800-\udbff]$/, "") : text;
+
+/** Appends messages of any size and number, in order and in as many batches as the limits require. */
+export async function recordMessages(
+  backend: Backend,
+  person: string,
+  messages: readonly NewMessage[],
+): Promise<Message[]> {
+  const prepared = messages.map(prepare);
+  const stored: Message[] = [];
+  /** The uploads of the current batch. Without a message, they would never expire. */
+  let uploads: string[] = [];
+  try {
+    for (const batch of batchesOf(prepared)) {
+      uploads = [];
+      const complete: NewMessage[] = [];
+      for (const { message, overflow } of batch) {
+        const file = overflow && (await backend.upload(person, ReadableStream.from([overflow]), OVERFLOW));
+        if (file !== undefined) uploads.push(file.id);
+        complete.push(file === undefined ? message : { ...message, files: [...(message.files ?? []), file] });
+      }
+      stored.push(...(await backend.append(person, complete)).messages);
+    }
+    return stored;
+  } catch (error) {
+    if (ConcordError.is(error) && error.outcome === "failed")
+      await mapInParallel(uploads, (id) => backend.deleteFile(person, id).catch(ignore));
+    throw error;
+  }
+}
+
+interface Prepared {
+  readonly message: NewMessage;
+  readonly overflow?: Uint8Array;
+}
+
+function prepare({ text, content, ...rest }: NewMessage): Prepared {
+  const json = wellFormedJson({ text, content });
+  const body = JSON.parse(json) as Body;
+  // A message that is invalid without its body needs no attachment, because the backend rejects it anyway.
+  const isInvalid = (): boolean => json === "{}" || !isAccepted({ ...rest, text: "" });
+  if (isAccepted({ ...rest, ...body }) || isInvalid()) return { message: { ...rest, ...body } };
+  const overflow = Buffer.from(json);
+  if (overflow.length > OVERFLOW_BYTES)
+    throw tooLarge(`A message has ${overflow.length} bytes, expected at most ${OVERFLOW_BYTES}. Upload it as a file`);
+  const shown = body.text !== undefined && { text: shortened(body.text) };
+  return { message: { ...rest, ...shown }, overflow };
+}
+
+function isAccepted(message: NewMessage): boolean {
+  try {
+    checkedMessages([message]);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** Encodes bytes as base64, which the frameworks accept in their place, and half a surrogate pair as U+FFFD. */
+function wellFormedJson(value: object): string {
+  const json = JSON.stringify(value, function (this: Record<string, unknown>, key, converted: unknown) {
+    const given = this[key];
+    if (given instanceof ArrayBuffer) return Buffer.from(given).toString("base64");
+    if (given instanceof Uint8Array) return Buffer.from(given).toString("base64");
+    return typeof converted === "bigint" ? String(converted) : converted;
+  });
+  // `JSON.stringify` escapes a surrogate only if it is alone.
+  return json.replace(/\\(?:\\|ud[89a-f][\da-f]{2})/g, (escape) => (escape === "\\\\" ? escape : "\ufffd"));
+}
+
+function* batchesOf(all: readonly Prepared[]): Generator<Prepared[]> {
+  let [batch, batchBytes]: [Prepared[], number] = [[], 0];
+  for (const each of all) {
+    const bytes = jsonBytes(each.message);
+    if (batch.length === LIMITS.batchMessages || (batch.length > 0 && batchBytes + bytes > LIMITS.requestBytes / 2)) {
+      yield batch;
+      [batch, batchBytes] = [[], 0];
+    }
+    batch.push(each);
+    batchBytes += bytes;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/** Returns the newest whole turns, oldest first. */
+export async function readTranscript(
+  backend: Backend,
+  person: string,
+  options?: TranscriptOptions,
+): Promise<TranscriptEntry[]> {
+  const { items } = await backend.list(person, { ...options, wholeTurns: true });
+  const entries: TranscriptEntry[] = [];
+  for (const message of items) entries.push(await entryOf(backend, person, message));
+  return entries.reverse();
+}
+
+export async function entryOf(backend: Backend, person: string, message: Message): Promise<TranscriptEntry> {
+  const stored = await overflowOf(backend, person, message);
+  const content = message.content === undefined ? stored.content : message.content;
+  const text = (message.edited === undefined ? stored.text : undefined) ?? message.text;
+  const lines = [text ?? (typeof content === "string" ? content : ""), ...notesOf(message)];
+  return { role: speakerOf(message), text: lines.filter((line) => line !== "").join("\n"), content, message };
+}
+
+/** What the hub has sent on a channel is the assistant's, whichever role the sender gave to its own staff. */
+function speakerOf({ role = "", direction }: Message): TranscriptEntry["role"] {
+  return SPEAKERS.get(role) ?? (direction === "out" ? "assistant" : "user");
+}
+
+function notesOf(message: Message): string[] {
+  const { files = [], location, template, reaction = "" } = message;
+  const note = (kind: string, ...parts: (string | number | undefined)[]): string =>
+    `[${kind}: ${parts.filter((part) => part !== undefined).join(", ")}]`;
+  const shown = files.filter((file) => file !== overflowFileOf(message));
+  const notes = shown.map(({ name, url, type }) => note("file", name ?? url ?? type ?? "unnamed"));
+  if (location) notes.push(note("location", location.name, location.address, location.latitude, location.longitude));
+  if (template) notes.push(note("template", template.name, ...Object.values<string>(template.values ?? {})));
+  if (reaction !== "") notes.push(note("reaction", reaction));
+  return notes;
+}
+
+/** The sender on a channel chooses the type of a file, and must not be able to write a model's input with it. */
+const overflowFileOf = ({ account, files }: Message) =>
+  account === undefined ? files?.find(({ type }) => type === OVERFLOW.type) : undefined;
+
+/** A message whose attachment was deleted, or is not what `recordMessages` writes, counts without it. */
+async function overflowOf(backend: Backend, person: string, message: Message): Promise<Body> {
+  const id = overflowFileOf(message)?.id;
+  if (id === undefined) return {};
+  try {
+    const chunks: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of (await backend.download(person, id)).content) {
+      if ((bytes += chunk.length) > OVERFLOW_BYTES) return {};
+      chunks.push(chunk);
+    }
+    const { text, content } = Object(JSON.parse(Buffer.concat(chunks).toString())) as Record<string, unknown>;
+    return { content, ...(typeof text === "string" && { text }) };
+  } catch (error) {
+    if (error instanceof SyntaxError || (ConcordError.is(error) && error.code === "CONCORD_NOT_FOUND")) return {};
+    throw error;
+  }
+}
