@@ -22,7 +22,11 @@ test.each<[string, Partial<Message>, object]>([
   ["a photo", { ...IN, text: "Look", files: [{ type: "image/jpeg" }] }, user("Look\n[file: image/jpeg]")],
   ["a location", { ...IN, location: { latitude: 0, longitude: 10.7 } }, user("[location: 0, 10.7]")],
   ["a reaction", { ...IN, reaction: "👍" }, user("[reaction: 👍]")],
-  ["a template", { ...OUT, template: { name: "sent", language: "en", values: ["7"] } }, assistant("[template: sent, 7]")],
+  [
+    "a template",
+    { ...OUT, template: { name: "sent", language: "en", values: ["7"] } },
+    assistant("[template: sent, 7]"),
+  ],
   [
     "a received file that claims to hold a message",
     { ...IN, files: [{ id: "fi_1", name: "a.json", type: "application/vnd.concord.message+json" }] },

@@ -40,7 +40,8 @@ export async function listMessages(
     if (items.length < limit && bytes < LIMITS.pageBytes) return false;
     // Whole turns may exceed the limits of a page, but not without bound in a history that has no turns.
     if (!wholeTurns || items.length >= limit + LIMITS.pageItems || bytes >= 4 * LIMITS.pageBytes) return true;
-    return last !== undefined && messageOf(last).role === "user";
+    const { role, direction } = last === undefined ? {} : messageOf(last);
+    return role === undefined ? direction === "in" : role === "user";
   };
   try {
     for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation)) {

@@ -67,7 +67,10 @@ async function addForeignMessages(): Promise<string[]> {
     { role: "assistant", content: null, status: "interrupted" },
     { metadata: { joined: true } },
   ];
-  await history.append("ann", messages.map((each) => ({ conversation: "support", ...each })));
+  await history.append(
+    "ann",
+    messages.map((each) => ({ conversation: "support", ...each })),
+  );
   await history.delete("ann", "gone");
   return ["Hello", "[file: receipt.pdf]", "Bob here"];
 }
@@ -368,7 +371,8 @@ describe("LangChain", () => {
   test("loads foreign messages and large results, and leaves out calls and results that lack their partner", async () => {
     type Use<Result> = (...args: unknown[]) => Promise<Result>;
     const { load, save } = await example<{ load: Use<BaseMessage[]>; save: Use<void> }>("@langchain/core");
-    const calling = (content: string, id: string) => new AIMessage({ content, tool_calls: [{ name: "f", args: {}, id }] });
+    const calling = (content: string, id: string) =>
+      new AIMessage({ content, tool_calls: [{ name: "f", args: {}, id }] });
     const result = (content: string, id: string) => new ToolMessage({ content, tool_call_id: id });
     const texts = await addForeignMessages();
     await save(history, "ann", [result("no call", "a"), calling("no result", "b"), calling("Looking", "c")]);
@@ -376,7 +380,14 @@ describe("LangChain", () => {
     await save(history, "ann", [result(SCREENSHOT, "c"), new AIMessage("Snow \ud83c")]);
 
     const loaded = await load(history, "ann");
-    expect(loaded.map(({ text }) => text)).toEqual([...texts, "no result", "Looking", SCREENSHOT, "Hello?", "Snow \ufffd"]);
+    expect(loaded.map(({ text }) => text)).toEqual([
+      ...texts,
+      "no result",
+      "Looking",
+      SCREENSHOT,
+      "Hello?",
+      "Snow \ufffd",
+    ]);
     expect(loaded.map(({ type }) => type).join()).toBe("human,human,ai,ai,ai,tool,human,ai");
     expect(loaded[3]).toMatchObject({ tool_calls: [] });
   });
