@@ -1,7 +1,7 @@
-import { GetObjectCommand, HeadObjectCommand, ListObjectsV2Command } from "@aws-sdk/client-s3";
+import { GetObjectCommand, HeadObjectCommand } from "@aws-sdk/client-s3";
 import { type Guard, locationError } from "../location.ts";
 import type { Bucket } from "./bucket.ts";
-import { bytesOf, cannotRead } from "./download.ts";
+import { bytesOf, cannotRead, isListed } from "./download.ts";
 import { BucketFailure } from "./failure.ts";
 
 /** Headers that make a request fail if the object is no longer the one that was checked. */
@@ -104,15 +104,7 @@ export class GuardedObject {
     } catch (error) {
       if ((error as BucketFailure).status === 404) return false;
     }
-    try {
-      const { Contents } = await bucket.send(
-        new ListObjectsV2Command({ Bucket: bucket.name, Prefix: Key, MaxKeys: 1 }),
-      );
-      return Contents?.[0]?.Key === Key;
-    } catch (error) {
-      if (![401, 403, 405, 501].includes((error as BucketFailure).status ?? 0)) throw error;
-      return undefined;
-    }
+    return isListed(bucket, Key);
   }
 
   /** Lets the guard phrase the error for an object that cannot be read. */

@@ -1,6 +1,6 @@
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { GetObjectCommand, type GetObjectCommandOutput } from "@aws-sdk/client-s3";
+import { GetObjectCommand, type GetObjectCommandOutput, ListObjectsV2Command } from "@aws-sdk/client-s3";
 import { backoffMs, withJitter } from "../../timing.ts";
 import { locationError } from "../location.ts";
 import type { Bucket } from "./bucket.ts";
@@ -12,14 +12,38 @@ const PAUSE_MS = 200;
 
 /** Streams an object without a total time limit. If the connection breaks, it resumes with a range request. */
 export async function download(bucket: Bucket, key: string): Promise<AsyncIterable<Uint8Array>> {
-  return bytesOf(bucket, key, await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key: key })));
+  return bytesOf(bucket, key, await get(bucket, key));
+}
+
+/**
+ * Requests an object. Ceph responds with 403 for a missing one if the credentials may list only a prefix, so a listing
+ * decides whether that status means 404.
+ */
+async function get(bucket: Bucket, Key: string, range: { Range?: string } = {}): Promise<GetObjectCommandOutput> {
+  try {
+    return await bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key, ...range }));
+  } catch (error) {
+    if (!(error instanceof BucketFailure && error.status === 403 && error.serviceCode === "AccessDenied")) throw error;
+    if ((await isListed(bucket, Key)) !== false) throw error;
+    throw new BucketFailure(`the object does not exist (bucket "${bucket.name}")`, 404, error.cause);
+  }
+}
+
+/** Returns whether a listing shows an object, or undefined if the credentials or the service do not allow one. */
+export async function isListed(bucket: Bucket, key: string): Promise<boolean | undefined> {
+  try {
+    const { Contents } = await bucket.send(new ListObjectsV2Command({ Bucket: bucket.name, Prefix: key, MaxKeys: 1 }));
+    return Contents?.[0]?.Key === key;
+  } catch (error) {
+    if (![401, 403, 405, 501].includes((error as BucketFailure).status ?? 0)) throw error;
+    return undefined;
+  }
 }
 
 /** Reads the last bytes of an object. Some services reject a range that is longer than the object, or ignore ranges. */
 export async function downloadEnd(bucket: Bucket, Key: string, bytes: number): Promise<Uint8Array> {
-  const get = (range: object) => bucket.send(new GetObjectCommand({ Bucket: bucket.name, Key, ...range }));
-  const { Body: body } = await get({ Range: `bytes=-${bytes}` }).catch((error: unknown) => {
-    if (error instanceof BucketFailure && error.status === 416) return get({});
+  const { Body: body } = await get(bucket, Key, { Range: `bytes=-${bytes}` }).catch((error: unknown) => {
+    if (error instanceof BucketFailure && error.status === 416) return get(bucket, Key);
     throw error;
   });
   const received = await buffer(body as AsyncIterable<Uint8Array>).catch((error: unknown) => {

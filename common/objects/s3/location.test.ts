@@ -3,6 +3,7 @@ import { Value } from "typebox/value";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { BackupDestination } from "../../../operator/api/v1alpha1/backup.ts";
 import { FakeBucket } from "../../../test/support/aws/fake-bucket.ts";
+import { isDenied, isMissing } from "../location.ts";
 import { Bucket } from "./bucket.ts";
 import { s3Folder, s3Location } from "./location.ts";
 
@@ -42,6 +43,19 @@ describe("an S3 object", () => {
       await location.remove();
       await expect(location.read()).rejects.toMatchObject({ code: "CONCORD_FILE_FAILED" });
     }
+  });
+
+  test.each([
+    ["is missing", "a", /^GET hub/, isMissing],
+    ["exists", "ab", /^GET hub/, isDenied],
+    ["cannot be listed", "a", /^GET/, isDenied],
+  ])("that gets 403 counts as missing only if a listing lacks it: it %s", async (_, name, denied, expected) => {
+    const folder = await s3Folder("s3://bucket/hub/", bucket.env);
+    await folder.location("ab").write(bytes(5));
+    bucket.answers = (request) =>
+      denied.test(request) ? [403, "<Error><Code>AccessDenied</Code></Error>"] : undefined;
+    await expect(folder.location(name).read()).rejects.toSatisfy(expected);
+    await expect(folder.readEnd(name, 2)).rejects.toSatisfy(expected);
   });
 
   test("exists even if the response to the last upload request was lost", async () => {
