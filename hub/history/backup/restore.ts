@@ -12,7 +12,7 @@ import type { PersonKey } from "../keys/keys.ts";
 import { markRestored } from "../keys/restores.ts";
 import { copyFiles, filesIn, openFolder } from "../moving/copy.ts";
 import { openEngine } from "../open.ts";
-import { ERASED, messagesFolder } from "../parquet/layout.ts";
+import { writeErasureMarker } from "../parquet/marker.ts";
 import { HISTORY, isErasureMarker, personIdOf } from "./layout.ts";
 import { type Backup, type BackupSource, openBackup } from "./open.ts";
 import { clusterTarget, directoryTarget } from "./targets.ts";
@@ -76,7 +76,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   const wanted = paths.filter((path) => isRestored(personIdOf(path)) && !unreadable.has(HISTORY + path));
   const copied = await copyFiles(backup.history, history, wanted);
   // All markers stay, so that the restored folder can serve as the current one for an older backup.
-  await mapInParallel([...erasedIds], (id = "") => writeBytes(history, messagesFolder(id) + ERASED, new Uint8Array()));
+  await mapInParallel([...erasedIds], (id = "") => writeErasureMarker(history, id));
   const erased = [...people.values()].filter(({ id }) => erasedIds.has(id));
   if (erased.length > 0) await eraseAgain(backup, history, erased, options);
 

@@ -5,8 +5,8 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { PutOperation } from "../../../node/contract/operations.ts";
 import type { Ownership } from "../../cluster/ownership.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
-import { writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { attachmentsFolder, ERASED, messagesFolder } from "../parquet/layout.ts";
+import { writeErasureMarker } from "../parquet/marker.ts";
 
 /**
  * Removes files that must not outlive a crash: those of an erased person, and those of an unfinished upload. A key in
@@ -60,7 +60,7 @@ export class Cleanup {
   async finish(task: string): Promise<void> {
     const [personId = "", attachmentId] = task.split("/");
     if (attachmentId === undefined) {
-      const mark = (): Promise<void> => writeBytes(this.#folder, messagesFolder(personId) + ERASED, new Uint8Array());
+      const mark = (): Promise<void> => writeErasureMarker(this.#folder, personId);
       // On a full disk, the marker fits only after the files are gone.
       const isMarked = await mark().then(
         () => true,

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { fileAt, packed, resolveFiles } from "./layout.ts";
 
 const named = (list: string) =>
-  list === "" ? [] : list.split(" ").map((name) => name.replace(/^[\d-]+/, "$&.parquet"));
+  list === "" ? [] : list.split(" ").map((name) => name.replace(/^_?[\d-]+/, "$&.parquet"));
 
 test.each([
   ["files in any order", "11-20-20 1-10-10", "1-10-10 11-20-20", ""],
@@ -14,6 +14,7 @@ test.each([
   ["a write that arrived after its retry", "1-10-10 1-20-20", "1-20-20", "1-10-10"],
   ["a gap, which is listed as the missing file", "1-10-10 21-30-30", "1-10-10 11-20-20 21-30-30", ""],
   ["a file that was given up", "1-10-10.lost 11-20-20", "1-10-10.lost 11-20-20", ""],
+  ["a hidden file that was given up", "_1-10-10.lost _1-20-21 11-20-20", "_1-10-10.lost 11-20-20", ""],
   ["a file that was given up and then restored", "1-10-10.lost 1-10-10", "1-10-10", ""],
   ["other files", "1-10-10 1-10-11.0a1b2c3d.partial notes", "1-10-10", ""],
 ])("file names alone determine which files are live: %s", (_, names, files, leftovers) => {

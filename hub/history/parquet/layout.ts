@@ -18,11 +18,12 @@ export const FILE_ROWS = 10_000;
 export const FILE_BYTES = 8 * 1024 * 1024;
 /** More than this many small files at the end of a history are merged. */
 const SMALL_FILES = 16;
-const NAME = /^(\d{1,16})-(\d{1,16})-(\d{1,16})\.parquet(\.lost)?$/;
+/** The name of a lost file may start with an underscore, which hides it from engines that read the folder. */
+const NAME = /^(?:_(?=.*\.lost$))?(\d{1,16})-(\d{1,16})-(\d{1,16})\.parquet(\.lost)?$/;
 
 export const messagesFolder = (personId: string): string => `messages/person=${personId}/`;
 export const attachmentsFolder = (personId: string): string => `files/person=${personId}/`;
-/** This empty file outlives an erasure, so that a restored key is deleted again. */
+/** This file outlives an erasure, so that a restored key is deleted again. */
 export const ERASED = "erased";
 
 export function storedFile({ first, last }: Range, changed: number): StoredFile {
@@ -43,7 +44,9 @@ export function resolveFiles(
   unconfirmed: readonly string[] = [],
   expected: readonly string[] = [],
 ): { files: StoredFile[]; leftovers: StoredFile[] } {
-  const missing = expected.filter((name) => !names.includes(name) && !names.includes(`${name}.lost`));
+  const missing = expected.filter(
+    (name) => ![name, `${name}.lost`, `_${name}.lost`].some((each) => names.includes(each)),
+  );
   const all = [...names, ...missing].flatMap((name) => {
     const [, first, last, changed, lost] = NAME.exec(name) ?? [];
     const file = { name, first: Number(first), last: Number(last), changed: Number(changed) };

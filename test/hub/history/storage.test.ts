@@ -4,6 +4,7 @@ import { appendFile, cp, mkdtemp, readdir, readFile, rename, rm, writeFile } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
+import { parquetMetadata } from "hyparquet";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { History } from "../../../hub/history/index.ts";
@@ -303,7 +304,7 @@ describe("attachments", () => {
 });
 
 describe("erasure", () => {
-  test("a key that a restore of the store brings back is deleted again", async () => {
+  test.each(["a Parquet file", "empty"])("a restored key is deleted again if the marker is %s", async (marker) => {
     await twoFiles();
     await cp(join(dataDir, "store"), join(root, "store"), { recursive: true });
     const first = await open();
@@ -311,6 +312,11 @@ describe("erasure", () => {
     await first.erase("ann");
     await first.close();
     expect(await names()).toEqual(["erased"]);
+    const path = (await filesIn()).get("erased")!;
+    const { num_rows: rows, schema } = parquetMetadata(new Uint8Array(await readFile(path)).buffer);
+    expect(rows).toBe(0n);
+    expect(schema.map(({ name }) => name)).toEqual(expect.arrayContaining(["id", "time", "text", "encrypted"]));
+    if (marker === "empty") await writeFile(path, "");
 
     await rm(join(dataDir, "store"), { recursive: true });
     await rename(join(root, "store"), join(dataDir, "store"));
