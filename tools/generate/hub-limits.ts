@@ -248,7 +248,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       {
         what: "Waiting sends, downloads and events together",
         bound: "60% of what other data leaves free in the store, and half of the memory at about 700 bytes each",
-        beyond: "See [the room of the queues](../hub/webhooks.md#room-in-the-store).",
+        beyond: "See [the space for queues](../hub/webhooks.md#space-in-the-store).",
       },
       {
         what: "Time for which a message waits",

@@ -12,6 +12,8 @@ interface Row extends EndpointRequest, Managed {
   /** The time at which the endpoint was added or re-enabled, in Unix milliseconds. Hubs of 0.2.0 need it. */
   readonly createdMs: number;
   readonly isDisabled: boolean;
+  /** The endpoint has responded with 410. It is not called, but its events wait. Hubs of 0.2.0 keep calling it. */
+  readonly isGone?: true;
 }
 
 export interface Endpoint extends Readonly<Row> {
@@ -40,6 +42,10 @@ const DISABLED =
   "The endpoint was disabled because too many events were waiting. Repair it, save it again, and read the events " +
   "that it missed from the history";
 
+export const GONE =
+  "The endpoint returned the status 410, so it is no longer called. To send its waiting events, save it again or " +
+  "call its retry route. To drop them, remove it";
+
 /** The URLs of applications that receive events. */
 export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
   readonly #options: EndpointsOptions;
@@ -64,6 +70,19 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
 
   async disable(name: string): Promise<void> {
     await this.change(name, (old) => old && { ...old, isDisabled: true });
+  }
+
+  /** Stops the calls to an endpoint, unless its URL has changed since the call that got the 410. */
+  async suspend({ name, url }: Endpoint): Promise<void> {
+    await super.change(name, (old) => (old?.url === url && old.isGone !== true ? { ...old, isGone: true } : old));
+  }
+
+  async resume(name: string): Promise<void> {
+    await super.change(name, (old) => {
+      if (old?.isGone !== true) return old;
+      const { isGone: _, ...row } = old;
+      return row;
+    });
   }
 
   /** An endpoint starts at the present end of the journal. Comparing times instead would depend on the clocks. */
@@ -92,13 +111,16 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     return { name, ...row };
   }
 
-  protected async infoOf(name: string, { url, types, managed, isDisabled }: Row, scope?: Scope): Promise<EndpointInfo> {
+  protected async infoOf(name: string, row: Row, scope?: Scope): Promise<EndpointInfo> {
+    const { url, types, managed, isDisabled, isGone } = row;
     const { problem, ...health } = await this.#options.hooks.health(name, scope);
     return {
       name,
       ...(format(EndpointRequest, { url, types }) as EndpointRequest),
       ...health,
-      ...(isDisabled ? { state: "disabled", problem: DISABLED } : problem !== undefined && { problem }),
+      ...(problem !== undefined && { problem }),
+      ...(isGone === true && { state: "paused", problem: GONE }),
+      ...(isDisabled && { state: "disabled", problem: DISABLED }),
       ...(managed === true && { managed }),
     };
   }

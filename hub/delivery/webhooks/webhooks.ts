@@ -15,7 +15,7 @@ import {
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { decodeTask, encodeTask, type Task, taskFor, tasksBetween, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, newestFirst, OTHER_HUBS_MS, pointerTo, retryAfter } from "../context.ts";
-import type { Endpoint, Endpoints } from "./endpoints.ts";
+import { type Endpoint, type Endpoints, GONE } from "./endpoints.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
 import { type Attempt, DONE, type Outcome, SKIPPED } from "../queue/queue.ts";
 import { bytesOf } from "../queue/room.ts";
@@ -24,6 +24,9 @@ import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
 export const KEEP_FAILED_MS = 30 * 86_400_000;
+
+/** Holds the whole queue until it is reset, which happens when the endpoint changes. */
+const SUSPENDED: Retry = { result: "retry", cause: "account", code: "410", afterMs: Infinity, detail: GONE };
 
 /** A failed event that is kept for a manual retry. */
 type FailedTask = Task & { readonly problem?: string };
@@ -123,7 +126,7 @@ export class Webhooks {
     return { ...page, items: events.flat() };
   }
 
-  /** Returns failed events to the queue, and ends the backoff of the others. */
+  /** Returns failed events to the queue, and ends the backoff of the others and the pause after a 410. */
   async retry(name: string, given: unknown): Promise<RetryReport> {
     this.#endpoints.require(name);
     const { ids } = checked("request", RetryRequest, given);
@@ -138,6 +141,7 @@ export class Webhooks {
         group.map(({ key }) => key),
       ),
     );
+    await this.#endpoints.resume(name);
     await gathered(this.#resume(name), OTHER_HUBS_MS);
     return { retried: rows.length };
   }
@@ -189,11 +193,13 @@ export class Webhooks {
     const event = await this.#eventOf(task, payload);
     const endpoint = this.#endpoints.find(name);
     if (event === undefined || endpoint?.isDisabled !== false || backlog.isDropped(task)) return SKIPPED;
+    if (endpoint.isGone === true) return SUSPENDED;
     // A retried event comes after later ones, so it must not bring back a message that has been deleted since.
     if ("problem" in task && event.type !== "message.deleted" && (await this.#isDeleted(task))) return SKIPPED;
     const [startedMs, waitedMs] = [performance.now(), waitedMsOf(task)];
     const failure = await this.#call(endpoint, idOf(task), event, backlog.claim);
-    const isSetAside = failure !== undefined && failingAloneMs >= times.setAsideMs;
+    const isGone = failure?.code === SUSPENDED.code;
+    const isSetAside = failure !== undefined && !isGone && failingAloneMs >= times.setAsideMs;
     DELIVERIES.publish({
       step: "webhook",
       target: name,
@@ -205,6 +211,10 @@ export class Webhooks {
       result: failure === undefined ? "ok" : isSetAside ? "failed" : "retry",
     });
     if (failure === undefined) return DONE;
+    if (isGone) {
+      await this.#endpoints.suspend(endpoint);
+      if (this.#endpoints.find(name)?.isGone === true) return SUSPENDED;
+    }
     if (!isSetAside || backlog.isDropped(task)) return failure;
     const failed: FailedTask = { ...task, problem: failure.detail };
     await store.put(this.#failedKey(name, task), encodeTask(failed, payload));

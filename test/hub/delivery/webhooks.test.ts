@@ -106,6 +106,24 @@ test("an endpoint that is down pauses and sets nothing aside", async () => {
   expect(textsAt(app, "bob")).toEqual(["a", "b"]);
 });
 
+test.each(["put", "retry"])("a 410 stops the calls across a restart, and %s sends the waiting events", async (way) => {
+  const rig = await DeliveryRig.open({ setAsideMs: 1 });
+  const [app, other] = [await rig.addEndpoint(), await rig.addEndpoint("other")];
+  const repair = app.fault({ respond: { status: 410 } }, ALWAYS);
+  const stopped = { state: "paused", problem: expect.stringContaining("410") as string, failed: 0 };
+  await append(rig, "ann", "a", "b");
+  await until(() => rig.delivery.endpoints.get("app")).toMatchObject({ ...stopped, waiting: 2 });
+  await rig.restart(repair);
+  await append(rig, "bob", "c");
+  await until(() => textsAt(other, "bob")).toEqual(["c"]);
+  expect(await rig.delivery.endpoints.get("app")).toMatchObject({ ...stopped, waiting: 3 });
+  expect(app.requests).toHaveLength(1);
+
+  await (way === "put" ? rig.delivery.endpoints.put("app", app.endpoint) : rig.delivery.webhooks.retry("app", {}));
+  await until(() => rig.delivery.endpoints.get("app")).toMatchObject({ state: "active", waiting: 0 });
+  expect([textsAt(app, "ann"), textsAt(app, "bob")]).toEqual([["a", "b"], ["c"]]);
+});
+
 test("an endpoint gets neither changes from before its time, nor waiting events of an erased person", async () => {
   const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
   await append(rig, "ann", "before");
