@@ -179,6 +179,8 @@ export interface Receipt extends Addressed {
   readonly channelId?: string | undefined;
   readonly upToMs?: number | undefined;
   readonly error?: Failure | undefined;
+  /** Becomes the account's problem, if the error needs its owner. */
+  readonly problem?: string | undefined;
 }
 
 /** The person has another address from now on. */
@@ -225,6 +227,8 @@ export interface Checked<Settings> {
   readonly result: "checked";
   /** Settings to store, such as a renewed token. */
   readonly settings?: Partial<Settings> | undefined;
+  /** A part of the check has failed. The hub stores `settings`, shows the problem, and repeats the check. */
+  readonly problem?: Retry | undefined;
 }
 
 export interface Connector<Settings = Record<string, unknown>> {
@@ -243,6 +247,8 @@ export interface Connector<Settings = Record<string, unknown>> {
   apiEnds?(settings: Settings): string | undefined;
   /** Normalizes an address that a caller typed. Throws an error with the cause if it is invalid. */
   address?(given: string): string;
+  /** Returns whether a caller typed a phone number with the mark of a country code. It sets `international`. */
+  isInternational?(given: string): boolean;
   /** Returns whether an address is a group chat. An erasure searches those, and chats whose messages have a `sender`. */
   isGroup?(address: string): boolean;
   /** Throws an error that names the limit if the channel would reject the message. */

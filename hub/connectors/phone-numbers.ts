@@ -45,3 +45,23 @@ export function otherFormOf(digits: string): string | undefined {
   }
   return undefined;
 }
+
+/**
+ * Returns all forms in which someone may have registered a number. Argentina's national form has 15 after an area code
+ * of two to four digits.
+ */
+export function otherFormsOf(digits: string): string[] {
+  const national = /^549?(\d{10})$/.exec(digits)?.[1] ?? "";
+  const areaLengths = national === "" ? [] : national.startsWith("11") ? [2] : [3, 4];
+  const withFifteen = areaLengths.map((length) => `54${national.slice(0, length)}15${national.slice(length)}`);
+  return [otherFormOf(digits) ?? [], withFifteen].flat();
+}
+
+/**
+ * Returns whether two international numbers can be forms of one. Countries add digits after their code or an area code,
+ * but a number that ends with the whole other one has got a second country code.
+ */
+export const mayBeSameNumber = (one: string, other: string): boolean =>
+  one === other ||
+  otherFormOf(one) === other ||
+  (!other.endsWith(one) && one.slice(0, 2) === other.slice(0, 2) && one.slice(-6) === other.slice(-6));

@@ -39,7 +39,12 @@ describe.each<Connector>([whatsapp, messenger, instagram])("$name", (connector) 
       { status: 429, headers: { "retry-after": "7" } },
       { cause: "account", afterMs: 7000 },
     ],
-    [{ status: 404 }, { reason: "channel", code: "404" }],
+    [{ status: 404 }, { reason: "channel", code: "404", isUnknown: true }],
+    [
+      { ...error(80006), headers: { "x-business-use-case-usage": '{"1": [{"estimated_time_to_regain_access": 19}]}' } },
+      { cause: "account", afterMs: 19 * 60_000 },
+    ],
+    [{ ...error(80006), headers: { "x-business-use-case-usage": "{" } }, { cause: "account" }],
     [{ ...error(100), status: 200 }, { reason: "content" }],
   ])("handles the response %j", (response, expected) => {
     expect(run(connector.send(outgoing({ text: "a" }), account), response).result).toMatchObject(expected);

@@ -9,12 +9,13 @@ import type {
   Exchange,
   Hook,
   HttpRequest,
+  HttpResponse,
   Received,
   Rejected,
   Retry,
 } from "../connector.ts";
 import { checkLimit, describeFile, fieldsOf, MB } from "../content.ts";
-import { type ErrorTable, INVALID_TOKEN, problemOf } from "./errors.ts";
+import { type ErrorTable, isInvalidToken, problemOf } from "./errors.ts";
 import { listAt, textAt, valueAt } from "./fields.ts";
 
 // The parts of Meta's Graph API that WhatsApp, Messenger and Instagram share.
@@ -118,15 +119,18 @@ export const NO_ORIGINAL = {
 } as const;
 
 /**
- * Runs one request of an account's check. Providers implement only a part of the API, so a check reports no other error
- * than an invalid token.
+ * Returns the problem in a response to an account's check, if it needs the owner. Providers implement only a part of the
+ * API, so an error that an unknown path would cause is not one.
  */
-export function* inspect(request: HttpRequest, errors: ErrorTable): Exchange<{ json: unknown; problem?: Retry }> {
-  const response = yield request;
+export function problemOfCheck(response: HttpResponse, errors: ErrorTable): Retry | undefined {
   const problem = problemOf(response, errors);
-  const isInvalid = problem?.result === "retry" && problem.code === INVALID_TOKEN;
-  return { json: response.json, ...(isInvalid && { problem }) };
+  const isFromMeta = textAt(response.json, "error", "code") !== undefined;
+  return isFromMeta && problem?.result === "retry" && problem.cause === "attention" ? problem : undefined;
 }
+
+/** Says what a problem prevents. An invalid token prevents everything, so it needs no introduction. */
+export const introduced = (introduction: string, problem: Retry | undefined): Retry | undefined =>
+  problem && !isInvalidToken(problem.code) ? { ...problem, detail: `${introduction} ${problem.detail}` } : problem;
 
 /**
  * Subscribes the token's app to an account's webhooks, because Meta ends a subscription whose deliveries keep failing.
@@ -139,9 +143,10 @@ export function* renewSubscription(
   errors: ErrorTable,
 ): Exchange<Retry | undefined> {
   const path = `${id}/subscribed_apps`;
-  const { json, problem } = yield* inspect(graph(settings, path), errors);
-  const apps = valueAt(json, "data");
-  if (problem || !Array.isArray(apps)) return problem;
+  const listed = yield graph(settings, path);
+  const apps = valueAt(listed.json, "data");
+  if (!Array.isArray(apps))
+    return introduced("The hub cannot check or renew the webhook subscription.", problemOfCheck(listed, errors));
   // Instagram has no such path, and lists only the token's own app.
   const appId = apps.length > 0 ? textAt((yield graph(settings, "app")).json, "id") : undefined;
   const idOf = (app: unknown) => textAt(app, "id") ?? textAt(app, "whatsapp_business_api_data", "id");
@@ -150,10 +155,10 @@ export function* renewSubscription(
   if (own !== undefined && fields.every((field) => current.includes(field))) return undefined;
 
   const all = [...new Set([...current, ...fields])].join(",");
-  const failure = problemOf(yield graph(settings, path, { json: all ? { subscribed_fields: all } : {} }), errors);
-  if (own !== undefined || failure?.result !== "retry" || failure.cause !== "attention") return undefined;
-  return {
-    ...failure,
-    detail: `The app receives no webhooks for this account, and cannot subscribe. ${failure.detail}`,
-  };
+  const response = yield graph(settings, path, { json: all ? { subscribed_fields: all } : {} });
+  const missing = own === undefined ? "no webhooks" : "only some webhooks";
+  return introduced(
+    `The app receives ${missing} for this account, and cannot subscribe.`,
+    problemOfCheck(response, errors),
+  );
 }

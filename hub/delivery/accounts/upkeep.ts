@@ -130,7 +130,7 @@ export class Upkeep implements Keeper {
     if (!this.#owned.has(this.#options.hubs.partitionOfName(run.account.name))) return;
     if (run.account.connector[step] === undefined || (step === "poll" && run.account.hookUrl !== undefined)) return;
     const { signal } = run.stop;
-    for (let failures = 0, waitMs = 0; await pause(waitMs, signal);) {
+    for (let failures = 0, waitMs = 0, failingSinceMs = 0; await pause(waitMs, signal);) {
       const { account } = run;
       const startMs = performance.now();
       const attempt = step === "poll" ? this.#poll(run) : this.#check(account, signal);
@@ -149,8 +149,11 @@ export class Upkeep implements Keeper {
       const problem = account.redact(outcome.detail);
       if (run.problems.get(step)?.problem !== problem)
         this.#options.logger.warn("An account has a problem", { event: "account.problem", ...fields, problem });
+      if (failures === 0) failingSinceMs = startMs;
       const isPaused = ++failures >= POLL_FAILURES_TO_PAUSE && step === "poll";
-      run.problems.set(step, { state: cause === "attention" ? cause : isPaused ? "paused" : "active", problem });
+      // A check renews tokens, so one that fails for days would let them expire.
+      const needsOwner = cause === "attention" || (step === "check" && startMs - failingSinceMs > DAY_MS);
+      run.problems.set(step, { state: needsOwner ? "attention" : isPaused ? "paused" : "active", problem });
       DELIVERIES.publish({ ...event, result: "retry", reason: cause, code });
       const retryMs = backoffMs(failures - 1, FIRST_RETRY_MS, LONGEST_RETRY_MS[step]);
       waitMs = afterMs > retryMs ? Math.min(afterMs, DAY_MS) : retryMs;
@@ -182,6 +185,6 @@ export class Upkeep implements Keeper {
     const checked = exchange && (await this.#options.http.run(exchange, { account, signal }));
     if (checked?.result === "retry") return checked;
     if (checked?.settings !== undefined) await this.#renew(account, checked.settings);
-    return DAY_MS;
+    return checked?.problem ?? DAY_MS;
   }
 }

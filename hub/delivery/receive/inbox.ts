@@ -221,7 +221,7 @@ export class Inbox {
       return { receipts: conversation.receipts, lane: person.key?.id ?? "" };
     });
     for (const { event, isBack } of routed.slice(0, handled)) {
-      if (event.kind === "notice" && event.problem !== undefined)
+      if ((event.kind === "notice" || event.kind === "receipt") && event.problem !== undefined)
         accounts.upkeep.note(account.name, anonymous(event.problem, event));
       if (!isAddress(account, event.address) || early.includes(event)) continue;
       await directory.link(account, name, [event.address, ...(event.aliases ?? [])]);

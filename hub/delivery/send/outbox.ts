@@ -45,6 +45,8 @@ interface Checked extends Recipient {
   readonly what: string;
   readonly input: MessageInput;
   readonly ttlSeconds: number;
+  /** The address is a number that was given with its country code. */
+  readonly isInternational: boolean;
 }
 
 /** The messages of a batch that go to one person. */
@@ -154,16 +156,20 @@ export class Outbox {
    * @param index - counts the earlier messages of the batch to the same address
    */
   async #destinationOf(
-    { account, address, input: { id } }: Checked,
+    { account, address, input: { id }, isInternational }: Checked,
     index: number,
     { idempotencyKey }: SendOptions,
-  ): Promise<{ readonly person: string; readonly address: string }> {
+  ): Promise<Pick<Checked, "address" | "isInternational"> & { readonly person: string }> {
     const { engine, directory } = this.#context;
     const { person, movedTo = address } = await directory.resolve(account, address);
     const former = personAt(account, address);
     const isFormer =
       person !== former && (await this.#isKnown(engine.pseudonymOf(former), { id, idempotencyKey, index }));
-    return { person: isFormer ? former : person, address: movedTo };
+    return {
+      person: isFormer ? former : person,
+      address: movedTo,
+      isInternational: movedTo === address ? isInternational : isNumber(account, movedTo),
+    };
   }
 
   #appendFor(name: string, group: readonly Checked[], options: SendOptions, isDryRun: boolean): Promise<Appended> {
@@ -172,11 +178,12 @@ export class Outbox {
 }
 
 function submissionOf(name: string, group: readonly Checked[], options: SendOptions, isDryRun: boolean): Submission {
-  const requests = group.map(({ account, what, address, input, ttlSeconds }) => ({
+  const requests = group.map(({ account, what, address, input, ttlSeconds, isInternational }) => ({
     what,
     address,
     input,
     ttlSeconds,
+    isInternational,
     account: account.name,
   }));
   return { ...options, name, requests, isDryRun };
@@ -194,6 +201,24 @@ async function lastReceived(person: Person, conversation: string): Promise<Messa
     if ((searched += 1) === TYPING_SEARCH_ROWS) break;
   }
   return undefined;
+}
+
+/** Returns whether an address is a phone number for a channel that needs to know its country code. */
+const isNumber = ({ connector }: ActiveAccount, address: string): boolean =>
+  connector.isInternational?.(`+${address}`) === true;
+
+const INTERNATIONAL_SEARCH_ROWS = 50;
+
+/** Returns whether the channel has reported this number, or an earlier message had it with its country code. */
+async function wasInternational(person: Person, address: string): Promise<boolean> {
+  let searched = 0;
+  for await (const row of newestRows(person, person.tail.changed)) {
+    const message = messageOf(row);
+    // Only the messages that the hub sends have `expires`.
+    if (message.address === address && (message.international === true || message.expires === undefined)) return true;
+    if ((searched += 1) === INTERNATIONAL_SEARCH_ROWS) break;
+  }
+  return false;
 }
 
 function recipientOf({ accounts }: Context, what: string, request: TypingRequest): Recipient {
@@ -222,7 +247,9 @@ function checkedRequest(context: Context, what: string, given: unknown): Checked
     throw invalidArgument(`${what}.choices has the same id twice. Give each choice its own id`);
   const channel = { conversation: account, account, direction: "out", status: "accepted" } as const;
   const input = { ...channel, ...fields, ...(bulk === true && { bulk }) };
-  return { what, input, ttlSeconds, ...recipientOf(context, what, { account, to }) };
+  const recipient = recipientOf(context, what, { account, to });
+  const isInternational = recipient.account.connector.isInternational?.(String(to)) === true;
+  return { what, input, ttlSeconds, isInternational, ...recipient };
 }
 
 async function isKnown(person: Person, { id: given, idempotencyKey, index }: Identity): Promise<boolean> {
@@ -251,7 +278,15 @@ async function submit(context: Context, person: Person, submission: Submission):
     rejecting(what, () => account.connector.validate?.({ ...input, address }, account));
     checkQueue(context, account.name, person, earlier);
     const expires = new Date(Date.now() + 1000 * ttlSeconds).toISOString();
-    return { ...input, address, expires, ...(traceparent !== undefined && { traceparent }) };
+    const international =
+      request.isInternational || (isNumber(account, address) && (await wasInternational(person, address)));
+    return {
+      ...input,
+      address,
+      ...(international && { international }),
+      expires,
+      ...(traceparent !== undefined && { traceparent }),
+    };
   };
   return appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun }).catch(
     (error: unknown) => {

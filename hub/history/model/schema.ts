@@ -163,6 +163,9 @@ export const Message = Type.Object({
   files: optional(Type.Array(MessageFile)),
   account: optional(name("The account that sends or received the message.")),
   address: optional(name("The person's address on the channel. Pass it as `to` to reply.")),
+  international: optional(
+    Type.Boolean({ description: "The hub sends to `address` as a phone number that has its country code." }),
+  ),
   direction: optional(Type.Enum(["in", "out"])),
   channelId: optional(name("The channel's id of the message, or of its last part.")),
   channelIds: optional(

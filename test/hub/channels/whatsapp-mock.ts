@@ -17,6 +17,8 @@ export class MockWhatsApp extends MockGraph {
   readonly media = new Map<string, MockFile>();
   /** The `wa_id` of each number for which it differs from the number. */
   readonly waIds = new Map<string, string>();
+  /** Meta puts the country code of the business in front of a number without a plus sign. */
+  countryCode = "";
   /** How many of the next download links have already expired. */
   expiredLinks = 0;
 
@@ -68,7 +70,8 @@ export class MockWhatsApp extends MockGraph {
     const given = path.endsWith("/messages")
       ? ((fields["to"] ?? fields["recipient"]) as string | undefined)
       : undefined;
-    return given && (this.waIds.get(given) ?? given);
+    const number = given?.startsWith("+") ? given.slice(1) : given && this.countryCode + given;
+    return number && (this.waIds.get(number) ?? number);
   }
 
   protected rateLimited(): MockResponse {
@@ -94,7 +97,7 @@ export class MockWhatsApp extends MockGraph {
     const content = request.fields[type] as Content | undefined;
     if (address === undefined || content === undefined) return graphError(100);
     const isGroup = recipient_type === "group";
-    if (to !== undefined && /^\d+$/.test(to) === isGroup) return graphError(131009);
+    if (to !== undefined && /^\+?\d+$/.test(to) === isGroup) return graphError(131009);
     if (content.id !== undefined && !this.media.has(content.id)) return graphError(131053);
     const text = typeof content.body === "object" ? content.body.text : (content.body ?? content.caption);
     if (Array.from(text ?? "").length > (type === "text" ? 4096 : 1024)) return graphError(100);

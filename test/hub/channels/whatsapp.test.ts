@@ -42,7 +42,51 @@ test("a reply from the number without its ninth digit joins the history, also af
   await hub.deliver(hub.mock.message(WA_ID, "Oi"));
   await hub.settle(WA_ID, { text: "Tudo bem?" });
   await expectOneHistory(hub, ["Olá", "Oi", "Tudo bem?"]);
-  expect(hub.mock.sent.map(({ to }) => to)).toEqual(["5531988888888", WA_ID]);
+  expect(hub.mock.sent.map(({ to }) => to)).toEqual(["+5531988888888", `+${WA_ID}`]);
+});
+
+test("a number gets its plus sign only if it is known to be international", async () => {
+  const hub = await start();
+  hub.mock.countryCode = "91";
+  const sent = await hub.settle("+45 20 12 34 56", { text: "Hej" });
+  expect(sent).toMatchObject({ person: "whatsapp:4520123456", address: "4520123456", international: true });
+  await hub.deliver(hub.mock.message(ANN, "Hello"));
+  await hub.restart();
+  for (const to of ["4520123456", ANN, "9876543210", "9876543210"]) await hub.settle(to, { text: "Again" });
+  expect(hub.mock.sent.map(({ to }) => to)).toEqual([
+    "+4520123456",
+    "+4520123456",
+    `+${ANN}`,
+    "9876543210",
+    "9876543210",
+  ]);
+  expect(hub.mock.texts("919876543210")).toHaveLength(2);
+});
+
+test("an unknown error fails one message, but pauses the account if many conversations get it", async () => {
+  const hub = await start();
+  const account = () => hub.delivery.accounts.get("shop");
+  hub.mock.fault({ respond: graphError(139_999) });
+  expect(await hub.settle(ANN, { text: "Bad" })).toMatchObject({ error: { reason: "channel", code: "139999" } });
+  expect(hub.mock.sent).toHaveLength(1);
+
+  let isBlocked = true;
+  hub.mock.fault({ respond: graphError(139_999) }, { times: Infinity, when: () => isBlocked });
+  await Promise.all(Array.from({ length: 20 }, (_, at) => hub.send(`+155555502${10 + at}`, { text: "Sale" })));
+  await until(account).toMatchObject({ state: "paused", problem: expect.stringContaining("139999") });
+  isBlocked = false;
+  await until(account).toMatchObject({ state: "active", waiting: 0 });
+  expect((await hub.messages()).filter(({ status }) => status === "sent").length).toBeGreaterThan(10);
+});
+
+test("a failed payment in a receipt shows as the account's problem", async () => {
+  const hub = await start();
+  await hub.settle(ANN, { text: "Hello" });
+  await hub.deliver(hub.mock.receipt(ANN, "failed", { errors: [{ code: 131042, title: "Payment issue" }] }));
+  expect(await hub.delivery.accounts.get("shop")).toMatchObject({
+    state: "attention",
+    problem: expect.stringContaining("Payment issue"),
+  });
 });
 
 test.each(["with", "without"])("a reply %s a receipt can overtake the response", async (receipt) => {

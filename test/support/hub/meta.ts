@@ -49,12 +49,16 @@ export function bodiesOf(connector: Connector, fields: object, part = 0): unknow
 export const eventsOf = (connector: Connector, json: unknown, body = "") =>
   connector.receive({ headers: {}, json, body: Buffer.from(body) }, account).events;
 
-/** Asserts how errors are classified. A meaning is the cause of a retry, or `rejected` and the reason. */
+/**
+ * Asserts how errors are classified. A meaning is the cause of a retry, or `rejected` with the reason and perhaps
+ * `unknown`.
+ */
 export function expectMeanings(connector: Connector, meanings: Record<string, (number | number[])[]>): void {
   for (const [meaning, codes] of Object.entries(meanings))
     for (const [code, subcode] of codes.map((each) => [each].flat())) {
       const { result } = run(connector.send(outgoing({ text: "a" }), account), error(code, subcode));
       const expected = meaning.startsWith("rejected") ? { reason: meaning.split(" ")[1] } : { cause: meaning };
       expect(result).toMatchObject({ ...expected, code: String(code) });
+      expect("isUnknown" in result).toBe(meaning.endsWith("unknown"));
     }
 }

@@ -1,9 +1,9 @@
 import { Type } from "typebox";
 import { invalidArgument } from "../../../../common/errors.ts";
 import { CLOSED } from "../../../history/model/schema.ts";
-import type { Connector, Exchange, Outgoing, Rejected, Retry, Sent } from "../../connector.ts";
-import { describeFile, type Fields, fieldsOf, merged, present } from "../../content.ts";
-import { MESSENGER_ERRORS, problemOf } from "../errors.ts";
+import type { Checked, Connector, Exchange, Outgoing, Rejected, Retry, Sent } from "../../connector.ts";
+import { describeFile, type Fields, fieldsOf, isFields, merged, present } from "../../content.ts";
+import { isInvalidToken, MESSENGER_ERRORS, problemOf } from "../errors.ts";
 import { textAt } from "../fields.ts";
 import {
   graph,
@@ -11,8 +11,9 @@ import {
   graphMethods,
   type GraphSettings,
   graphSettings,
-  inspect,
+  introduced,
   NO_ORIGINAL,
+  problemOfCheck,
   readDelivery,
   renewSubscription,
   upload,
@@ -47,7 +48,7 @@ function uploadOf({ type, file }: NonNullable<Part["attachment"]>, fileId: strin
   // Instagram rejects uploads whose names are not ASCII.
   const name = platform === "Instagram" ? described.name.replace(/[^ -~]/gu, "_") : described.name;
   const message = JSON.stringify({ attachment: { type, payload: { is_reusable: true } } });
-  const form = { message, filedata: { fileId, name, type: described.type } };
+  const form = { message, filedata: { fileId, name, type: described.format } };
   return upload(graph(settings, `${id}/message_attachments`, { form }), "attachment_id", MESSENGER_ERRORS);
 }
 
@@ -60,7 +61,8 @@ function* send(message: Outgoing, sender: Sender): Exchange<Sent | Retry | Rejec
     const payload = { message_id: mid, ...(reaction && { reaction }) };
     return yield* post(sender, merged({ recipient, sender_action: reaction ? "react" : "unreact", payload }, native));
   }
-  const [{ attachment, message: content } = {}, next] = messengerParts(message, sender.platform).slice(message.part);
+  const [part = {}, next] = messengerParts(message, sender.platform).slice(message.part);
+  const { attachment, message: content } = part;
   const id = attachment?.file.id === undefined ? undefined : yield* uploadOf(attachment, attachment.file.id, sender);
   if (typeof id === "object") return id;
 
@@ -70,11 +72,20 @@ function* send(message: Outgoing, sender: Sender): Exchange<Sent | Retry | Rejec
     recipient,
     messaging_type: "RESPONSE",
     message: { ...content, ...present({ attachment: attachment && { type: attachment.type, payload }, metadata }) },
-    ...(mid !== undefined && message.part === 0 && { reply_to: { mid } }),
   };
   // Every part needs a tag such as HUMAN_AGENT, but additional content must appear only once.
-  const additions = next ? merged(fieldsOf(native), { message: null }) : native;
-  return yield* post(sender, merged(request, additions), next !== undefined);
+  const given = fieldsOf(native);
+  const additions = isFields(given["message"]) || next ? { ...given, message: part.native ?? {} } : given;
+  const postWith = (quote: Fields) => post(sender, merged({ ...request, ...quote }, additions), next !== undefined);
+  if (mid === undefined || message.part > 0) return yield* postWith({});
+  const sent = yield* postWith({ reply_to: { mid } });
+  // Meta documents quotes only for Instagram accounts that are linked to a Page.
+  return sender.platform === "Instagram" && mayBeAboutQuote(sent) ? yield* postWith({}) : sent;
+}
+
+function mayBeAboutQuote(response: Sent | Retry | Rejected): boolean {
+  if (response.result === "rejected") return response.reason === "content" || response.isUnknown === true;
+  return response.result === "retry" && response.cause === "attention" && !isInvalidToken(response.code);
 }
 
 function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (settings: Settings) => string) {
@@ -121,6 +132,27 @@ export const messenger: Connector<MessengerSettings> = {
 
 type InstagramSettings = GraphSettings & { readonly userId: string };
 
+const RENEWAL_RETRY_MS = 3_600_000;
+
+/** Exchanges Instagram's token, which lasts 60 days, for a new one. */
+function* renewToken(settings: GraphSettings): Exchange<Omit<Checked<GraphSettings>, "result">> {
+  const query = new URLSearchParams({ grant_type: "ig_refresh_token", access_token: settings.token });
+  const unversioned = { ...settings, apiUrl: settings.apiUrl.replace(/\/v[\d.]+$/, "") };
+  const response = yield graph(unversioned, `refresh_access_token?${query.toString()}`);
+  const token = textAt(response.json, "access_token");
+  if (token !== undefined) return { settings: { token } };
+  const code = textAt(response.json, "error", "code");
+  const problem = problemOfCheck(response, MESSENGER_ERRORS);
+  // Code 10 may only mean that the token is too new. The hub asks for attention if a check fails for over a day.
+  if (problem && code !== "10") return { problem: introduced("Instagram does not renew the token.", problem) };
+  // A provider may lack this path.
+  if (code === undefined || textAt(response.json, "error", "error_subcode") === "33") return {};
+  const detail =
+    `Instagram has not renewed the token (error ${code}), which is normal on a token's first day. ` +
+    "If this continues, save the account with a new token that has the permission instagram_business_basic.";
+  return { problem: { result: "retry", cause: "channel", code, detail } };
+}
+
 /** Connects the direct messages of an Instagram account. */
 export const instagram: Connector<InstagramSettings> = {
   ...sendApi("Instagram", ({ userId }: InstagramSettings) => userId),
@@ -131,15 +163,9 @@ export const instagram: Connector<InstagramSettings> = {
 
   *check({ settings }) {
     const subscription = yield* renewSubscription(settings, settings.userId, INSTAGRAM_FIELDS, MESSENGER_ERRORS);
-    if (subscription) return subscription;
-    // A token lasts 60 days. Instagram rejects the renewal on its first day, and the next daily check repeats it.
-    const query = new URLSearchParams({ grant_type: "ig_refresh_token", access_token: settings.token });
-    const unversioned = { ...settings, apiUrl: settings.apiUrl.replace(/\/v[\d.]+$/, "") };
-    const { json, problem } = yield* inspect(
-      graph(unversioned, `refresh_access_token?${query.toString()}`),
-      MESSENGER_ERRORS,
-    );
-    const token = textAt(json, "access_token");
-    return problem ?? { result: "checked", settings: token === undefined ? undefined : { token } };
+    if (subscription && isInvalidToken(subscription.code)) return subscription;
+    const renewal = yield* renewToken(settings);
+    const problem = subscription ?? renewal.problem;
+    return { result: "checked", ...renewal, problem: problem && { ...problem, afterMs: RENEWAL_RETRY_MS } };
   },
 };

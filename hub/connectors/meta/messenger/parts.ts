@@ -1,7 +1,17 @@
 import { invalidArgument } from "../../../../common/errors.ts";
 import type { MessageFile } from "../../../history/model/schema.ts";
 import type { Draft } from "../../connector.ts";
-import { characters, checkLimit, describeFile, type Fields, fieldsOf, locationText, MB } from "../../content.ts";
+import {
+  characters,
+  checkLimit,
+  describeFile,
+  type Fields,
+  fieldsOf,
+  isFields,
+  locationText,
+  MB,
+} from "../../content.ts";
+import { valueAt } from "../fields.ts";
 import { checkDraft, checkFile, visibleText } from "../graph.ts";
 import type { Platform } from "./events.ts";
 
@@ -9,6 +19,8 @@ import type { Platform } from "./events.ts";
 export interface Part {
   readonly attachment?: { readonly type: string; readonly file: MessageFile };
   readonly message?: Fields;
+  /** The fields of `native.message` that are about this part. */
+  readonly native?: Fields;
 }
 
 /** The formats of each type of attachment. The first match counts. */
@@ -16,7 +28,7 @@ const FORMATS: Record<Platform, Record<string, RegExp>> = {
   Messenger: { image: /^image\/(jpeg|png|gif)$/, audio: /^audio\//, video: /^video\//, file: /./ },
   Instagram: {
     image: /^image\/(jpeg|png|gif)$/,
-    audio: /^audio\/(x-)?(aac|m4a|mp4|wave?)$/,
+    audio: /^audio\/(aac|mp4|wav)$/,
     video: /^video\/(mp4|ogg|avi|x-msvideo|quicktime|webm)$/,
     file: /^application\/pdf$/,
   },
@@ -24,7 +36,9 @@ const FORMATS: Record<Platform, Record<string, RegExp>> = {
 
 function filePart(file: MessageFile, platform: Platform): Part {
   const described = describeFile(file);
-  const [type] = Object.entries(FORMATS[platform]).find(([, formats]) => formats.test(described.type)) ?? [];
+  // Messenger takes any type as a file, with a higher limit than that of an image.
+  const format = platform === "Instagram" ? described.format : described.type;
+  const [type] = Object.entries(FORMATS[platform]).find(([, formats]) => formats.test(format)) ?? [];
   if (type === undefined)
     throw invalidArgument(
       `${platform} does not accept ${JSON.stringify(described.name)}, which is ${described.type}. ` +
@@ -45,6 +59,24 @@ function quickRepliesOf(choices: NonNullable<Draft["choices"]>, platform: Platfo
   });
 }
 
+/**
+ * Gives each field of `native.message` to its part. A request has a text or an attachment but never both, so an
+ * attachment in `native` changes the last file, or becomes a part of its own if it is a layout or there is no file.
+ */
+function withNative(parts: readonly Part[], native: Fields): Part[] {
+  const { attachment, attachments, ...rest } = native;
+  const fileAt = parts.findLastIndex((part) => part.attachment !== undefined);
+  const isLayout = valueAt(attachment, "type") === "template" || Array.isArray(attachments);
+  const hasText = parts.at(-1)?.message !== undefined && native["text"] !== null;
+  const lastAt = parts.length - 1;
+  if (isFields(attachment) && !isLayout && fileAt >= 0 && hasText)
+    return parts
+      .with(fileAt, { ...parts[fileAt], native: { attachment } })
+      .with(lastAt, { ...parts[lastAt], native: rest });
+  const isOwnPart = hasText ? isLayout || isFields(attachment) : isLayout && fileAt === lastAt;
+  return isOwnPart || lastAt < 0 ? [...parts, { native }] : parts.with(lastAt, { ...parts[lastAt], native });
+}
+
 /** Splits a message into its requests: each file, and then the text. Throws if the channel would reject one. */
 export function messengerParts(draft: Draft, platform: Platform): Part[] {
   checkDraft(platform, draft);
@@ -55,10 +87,11 @@ export function messengerParts(draft: Draft, platform: Platform): Part[] {
   if (platform === "Instagram") checkLimit(platform, what, Buffer.byteLength(text), 1000, "bytes");
   else checkLimit(platform, what, characters(text), 2000);
 
-  const parts = [...files.map((file) => filePart(file, platform)), ...(text ? [{ message: { text } }] : [])];
-  if (parts.length === 0 && draft.reaction === undefined && !("message" in fieldsOf(draft.native)))
+  const own = [...files.map((file) => filePart(file, platform)), ...(text ? [{ message: { text } }] : [])];
+  if (own.length === 0 && draft.reaction === undefined && !("message" in fieldsOf(draft.native)))
     throw invalidArgument(`The message has no text or file, which ${platform} requires. Add one, or native.message`);
-  if (choices.length === 0) return parts.length > 0 ? parts : [{}];
+  const parts = withNative(own, fieldsOf(valueAt(draft.native, "message")));
+  if (choices.length === 0) return parts;
   if (platform === "Instagram" && !text) throw invalidArgument("Instagram shows choices only below a text. Add text");
   // Quick replies disappear with the next message, so they belong to the last part.
   const last = parts.pop();

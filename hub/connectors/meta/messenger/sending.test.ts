@@ -64,15 +64,76 @@ test("Messenger sends files first, with quick replies, `metadata` and native con
   expect(() => messenger.address!("@ann")).toThrow("digits");
 });
 
-test("Messenger classifies its error codes", () => {
-  expectMeanings(messenger, {
-    account: [4, 613],
+test("an attachment in `native` changes the file, and a layout follows the text", () => {
+  const messagesOf = (fields: object, message: object) =>
+    bodiesOf(instagram, { ...fields, native: { message } }).map((body) => (body as { message: unknown }).message);
+  const layout = { attachment: { type: "template", payload: { template_type: "generic" } } };
+  expect(messagesOf({ text: "a", choices: choices(1) }, layout)).toEqual([
+    { text: "a" },
+    { ...layout, quick_replies: [expect.anything()] },
+  ]);
+  expect(messagesOf({ text: "a" }, { ...layout, text: null })).toEqual([layout]);
+  expect(messagesOf({}, layout)).toEqual([layout]);
+  expect(messagesOf({ text: "a", files: [link("a.png")] }, { attachment: { payload: { is_reusable: true } } })).toEqual(
+    [{ attachment: { type: "image", payload: { ...link("a.png"), is_reusable: true } } }, { text: "a" }],
+  );
+});
+
+test("Instagram uploads a file under the standard name of its type", () => {
+  const files = [{ id: "f", name: "a", type: "audio/vnd.wave" }];
+  const [{ form } = {}] = run(instagram.send(outgoing({ files }), account)).requests;
+  expect(form).toMatchObject({ message: expect.stringContaining('"audio"'), filedata: { type: "audio/wav" } });
+});
+
+test.each([
+  ["instagram", error(100), [true, false], "sent"],
+  ["instagram", error(3), [true, false], "sent"],
+  ["instagram", error(10, 2534022), [true], "rejected"],
+  ["instagram", error(613), [true], "retry"],
+  ["messenger", error(100), [true], "rejected"],
+])("%s handles the response %j to a quote", (name, response, quoted, result) => {
+  const sent = run(
+    CONNECTORS[name]!.send(outgoing({ text: "a", original: { channelId: "m" } }), account),
+    response,
+    {},
+  );
+  expect([sent.requests.map(({ json }) => "reply_to" in (json as object)), sent.result.result]).toEqual([
+    quoted,
+    result,
+  ]);
+});
+
+test.each<Connector>([messenger, instagram])("$name classifies its error codes", (connector) => {
+  expectMeanings(connector, {
+    conversation: [[613, 2018338]],
+    account: [4, 32, 341, 613, [613, 2534040], 80001, 80002, 80006],
     channel: [1, 2],
-    attention: [190, 200, [10, 1893063]],
+    attention: [3, 10, 102, 190, 200, 230, 368, 2022, [10, 1893063], [10, 2534077], [100, 2534029]],
     "rejected window_closed": [[10, 2018278]],
-    "rejected unreachable": [551, [200, 1545041]],
-    "rejected content": [100, [100, 33]],
-    "rejected channel": [10, 2500],
+    "rejected unreachable": [551, [200, 1545041], [100, 2018001]],
+    "rejected opted_out": [[10, 1893015]],
+    "rejected held_back": [[4, 2018354]],
+    "rejected content": [100, [100, 2018047]],
+    "rejected content unknown": [[100, 33]],
+    "rejected channel": [[10, 2018300]],
+    "rejected channel unknown": [[10, 2018336], 2500],
+  });
+});
+
+test("the check reports a token that may not list subscriptions", () => {
+  const { result } = run(messenger.check!(account), error(200));
+  expect(result).toMatchObject({ cause: "attention", detail: expect.stringContaining("cannot check or renew") });
+});
+
+test("Instagram renews its token despite a problem of the subscription, and reports a rejected renewal", () => {
+  const check = (...responses: object[]) => run(instagram.check!(account), ...responses).result;
+  expect(check(error(200), { json: { access_token: "new" } })).toMatchObject({
+    settings: { token: "new" },
+    problem: { cause: "attention" },
+  });
+  expect(check({}, error(200))).toHaveProperty("problem.cause", "attention");
+  expect(check({}, error(10))).toMatchObject({
+    problem: { cause: "channel", detail: expect.stringMatching("first day") },
   });
 });
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { whatsappAddress } from "./address.ts";
+import { isInternational, whatsappAddress } from "./address.ts";
 
 test.each([
   "442079460958",
@@ -59,3 +59,16 @@ test.each([
   ["ann", "not a phone number"],
   [" ", "not a phone number"],
 ])("rejects %j", (typed, cause) => expect(() => whatsappAddress(typed)).toThrow(cause));
+
+test("a number is international only if it has a mark of that", () => {
+  const marked = [
+    "+45 20 12 34 56",
+    "0045 20123456",
+    "(+45) 20123456",
+    "＋4520123456",
+    "tel:+4520123456",
+    "wa.me/4520123456",
+  ];
+  const others = ["4520123456", "45 20 12 34 56", "tel:4520123456", "+US.1234567", "+1234567890123456"];
+  expect([...marked, ...others].filter(isInternational)).toEqual(marked);
+});

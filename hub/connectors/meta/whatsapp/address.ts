@@ -12,13 +12,21 @@ const SCHEME = /^(?:tel|whatsapp):\s*/i;
 const noAddress = (cause: string) =>
   invalidArgument(`The WhatsApp address ${cause}. Use a number with its country code, such as +1 555 555 0101`);
 
+const numberIn = (plain: string): string => (LINK.exec(plain)?.[1] ?? plain.replace(SCHEME, "")).replace(/^%2B/i, "+");
+
+/** Returns whether a number was written with the mark of a country code, or in a link, which always has one. */
+export function isInternational(given: string): boolean {
+  const plain = toAscii(given);
+  return LINK.test(plain) || /^(\+|00)\d{7,15}$/.test(withoutSeparators(numberIn(plain)));
+}
+
 /** Returns the digits of a phone number, or the id of a user or group. It never guesses a missing or surplus digit. */
 export function whatsappAddress(given: string): string {
   const plain = toAscii(given);
   // WhatsApp's own id of a person is usually the phone number, but may be longer.
   if (isUserId(plain) || isGroup(plain) || /^[1-9]\d{6,17}$/.test(plain)) return plain;
 
-  const typed = (LINK.exec(plain)?.[1] ?? plain.replace(SCHEME, "")).replace(/^%2B/i, "+");
+  const typed = numberIn(plain);
   const [, prefix, digits] = /^(\+|00)?(\d+)$/.exec(withoutSeparators(typed)) ?? [];
   if (digits === undefined) throw noAddress("is not a phone number, a user id or a group id");
   if (/^\d{7,}\.0+$/.test(typed)) throw noAddress("is a decimal number, as spreadsheets write it");

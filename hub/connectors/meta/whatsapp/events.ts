@@ -1,6 +1,6 @@
 import type { ChannelEvent, MessageReceived, Notice, Receipt } from "../../connector.ts";
 import { fieldsOf, present } from "../../content.ts";
-import { failureOf, WHATSAPP_ERRORS } from "../errors.ts";
+import { failureOf, problemInReceipt, WHATSAPP_ERRORS } from "../errors.ts";
 import { coordinatesAt, hasOnly, listAt, textAt, timeAt, valueAt } from "../fields.ts";
 
 /** The parts of a change that all its items share. */
@@ -115,9 +115,11 @@ const readStatus: Reader = (item, change) => {
   const channelId = textAt(item, "id");
   // Calls and payments also report their progress as statuses.
   if (!status || !parties || !channelId || (textAt(item, "type") ?? "message") !== "message") return undefined;
-  const error = status === "failed" ? failureOf(listAt(item, "errors")[0], WHATSAPP_ERRORS) : undefined;
+  const [given] = listAt(item, "errors");
+  const error = status === "failed" ? failureOf(given, WHATSAPP_ERRORS) : undefined;
+  const problem = error && problemInReceipt(given, WHATSAPP_ERRORS);
   const reference = textAt(item, "biz_opaque_callback_data");
-  return [{ kind: "receipt", ...parties.event, status, channelId, reference, error }];
+  return [{ kind: "receipt", ...parties.event, status, channelId, reference, error, problem }];
 };
 
 const readUserIdUpdate: Reader = (item, { accountId }) => {

@@ -1,11 +1,13 @@
 import { invalidArgument } from "../../../../common/errors.ts";
 import type { MessageFile } from "../../../history/model/schema.ts";
 import type { Draft } from "../../connector.ts";
-import { characters, checkLimit, describeFile, type Fields, fieldsOf, MB, present } from "../../content.ts";
+import { characters, checkLimit, describeFile, type Fields, fieldsOf, isFields, MB, present } from "../../content.ts";
 import { checkDraft, checkFile, visibleText } from "../graph.ts";
 
 /** One request of a message. `media` refers to its file, once that is uploaded. */
 export interface Part {
+  /** The field of the request that has the content. It is absent if `native` has all of it. */
+  readonly type?: string;
   readonly file?: MessageFile | undefined;
   content(given: { media: Fields; originalId: string | undefined }): Fields;
 }
@@ -21,16 +23,40 @@ const MEDIA = [
 const BUTTONS = { most: 3, label: 20, id: 256 };
 const LIST = { most: 10, label: 24, id: 200 };
 
-const mediaOf = (file: MessageFile) => MEDIA.find(({ types }) => types.test(describeFile(file).type)) ?? DOCUMENT;
+/** The types of documents that Meta's upload accepts. */
+const DOCUMENT_TYPES =
+  /^(application\/(pdf|msword|vnd\.ms-(excel|powerpoint)|vnd\.openxmlformats-officedocument\.\w+ml\.(document|sheet|presentation))|image\/webp)$/;
+
+function mediaOf(file: MessageFile): typeof DOCUMENT {
+  const { type, format } = describeFile(file);
+  // WhatsApp plays Ogg only with Opus.
+  if (format === "audio/ogg" && /codecs="?(?!opus)\w/i.test(file.type ?? "")) return DOCUMENT;
+  const media = MEDIA.find(({ types }) => types.test(format)) ?? DOCUMENT;
+  // The hub can correct the type of an upload, but Meta gets that of a link from its server.
+  const canCorrect = file.id !== undefined && (file.bytes ?? 0) <= media.megabytes * MB;
+  return type === format || canCorrect ? media : DOCUMENT;
+}
+
+/**
+ * Returns the media type for an upload, and another to try if Meta rejects that. Meta accepts few types of documents.
+ * Others can go only as `text/plain`, with a name that keeps its extension.
+ */
+export function uploadTypesOf(file: MessageFile): [type: string, fallback?: string] {
+  const { format } = describeFile(file);
+  if (mediaOf(file) !== DOCUMENT) return [format === "audio/ogg" ? "audio/ogg; codecs=opus" : format];
+  if (format.startsWith("text/")) return ["text/plain"];
+  return DOCUMENT_TYPES.test(format) ? [format] : [format, "text/plain"];
+}
+
 const check = (what: string, text: string, limit: number) => checkLimit("WhatsApp", what, characters(text), limit);
 const typed = (type: string, body: Fields): Fields => ({ type, [type]: body });
-const plain = (type: string, body: Fields): Part => ({ content: () => typed(type, body) });
+const plain = (type: string, body: Fields): Part => ({ type, content: () => typed(type, body) });
 
 function filePart(file: MessageFile, caption?: string): Part {
   const { kind, megabytes } = mediaOf(file);
   checkFile("WhatsApp", file, kind, megabytes * MB);
   const filename = kind === "document" ? describeFile(file).name : undefined;
-  return { file, content: ({ media }) => typed(kind, { ...media, ...present({ caption, filename }) }) };
+  return { type: kind, file, content: ({ media }) => typed(kind, { ...media, ...present({ caption, filename }) }) };
 }
 
 function choicesPart(text: string | undefined, choices: NonNullable<Draft["choices"]>): Part {
@@ -79,7 +105,7 @@ function templatePart(draft: Draft, { name, language, values = [] }: NonNullable
     const template = { name, language: { policy: "deterministic", code: language } };
     return typed("template", components.length > 0 ? { ...template, components } : template);
   };
-  return { file, content };
+  return { type: "template", file, content };
 }
 
 /** Splits a message into its requests: files, location, and then text. Throws if WhatsApp would reject one. */
@@ -87,14 +113,17 @@ export function whatsappParts(draft: Draft): Part[] {
   checkDraft("WhatsApp", draft);
   const { files = [], choices = [], location, template, reaction: emoji } = draft;
   if (emoji !== undefined)
-    return [{ content: ({ originalId }) => typed("reaction", { message_id: originalId, emoji }) }];
+    return [{ type: "reaction", content: ({ originalId }) => typed("reaction", { message_id: originalId, emoji }) }];
   if (template) return [templatePart(draft, template)];
 
   const text = visibleText(draft);
   check("text", text ?? "", 4096);
   const last = files.at(-1);
   const takesCaption = last !== undefined && mediaOf(last).kind !== "audio" && choices.length === 0;
-  const caption = takesCaption && characters(text ?? "") <= CAPTION_CHARACTERS ? text : undefined;
+  const { type: ownType, text: textOptions } = fieldsOf(draft.native);
+  const needsOwnPart = ownType === undefined && isFields(textOptions);
+  // Meta does not say what a character is. A caption that fits in UTF-16 units fits in code points too.
+  const caption = takesCaption && !needsOwnPart && (text ?? "").length <= CAPTION_CHARACTERS ? text : undefined;
   const parts = files.map((file, index) => filePart(file, index === files.length - 1 ? caption : undefined));
   if (location) {
     const { latitude, longitude } = location;

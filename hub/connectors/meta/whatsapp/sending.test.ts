@@ -4,6 +4,7 @@ import {
   address,
   bodiesOf,
   choices,
+  error,
   expectMeanings,
   letters,
   link,
@@ -58,7 +59,8 @@ test("text is a caption only where one is allowed", () => {
     { document: { filename: "b.heic", caption: "both" } },
   ]);
   expect(typesOf({ files: [link("a.ogg")], text: "listen" })).toEqual(["audio", "text"]);
-  expect(typesOf({ files: [link("a.png")], text: letters(1025) })).toEqual(["image", "text"]);
+  for (const text of [letters(1025), "😀".repeat(513)])
+    expect(typesOf({ files: [link("a.png")], text })).toEqual(["image", "text"]);
 });
 
 test("the first part quotes, and the last has the reference and `native`", () => {
@@ -69,6 +71,94 @@ test("the first part quotes, and the last has the reference and `native`", () =>
     { ...common, biz_opaque_callback_data: "ref", type: "text", text: { body: "a", preview_url: true } },
   ]);
   expect(typesOf({ native: { type: "sticker", sticker: { id: "1" } } })).toEqual(["sticker"]);
+});
+
+test("each field of `native` goes to the part that it is about", () => {
+  const native = { audio: { voice: true }, context: { message_id: "x" }, recipient_identity_key_hash: "h", extra: 1 };
+  const [audio, text] = bodiesOf(whatsapp, { files: [link("a.ogg")], text: "a", original: { channelId: "w" }, native });
+  const { extra, ...first } = native;
+  expect(audio).toMatchObject({ ...first, audio: { link: link("a.ogg").url, voice: true } });
+  expect(audio).not.toHaveProperty("extra");
+  expect(text).toMatchObject({ text: { body: "a" }, recipient_identity_key_hash: "h", extra });
+  expect(["audio", "context"].filter((field) => field in (text as object))).toEqual([]);
+
+  expect(bodiesOf(whatsapp, { files: [link("a.png")], text: "a", native: { text: { preview_url: true } } })).toEqual([
+    expect.objectContaining({ image: { link: link("a.png").url } }),
+    expect.objectContaining({ text: { body: "a", preview_url: true } }),
+  ]);
+});
+
+test("`native` can give a list a title, or replace its rows", () => {
+  const sectionsWith = (section: object) =>
+    bodiesOf(whatsapp, {
+      text: "?",
+      choices: choices(4),
+      native: { interactive: { action: { sections: [section] } } },
+    })[0];
+  expect(sectionsWith({ title: "Sizes" })).toMatchObject({
+    interactive: { action: { button: "Options", sections: [{ title: "Sizes", rows: { length: 4 } }] } },
+  });
+  expect(sectionsWith({ rows: [{ id: "a" }] })).toHaveProperty("interactive.action.sections", [
+    { rows: [{ id: "a" }] },
+  ]);
+});
+
+test.each([
+  ["audio/x-m4a", 1, "audio", ["audio/mp4"]],
+  ["audio/x-m4a", 17 * MB, "document", ["audio/mp4", "text/plain"]],
+  ["audio/mp3", 1, "audio", ["audio/mpeg"]],
+  ["audio/ogg; codecs=opus", 1, "audio", ["audio/ogg; codecs=opus"]],
+  ["audio/opus", 1, "audio", ["audio/ogg; codecs=opus"]],
+  ['audio/ogg; codecs="vorbis"', 1, "document", ["audio/ogg", "text/plain"]],
+  ["image/pjpeg", 1, "image", ["image/jpeg"]],
+  ["image/gif", 1, "document", ["image/gif", "text/plain"]],
+  ["application/zip", 1, "document", ["application/zip", "text/plain"]],
+  ["application/x-pdf", 1, "document", ["application/pdf"]],
+  ["text/csv; charset=utf-8", 1, "document", ["text/plain"]],
+])("an upload of %s with %i bytes is sent as %s", (type, bytes, kind, uploaded) => {
+  const responses = [...uploaded.slice(1).map(() => error(100)), { json: { id: "7" } }];
+  const files = [{ id: "f", name: "note", type, bytes }];
+  const { requests } = run(whatsapp.send(outgoing({ files }), account), ...responses);
+  expect(requests).toMatchObject([
+    ...uploaded.map((each) => ({ form: { type: each, file: { name: "note", type: each } } })),
+    { json: { type: kind, [kind]: { id: "7" } } },
+  ]);
+});
+
+test("a link whose type Meta would reject as audio stays a document", () => {
+  expect(typesOf({ files: [{ ...link("a"), type: "audio/x-m4a" }] })).toEqual(["document"]);
+});
+
+test.each([
+  ["4520123456", true, "914520123456", false],
+  ["9123456789", true, "919123456789", false],
+  ["4520123456", true, "4520999999", false],
+  ["525555550101", true, "5215555550101", true],
+  ["5531988888888", true, "553188888888", true],
+  ["54111555550101", true, "5491155550101", true],
+  ["9876543210", undefined, "919876543210", true],
+])("a message to %s (international: %s) makes %s an alias: %s", (to, international, wa_id, isAlias) => {
+  const input = international ? `+${to}` : to;
+  const json = { contacts: [{ input, wa_id, user_id: "US.1" }] };
+  expect(run(whatsapp.send(outgoing({ address: to, international, text: "a" }), account), { json })).toMatchObject({
+    requests: [{ json: { to: input } }],
+    result: { aliases: isAlias ? [wa_id, "US.1"] : [] },
+  });
+});
+
+test.each([
+  ["5215555550101", "525555550101"],
+  ["553188888888", "5531988888888"],
+  ["5491155550101", "541155550101", "54111555550101"],
+  ["5493515550101", "543515550101", "54351155550101", "54351515550101"],
+  ["15555550101"],
+])("a test number tries each form of %s", (...forms) => {
+  const send = () => whatsapp.send(outgoing({ address: forms[0], international: true, text: "a" }), account);
+  expect(run(send(), error(131030))).toMatchObject({
+    requests: forms.map((form) => ({ json: { to: `+${form}` } })),
+    result: { reason: "unreachable", detail: expect.stringContaining(forms.join(" or ")) },
+  });
+  expect(run(send(), ...forms.slice(1).map(() => error(131030)), {}).result).toMatchObject({ result: "sent" });
 });
 
 test("three choices are buttons, and four are a list", () => {
@@ -104,16 +194,16 @@ test.each([
 test("classifies its error codes", () => {
   expectMeanings(whatsapp, {
     conversation: [131056],
-    account: [4, 17, 80007, 130429],
-    channel: [1, 2, 131000, 131016, 131057, 133004],
-    attention: [0, 10, 190, 200, 299, 368, 131005, 131031, 131042, 131048, 133010],
+    account: [4, 17, 613, 80007, 80008, 130429],
+    channel: [1, 2, 131000, 131016, 131057, 133004, 2494100],
+    attention: [0, 3, 10, 190, 200, 299, 368, 131005, 131031, 131037, 131042, 131045, 131048, 131064, 133010],
     "rejected window_closed": [131047],
-    "rejected unreachable": [131026, 130403],
+    "rejected unreachable": [131026, 130403, 131030, 131062],
     "rejected opted_out": [131050],
     "rejected held_back": [131049, 130472],
     "rejected template": [132000, 132018],
     "rejected content": [100, 131008, 131009, 131051, 131053],
-    "rejected channel": [300, 132019],
+    "rejected channel unknown": [300, 130497, 132019, 135000],
   });
 });
 

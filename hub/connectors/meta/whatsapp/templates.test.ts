@@ -19,3 +19,15 @@ test.each<[string, Omit<Draft, "address">]>([
 ])("rejects a template: %s", (cause, draft) => {
   expect(() => whatsapp.validate!({ address, ...draft }, account)).toThrow(cause);
 });
+
+test("components in `native` join the header and the body, or replace one of their type", () => {
+  const componentsWith = (...components: object[]) => {
+    const fields = { template: { ...template, values: ["Ann"] }, files: [link("a.png")] };
+    const [body] = bodiesOf(whatsapp, { ...fields, native: { template: { components } } });
+    return (body as { template: { components: unknown } }).template.components;
+  };
+  const [header, body] = [{ type: "header" }, { type: "body", parameters: [{ text: "Ann" }] }];
+  const buttons = [0, 1].map((index) => ({ type: "button", sub_type: "url", index }));
+  expect(componentsWith(...buttons)).toMatchObject([header, body, ...buttons]);
+  expect(componentsWith({ type: "BODY", parameters: [] })).toMatchObject([header, { type: "BODY", parameters: [] }]);
+});
