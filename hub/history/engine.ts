@@ -103,7 +103,7 @@ export class Engine implements Backend {
     options: UpdateOptions = {},
   ): Promise<schema.Message> {
     const change = { patch: checkedPatch(given), id: checkedName("id", id), ...options };
-    return this.#owner.update(this.pseudonymOf(name), change);
+    return this.#owner[change.patch.attach ? "attach" : "update"](this.pseudonymOf(name), change);
   }
 
   async delete(name: string, id: string, by?: Acting): Promise<void> {

@@ -41,15 +41,17 @@ export type Operations = ReturnType<typeof defineOperations>;
 export function defineOperations({ people, runner, flusher, eraser, sql, transfers }: OperationParts) {
   const { hubs } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
+  const defineUpdate = (name: string) =>
+    runner.defineWrite(name, (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
+      updateMessage(person, id, patch, options),
+    );
   return {
     append: runner.defineWrite("append", (person, { name, messages, ...options }: Append) =>
       appendMessages(person, name, messages, options),
     ),
-    update: runner.defineWrite(
-      "update",
-      (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
-        updateMessage(person, id, patch, options),
-    ),
+    update: defineUpdate("update"),
+    // A hub of 0.2.0 would store `attach` as a field of the message. Under another name, it rejects the patch.
+    attach: defineUpdate("attach"),
     ...defineDeletions(runner, flusher, false),
     byPerson: defineDeletions(runner, flusher, true),
     get: runner.defineRead("get", async (person, id: string) => {

@@ -54,8 +54,10 @@ export function checkedPatch(given: unknown): MessagePatch {
   if (patch.offset !== undefined && patch.delta === undefined) throw invalidArgument("patch.offset needs a delta");
   if (patch.text !== undefined && patch.delta !== undefined)
     throw invalidArgument("patch has text and delta, expected one");
+  if (patch.attach?.some(({ id, url }) => id === undefined || url !== undefined) === true)
+    throw invalidArgument("patch.attach has a file without an id, or with a url. Upload the file and pass its id");
   if (Object.keys(patch).length === 0)
-    throw invalidArgument("patch is empty, expected text, content, metadata, status or delta");
+    throw invalidArgument("patch is empty, expected text, content, metadata, attach, status or delta");
   return patch;
 }
 

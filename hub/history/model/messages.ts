@@ -1,6 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { checkSize } from "./input.ts";
-import type { Message, MessagePatch } from "./schema.ts";
+import { LIMITS } from "./limits.ts";
+import type { FileReference, Message, MessageFile, MessagePatch } from "./schema.ts";
 
 // The rules for how a message changes. Numbers and times are arguments, so these functions are pure.
 
@@ -63,7 +64,7 @@ export function deletedMessage(old: Message, changed: number): Message {
  * @throws ConcordError `CONCORD_CONDITION_FAILED`, `CONCORD_REQUEST_TOO_LARGE`
  */
 export function patchedMessage(old: Message, patch: MessagePatch, changed: number, now: string): Edit | undefined {
-  const { delta: added, offset, text, metadata, ...replaced } = patch;
+  const { delta: added, offset, text, metadata, attach = [], ...replaced } = patch;
   const isOpen = old.status === "open";
   if (!isOpen && (added ?? patch.status) !== undefined && patch.status !== old.status) throw closed(old);
   const delta = added === undefined ? undefined : newDelta(old, added, offset);
@@ -74,9 +75,10 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   else if (text !== undefined) message.text = text;
   if (metadata === null) delete message.metadata;
   else if (metadata !== undefined) message.metadata = metadata;
+  for (const file of attach) message.files = withFile(message, file);
   const differs = (field: keyof Message): boolean => JSON.stringify(message[field]) !== JSON.stringify(old[field]);
   const isRewritten = (text !== undefined && differs("text")) || ("content" in patch && differs("content"));
-  const isOnlyDelta = !isRewritten && !differs("metadata") && !differs("status");
+  const isOnlyDelta = !isRewritten && !differs("metadata") && !differs("status") && !differs("files");
   if (isOnlyDelta && delta === undefined) return undefined;
 
   if (delta !== undefined) message.text = (old.text ?? "") + delta.text;
@@ -84,6 +86,16 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   if (!isOpen && (differs("text") || ("content" in old && differs("content")))) message.edited = now;
   checkSize("The changed message", message);
   return { message: { ...message, changed }, delta: isOnlyDelta ? delta : undefined };
+}
+
+/** Returns the files of a message with one more, unless it has that one. */
+function withFile({ id, account, copyTo, group, files = [] }: Message, file: FileReference): MessageFile[] {
+  const rejection = (cause: string): ConcordError =>
+    new ConcordError("CONCORD_CONDITION_FAILED", `The message "${id}" ${cause}. Attach the file to a new message`);
+  if (files.some((each) => each.id === file.id)) return files;
+  if ((account ?? copyTo ?? group) !== undefined) throw rejection("belongs to a channel or a group");
+  if (files.length >= LIMITS.filesInMessage) throw rejection(`has ${LIMITS.filesInMessage} files, which is the limit`);
+  return [...files, file];
 }
 
 /** Checks a delta against its offset. Returns undefined for a retry, whose text is already at that offset. */

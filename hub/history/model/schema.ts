@@ -192,6 +192,12 @@ export const MessagePatch = Type.Object(
     text: optional(Type.Union([Type.String(), Type.Null()], { description: "Replaces the text. Null removes it." })),
     content: optional(Content),
     metadata: optional(Type.Union([Metadata, Type.Null()], { description: "Replaces the metadata. Null removes it." })),
+    attach: optional(
+      Type.Array(FileReference, {
+        maxItems: LIMITS.filesInMessage,
+        description: "Adds uploads to `files`. A message of a channel or a group cannot get any.",
+      }),
+    ),
     status: optional(Type.Enum(["complete", "interrupted"], { description: "Closes an open message." })),
     delta: optional(text("Extends the text of an open message.")),
     offset: optional(count("The UTF-8 length of the text before `delta`. It makes a retry safe.")),

@@ -152,7 +152,8 @@ export async function updateMessage(
   const row = await findRow(person, id);
   if (row === undefined || !isLive(row)) throw unknownMessage(id);
   if (isByPerson === true) checkChangeable(row);
-  const message = messageOf(commitPatch(person, row, patch));
+  const attach = patch.attach && (await withAttachments(person, { files: patch.attach })).files;
+  const message = messageOf(commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }));
   return isMinimal === true ? withoutContent(message) : message;
 }
 

@@ -5,6 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { ReadableStream } from "node:stream/web";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Hubs } from "../../../hub/cluster/hubs.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import { startOf } from "../../../hub/history/partition/positions.ts";
@@ -62,6 +63,20 @@ test("a hub serves every operation for a person whom another hub owns", async ()
   await engine.erase(ann);
   expect([await textsOf(engine, ann), (await b.engine.people()).items]).toEqual([[], []]);
   await expect(engine.download(ann, file.id)).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+});
+
+test("an owner that is older than `attach` never gets such a patch", async () => {
+  const cluster = await HubCluster.open();
+  const { engine } = await cluster.join();
+  const atOwner = Reflect.get(Hubs.prototype, "atOwner");
+  const defining = vi.spyOn(Hubs.prototype, "atOwner").mockImplementation(function (this: Hubs, name, ...rest) {
+    return atOwner.call(this, name === "attach" ? "unknown" : name, ...rest);
+  });
+  const ann = (await cluster.join().finally(() => defining.mockRestore())).own();
+  const { id } = await engine.upload(ann, ReadableStream.from([Buffer.from("hello")]), { name: "a.txt" });
+  const { messages } = await engine.append(ann, [{ id: "1", text: "one" }]);
+  await expect(engine.update(ann, "1", { text: "two", attach: [{ id }] })).rejects.toThrow("Finish the upgrade");
+  expect([await engine.get(ann, "1")]).toEqual(messages);
 });
 
 test("a group's messages and attachments reach members at other hubs", async () => {

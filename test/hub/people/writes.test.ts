@@ -35,7 +35,13 @@ describe("a person's token", () => {
       const own = await customer(person);
       using client = shop.grpc(own.token);
       for (const { id } of before) {
-        for (const patch of [{ text: "1000 euros" }, { metadata: {} }, { content: 1 }, { delta: "0" }])
+        for (const patch of [
+          { text: "1000 euros" },
+          { metadata: {} },
+          { content: 1 },
+          { delta: "0" },
+          { attach: [{ id: file }] },
+        ])
           expect((await own(`PATCH /messages/${id}`, patch)).status).toBe(403);
         expect((await own(`DELETE /messages/${id}`)).status).toBe(403);
         expect((await client.call("Update", { person, id, text: "x" })).code).toBe("CONCORD_PERMISSION_DENIED");
@@ -65,6 +71,21 @@ describe("a person's token", () => {
     for (const line of ["DELETE /messages/note", `DELETE /files/${String(id)}`, "DELETE "])
       expect((await own(line)).status).toBe(204);
     expect(await shop.messages("sms:b")).toEqual([]);
+  });
+
+  test("attaches only the person's own uploads, and an erasure removes them", async () => {
+    const own = await customer("eve");
+    const upload = async (person: string) => (await shop.root(`POST ${of(person)}/files?name=a.txt`, "a")).json["id"];
+    const [hers, his] = [await upload("eve"), await upload("bob")];
+    await own("POST /messages", { id: "a", text: "Look" });
+    expect((await own("PATCH /messages/a", { attach: [{ id: hers }, { id: his }] })).status).toBe(404);
+    expect((await shop.messages("eve"))[0]!.files).toBeUndefined();
+    using client = shop.grpc(own.token);
+    await client.call("Update", { person: "eve", id: "a", attach: [{ id: hers }] });
+    expect(await shop.messages("eve")).toMatchObject([{ files: [{ id: hers, name: "a.txt" }] }]);
+    expect((await shop.root(`DELETE ${of("eve")}`)).headers.get("concord-erased-files")).toBe("1");
+    await shop.root(`POST ${of("eve")}/messages`, { id: "a", text: "Another Eve" });
+    expect((await shop.root(`PATCH ${of("eve")}/messages/a`, { attach: [{ id: hers }] })).status).toBe(404);
   });
 
   test("is checked against a send that takes the lock just before it", async () => {
