@@ -32,7 +32,9 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
     .action(async (person: string, path: string, flags: ClientFlags & ImportOptions) => {
       const { dateOrder, timeZone, conversation } = flags;
       await using history = await connect(flags);
-      const report = await history.import(person, path, { dateOrder, timeZone, conversation });
+      const report = await history
+        .import(person, path, { dateOrder, timeZone, conversation, onProgress: progressLine(io) })
+        .finally(() => io.progress(""));
       print(io, flags.output, report, () => formatReport(report));
     });
   command(
@@ -44,6 +46,15 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
     const { found, ...report } = await history.erase(person, { report: true });
     print(io, flags.output, { ...report, erased: found }, () => formatErasure({ found, ...report }));
   });
+}
+
+/** Redraws the line only when its text changes. */
+function progressLine(io: StreamingIo): NonNullable<ImportOptions["onProgress"]> {
+  let shown = "";
+  return ({ file, readBytes, totalBytes, added, known }) => {
+    const line = `${Math.floor((100 * readBytes) / totalBytes)}% of ${oneLine(file)}: ${added} added, ${known} known`;
+    if (line !== shown) io.progress((shown = line));
+  };
 }
 
 async function connect(flags: ClientFlags): Promise<History> {

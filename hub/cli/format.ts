@@ -90,9 +90,11 @@ export function formatSaved(
   return lines.map((line) => (line === undefined ? "" : `${oneLine(line)}\n`)).join("");
 }
 
-export function formatReport({ format, added, known, skipped, problems, unlisted, notes }: ImportReport): string {
+export function formatReport(report: ImportReport): string {
+  const { format, added, known, skipped, completed, problems, unlisted, notes } = report;
   const lines = [
     `Imported ${format}: ${added} added, ${known} already known, ${skipped} skipped`,
+    ...(completed > 0 ? [`Known messages that got their attachments: ${completed}`] : []),
     ...notes.map((note) => `Note: ${note}`),
     ...problems.map(
       (problem) => `${problem.skipped > 0 ? "Skipped" : "Warning for"} ${problem.where}: ${problem.cause}`,

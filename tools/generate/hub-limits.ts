@@ -23,7 +23,7 @@ import { settingsOf } from "../../hub/history/model/options.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
 import { JOURNAL_BYTES, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";
 import { DEFAULT_LIMITS as SQL_LIMITS } from "../../hub/history/sql/runner.ts";
-import { ENTRIES_MAX, EXPANSION_FREE_BYTES, EXPANSION_MAX } from "../../hub/history/transfer/source.ts";
+import { ENTRIES_MAX, EXPANSION_FREE_BYTES, EXPANSION_MAX } from "../../hub/history/transfer/zip.ts";
 import { DEPTH_MAX, ENTRY_CHARACTERS_MAX } from "../../hub/history/transfer/text.ts";
 import { WINDOW_BYTES } from "../../hub/history/transfer/writer.ts";
 import { CHANNEL_LIMITS } from "./channel-limits.ts";

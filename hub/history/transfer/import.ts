@@ -1,12 +1,15 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Backend } from "../model/backend.ts";
 import { checkedName } from "../model/input.ts";
+import { openArchive } from "./archive.ts";
+import type { Context } from "./context.ts";
+import { detect, type ImportFormat } from "./detect.ts";
 import { digestWith } from "./formats/draft.ts";
 import { type Zone, zoneOf } from "./formats/time.ts";
 import { DATE_ORDERS, type DateOrder } from "./formats/whatsapp-time.ts";
-import { type Context, detect, type ImportFormat, READERS } from "./read.ts";
+import { READERS } from "./read.ts";
 import { type ImportCounts, Tally } from "./report.ts";
-import { openSource, type SourceFile, unreadable } from "./source.ts";
+import { type Files, openSource, type SourceFile, unreadable } from "./source.ts";
 import { Writer } from "./writer.ts";
 
 export interface ImportOptions {
@@ -16,6 +19,15 @@ export interface ImportOptions {
   readonly dateOrder?: DateOrder | undefined;
   /** The time zone of times that have none, such as `Europe/Oslo`. Chat exports default to UTC. */
   readonly timeZone?: string | undefined;
+  /** Is called many times while a file is read. */
+  readonly onProgress?: ((progress: ImportProgress) => void) | undefined;
+}
+
+export interface ImportProgress extends Readonly<Pick<ImportCounts, "added" | "known" | "skipped">> {
+  /** The file that is being read. Most formats are read more than once, and each time starts at 0 bytes. */
+  readonly file: string;
+  readonly readBytes: number;
+  readonly totalBytes: number;
 }
 
 export interface ImportReport extends Readonly<ImportCounts> {
@@ -35,7 +47,7 @@ export async function importFile(
   path: string,
   options: ImportOptions = {},
 ): Promise<ImportReport> {
-  const { conversation, dateOrder, timeZone } = options;
+  const { conversation, dateOrder, timeZone, onProgress } = options;
   const tally = new Tally();
   const { counts } = tally;
   try {
@@ -44,17 +56,27 @@ export async function importFile(
     if (dateOrder !== undefined && !DATE_ORDERS.includes(dateOrder))
       throw unreadable("dateOrder (--date-order) must be dmy, mdy or ymd");
     const zone = timeZone === undefined ? undefined : checkZone(timeZone);
-    using source = await openSource(path);
+    using source = await openSource(path, openArchive);
+    tally.expect(source.files);
     const digest = digestWith(await backend.importSalt(person));
     let format: ImportFormat | undefined;
-    for (const file of source.documents) {
-      const read = await importDocument(
-        file,
-        { backend, person, source, digest, conversation, dateOrder, zone },
-        tally,
-      );
-      format ??= read;
+    for (const document of source.documents) {
+      // An earlier document may have had this one as an attachment.
+      if (!tally.isUnused(document)) continue;
+      const context = { backend, person, files: source.filesOf(document), digest, conversation, dateOrder, zone };
+      const isAlone = source.documents.length === 1;
+      const found = await detect(document, context.files).catch((error: unknown) => {
+        if (isAlone || !ConcordError.is(error)) throw error;
+        tally.problem(document.name, error.message, 1);
+        return undefined;
+      });
+      if (found === undefined) continue;
+      format ??= found;
+      tally.used(document);
+      const file = onProgress === undefined ? document : watched(document, counts, onProgress);
+      await importDocument(file, found, isAlone ? "" : `${file.name}, `, context, tally);
     }
+    tally.finish();
     // Our own export of an empty history is valid. Any other file without messages is probably the wrong one.
     const isEmptyHistory = format === "concord" && counts.skipped === 0;
     if (format !== undefined && (counts.added + counts.known > 0 || isEmptyHistory)) return { format, ...counts };
@@ -77,23 +99,51 @@ function checkZone(timeZone: string): Zone {
   }
 }
 
-async function importDocument(file: SourceFile, context: Context, tally: Tally): Promise<ImportFormat | undefined> {
-  const { backend, source, person, conversation } = context;
-  const format = await detect(file, source).catch((error: unknown) => {
-    if (source.documents.length === 1 || !ConcordError.is(error)) throw error;
-    tally.problem(file.name, error.message, 1);
-    return undefined;
-  });
-  if (format === undefined) return undefined;
-  // Only Telegram puts attachments beside the file. In other formats, a participant could name any file of the folder.
-  const searched = source.archive !== undefined || format === "telegram";
-  const writer = new Writer(backend, person, tally, (path) =>
-    searched ? source.attachment(path) : Promise.resolve(undefined),
-  );
-  const prefix = source.documents.length > 1 ? `${file.name}, ` : "";
+function watched(file: SourceFile, counts: ImportCounts, onProgress: (progress: ImportProgress) => void): SourceFile {
+  async function* bytes(): AsyncGenerator<Uint8Array> {
+    let readBytes = 0;
+    for await (const chunk of file.bytes()) {
+      const { added, known, skipped } = counts;
+      onProgress({
+        file: file.name,
+        readBytes: (readBytes += chunk.length),
+        totalBytes: file.size,
+        added,
+        known,
+        skipped,
+      });
+      yield chunk;
+    }
+  }
+  return { ...file, bytes };
+}
+
+/**
+ * Only Telegram and Messenger put attachments beside the file, and choose their paths themselves. In other formats, a
+ * participant could name any file of the folder.
+ */
+function finderOf(format: ImportFormat, files: Files): Files["attachment"] {
+  if (files.isArchive || format === "telegram") return (path) => files.attachment(path);
+  return (path) => {
+    const [end] = /(?<=^|\/)(media|photos|videos|audio|gifs|files)\/[^/\\]+$/.exec(path) ?? [];
+    return format === "messenger" && end !== undefined ? files.attachment(end) : Promise.resolve(undefined);
+  };
+}
+
+/** @param prefix - names the file in the report */
+async function importDocument(
+  file: SourceFile,
+  format: ImportFormat,
+  prefix: string,
+  context: Context,
+  tally: Tally,
+): Promise<void> {
+  const { conversation } = context;
+  const writer = new Writer(context, tally, finderOf(format, context.files));
   try {
     for await (const item of READERS[format](file, context)) {
       if ("note" in item) tally.note(item.note);
+      else if ("used" in item) tally.used(item.used);
       else if ("cause" in item) tally.problem(prefix + item.where, item.cause, item.skipped);
       else
         await writer.add({
@@ -106,5 +156,4 @@ async function importDocument(file: SourceFile, context: Context, tally: Tally):
     // Messages that were read before a damaged part of the file are still stored.
     await writer.flush();
   }
-  return format;
 }

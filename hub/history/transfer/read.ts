@@ -1,78 +1,19 @@
-import type { Backend } from "../model/backend.ts";
+import type { Context } from "./context.ts";
+import { CHATS, type ImportFormat, MESSAGES } from "./detect.ts";
 import { readChatGpt } from "./formats/chatgpt.ts";
-import { type Digest, type Fields, fieldsOf, type Item, listOf, skip, textOf } from "./formats/draft.ts";
+import { type Fields, fieldsOf, type Item, listOf, skip, textOf } from "./formats/draft.ts";
 import { JsonLinesReader, parseLine, peopleOf } from "./formats/json-lines.ts";
-import { messengerReader } from "./formats/messenger.ts";
+import { CHAT_FIELDS, messengerReader } from "./formats/messenger.ts";
+import { telegramRepair } from "./formats/telegram-text.ts";
 import { readTelegram } from "./formats/telegram.ts";
-import { UTC_NOTE, type Zone } from "./formats/time.ts";
-import { Calendar, type DateOrder } from "./formats/whatsapp-time.ts";
-import { type Block, BlockReader, identityOf, whatsAppReader } from "./formats/whatsapp.ts";
-import { type Source, type SourceFile, unreadable } from "./source.ts";
-import { type JsonValue, readJson, readLines, readText } from "./text.ts";
+import { type SourceFile, unreadable } from "./source.ts";
+import { findStored, isBadInput } from "./stored.ts";
+import { type JsonValue, readHead, readJson, readLines } from "./text.ts";
+import { whatsapp } from "./whatsapp-chat.ts";
 
 // Feeds files to the parsers in formats/. Most are read twice, first to collect information about the whole file.
 
-export type ImportFormat = "concord" | "jsonl" | "chatgpt" | "telegram" | "whatsapp" | "messenger";
-
-export interface Context {
-  readonly backend: Backend;
-  readonly person: string;
-  readonly source: Source;
-  readonly digest: Digest;
-  readonly conversation: string | undefined;
-  readonly dateOrder: DateOrder | undefined;
-  readonly zone: Zone | undefined;
-}
-
 type Reader = (file: SourceFile, context: Context) => AsyncIterable<Item>;
-
-const CHATS = ["$", "$.chats.list.*", "$.left_chats.list.*"];
-const MESSAGES = CHATS.map((chat) => `${chat}.messages.*`);
-const HEAD_CHARACTERS = 64 * 1024;
-
-/** Detects a file's format from its content, or throws an error that says what to import instead. */
-export async function detect(file: SourceFile, source: Source): Promise<ImportFormat> {
-  let head = "";
-  for await (const { text } of readText(file)) if ((head += text).length >= HEAD_CHARACTERS) break;
-  const isOwnExport = source.archive?.has("files.jsonl") === true;
-  if (isOwnExport && head === "") return "concord";
-  if (/^\s*\[\s*[{\]]/.test(head)) {
-    if (/"(mapping|current_node|create_time)"\s*:|^\s*\[\s*\]/.test(head)) return "chatgpt";
-    throw unreadable("it is a JSON array, but not ChatGPT's export; for JSON Lines, write one message on each line");
-  }
-  if (/^\s*\{/.test(head)) {
-    const multiline = /^\s*\{[ \t]*\n/.test(head);
-    try {
-      for await (const { path, value } of readJson(file, MESSAGES)) {
-        const message = fieldsOf(value);
-        if ("role" in message) break;
-        if ("sender_name" in message && "timestamp_ms" in message) return "messenger";
-        if (path.length > 2 || "date_unixtime" in message || ("date" in message && "type" in message))
-          return "telegram";
-      }
-    } catch (error) {
-      // JSON Lines is not one JSON document, and its reader reports errors line by line.
-      if (multiline) throw error;
-    }
-    if (multiline)
-      throw unreadable(
-        "this JSON has no messages from Telegram or Messenger; for JSON Lines, write one message on each line",
-      );
-    return isOwnExport ? "concord" : "jsonl";
-  }
-  const lines = head.split("\n", 20);
-  const blocks = new BlockReader();
-  for (const line of lines) {
-    blocks.push(line, "");
-    if (blocks.last?.stamp) return "whatsapp";
-    if (typeof parseLine(line) !== "string") return "jsonl";
-  }
-  if (head.trim() === "") throw unreadable("the file is empty, or begins with nothing but white space");
-  if (/^\s*</.test(head)) throw unreadable("it is HTML or XML; export the chat again and choose JSON");
-  throw unreadable(
-    "its format is unknown; expected Concord's export, JSON Lines, or an export of ChatGPT, Telegram, WhatsApp or Messenger",
-  );
-}
 
 async function* jsonLines(file: SourceFile, { person, zone, digest }: Context): AsyncGenerator<Item> {
   let first: string | undefined;
@@ -103,7 +44,9 @@ async function* jsonLines(file: SourceFile, { person, zone, digest }: Context): 
 
 async function* concord(file: SourceFile, context: Context): AsyncGenerator<Item> {
   const attachments = new Map<unknown, Fields>();
-  const index = context.source.archive?.get("files.jsonl");
+  const index = context.files.beside("files.jsonl");
+  // The Parquet file has the same messages.
+  for (const used of [index, context.files.beside("messages.parquet")]) if (used) yield { used };
   for await (const [line] of index ? readLines(index) : []) {
     const info = fieldsOf(parseLine(line));
     if ("id" in info) attachments.set(info["id"], info);
@@ -119,15 +62,31 @@ async function* concord(file: SourceFile, context: Context): AsyncGenerator<Item
       .map((each) => ({ ...attachments.get(each["id"]), ...each }));
     for (const { id } of files) unused.delete(id);
     const paths = files.map(({ id }) => (typeof id === "string" ? `files/${id}/` : undefined));
-    yield { ...item, paths, message: { ...item.message, files } };
+    yield { ...item, paths, isIdGiven: true, message: { ...item.message, files } };
   }
   for (const id of unused)
     yield skip(`attachment ${textOf(id) ?? ""}`, "no message refers to it, so it was not imported", 0);
 }
 
-async function* chatgpt(file: SourceFile, { digest }: Context): AsyncGenerator<Item> {
-  for await (const { path, value } of readJson(file, ["$.*"]))
-    yield* readChatGpt(value, `conversation ${Number(path[0]) + 1}`, digest);
+async function* chatgpt(file: SourceFile, { digest, files }: Context): AsyncGenerator<Item> {
+  const names = new Map<string, string>();
+  for (const index of ["library_files.json", "conversation_asset_file_names.json"].flatMap(
+    (name) => files.beside(name) ?? [],
+  )) {
+    try {
+      for await (const { path, value } of readJson(index, ["$.*"])) {
+        const { file_id: id = path[0], file_name: name = value } = fieldsOf(value);
+        if (typeof id === "string" && typeof name === "string") names.set(id.replace(/\.dat$/, ""), name);
+      }
+      yield { used: index };
+    } catch (error) {
+      if (!isBadInput(error)) throw error;
+      yield skip(index.name, `attachments may lack their names, because ${error.message}`, 0);
+    }
+  }
+  const isWrapped = (await readHead(file)).trimStart().startsWith("{");
+  for await (const { path, value } of readJson(file, [isWrapped ? "$.conversations.*" : "$.*"]))
+    yield* readChatGpt(value, `conversation ${Number(path.at(-1)) + 1}`, digest, names);
 }
 
 /** Yields each message with these fields of its chat, which may come after the messages. */
@@ -137,14 +96,15 @@ async function* chatMessages(
 ): AsyncGenerator<[message: unknown, chat: Fields, where: string]> {
   const chats = new Map<string, Fields>();
   const chatOf = ({ path }: JsonValue): string => (path.length > 2 ? path.slice(0, 3).join() : "");
-  for await (const entry of readJson(file, [
-    ...MESSAGES,
-    ...CHATS.flatMap((chat) => fields.map((field) => `${chat}.${field}`)),
-  ])) {
+  for await (const entry of readJson(
+    file,
+    [...MESSAGES, ...CHATS.flatMap((chat) => fields.map((field) => `${chat}.${field}`))],
+    telegramRepair(),
+  )) {
     const field = entry.path.at(-1);
     if (typeof field === "string") chats.set(chatOf(entry), { ...chats.get(chatOf(entry)), [field]: entry.value });
   }
-  for await (const entry of readJson(file, MESSAGES)) {
+  for await (const entry of readJson(file, MESSAGES, telegramRepair())) {
     const { path, value } = entry;
     const chat = path.length > 2 ? `${path[0] === "chats" ? "" : "left "}chat ${Number(path[2]) + 1}, ` : "";
     yield [value, chats.get(chatOf(entry)) ?? {}, `${chat}message ${Number(path.at(-1)) + 1}`];
@@ -156,80 +116,23 @@ async function* telegram(file: SourceFile, { digest, zone }: Context): AsyncGene
     yield* readTelegram(message, chat, where, digest, zone);
 }
 
-async function* messenger(file: SourceFile, { digest }: Context): AsyncGenerator<Item> {
+async function* messenger(file: SourceFile, context: Context): AsyncGenerator<Item> {
+  if (await wasReadAsLines(file, context)) {
+    yield { note: "Version 0.2.0 imported this file as JSON Lines, so it was read as that version did." };
+    yield* jsonLines(file, context);
+    return;
+  }
   let read: ReturnType<typeof messengerReader> | undefined;
-  for await (const [message, chat, where] of chatMessages(file, ["title", "thread_path"]))
-    yield (read ??= messengerReader(chat, digest))(message, where);
+  for await (const [message, chat, where] of chatMessages(file, CHAT_FIELDS))
+    yield (read ??= messengerReader(chat, context.digest))(message, where);
 }
 
-async function* readBlocks(file: SourceFile): AsyncGenerator<Block> {
-  const blocks = new BlockReader();
-  for await (const [line, where] of readLines(file)) {
-    const block = blocks.push(line, where);
-    if (block) yield block;
-  }
-  if (blocks.last) yield blocks.last;
-}
-
-async function* whatsapp(file: SourceFile, context: Context): AsyncGenerator<Item> {
-  const calendar = new Calendar(context.dateOrder);
-  let first: Block | undefined;
-  for await (const block of readBlocks(file)) {
-    if (!block.stamp) continue;
-    calendar.observe(block.stamp, block.where);
-    // Notices are alike in all chats. iOS gives them a sender, and marks them with U+200E.
-    const written = ({ sender, text }: Block): boolean => sender !== undefined && !text.startsWith("\u200e");
-    if (!first || (!written(first) && written(block))) first = block;
-  }
-  const doubt = calendar.doubt();
-  if (doubt !== undefined) throw unreadable(doubt);
-  if (!first?.stamp) return;
-  if (!context.zone) yield UTC_NOTE;
-  async function* read(conversation: string): AsyncGenerator<Item> {
-    // Anyone in a chat can type a file name, so the files beside a text file are not searched.
-    const reader = whatsAppReader(
-      conversation,
-      context.digest,
-      calendar,
-      context.zone,
-      (name) => context.source.archive?.has(name.normalize()) ?? false,
-    );
-    for await (const block of readBlocks(file)) yield reader(block);
-  }
-  // An export does not name its chat, so the first message does. Chats that begin alike are numbered.
-  const name = `whatsapp-${context.digest(identityOf(first, calendar.read(first.stamp) ?? 0))}`;
-  let conversation = context.conversation ?? name;
-  for (
-    let number = 2;
-    context.conversation === undefined && (await holdsOtherChat(conversation, read(conversation), context));
-    number++
-  ) {
-    conversation = `${name}-${number}`;
-  }
-  yield* read(conversation);
-}
-
-const SHARED_MESSAGES = 10;
-
-/** Two exports are of the same chat if one contains the other, or if they share many of the newest stored messages. */
-async function holdsOtherChat(
-  conversation: string,
-  items: AsyncIterable<Item>,
-  { backend, person }: Context,
-): Promise<boolean> {
-  const page = await backend.list(person, { conversation, limit: 200 });
-  const stored = new Set(page.items.filter(({ id, role }) => id.startsWith("whatsapp-") && !role).map(({ id }) => id));
-  if (stored.size === 0) return false;
-  let [shared, total, last] = [0, 0, ""];
-  for await (const item of items) {
-    if (!("message" in item) || item.message.role) continue;
-    last = item.message.id;
-    total += 1;
-    if (stored.has(last)) shared += 1;
-  }
-  if (shared >= Math.min(stored.size, total, SHARED_MESSAGES)) return false;
-  // An earlier export may end before the page begins.
-  return page.cursor === undefined || (await backend.get(person, last)) === undefined;
+/** Version 0.2.0 took a chat without `timestamp_ms` for JSON Lines if it was on one line, and so gave it other ids. */
+async function wasReadAsLines(file: SourceFile, context: Context): Promise<boolean> {
+  if (/^\s*\{[ \t]*[\r\n]|"timestamp_ms"\s*:/.test(await readHead(file))) return false;
+  for await (const item of jsonLines(file, context))
+    if ("message" in item) return (await findStored(context, item.message.id)) !== undefined;
+  return false;
 }
 
 export const READERS: Readonly<Record<ImportFormat, Reader>> = {

@@ -1,4 +1,5 @@
 import { truncateText } from "../../../common/text/truncate.ts";
+import type { SourceFile } from "./source.ts";
 
 export interface ImportProblem {
   /** The line or entry, counted from 1, such as `line 7` or `chat 2, message 15`. */
@@ -15,6 +16,12 @@ export interface ImportCounts {
   known: number;
   /** Messages and unreadable entries that were not stored. */
   skipped: number;
+  /** Known messages that got attachments which they lacked. */
+  completed: number;
+  /** Added and known messages to which the file gives no text, such as photos, calls and tool calls. */
+  withoutText: number;
+  /** Files of the archive that are neither read for their messages nor attached to one. */
+  unusedFiles: number;
   /** At most 200 problems, and at most 25 with the same cause. */
   readonly problems: ImportProblem[];
   /** How many further problems are not listed. */
@@ -26,10 +33,60 @@ export interface ImportCounts {
 /** Shortens a text and replaces its control characters, because causes quote the file and end up in terminals. */
 const printable = (text: string): string => truncateText(text, 400).replace(/[\p{Cc}\p{Cs}]/gu, "\ufffd");
 
+const NAMED_FILES = 10;
+
 /** Collects the counts, problems and notes of one import. */
 export class Tally {
-  readonly counts: ImportCounts = { added: 0, known: 0, skipped: 0, problems: [], unlisted: 0, notes: [] };
+  readonly counts: ImportCounts = {
+    added: 0,
+    known: 0,
+    skipped: 0,
+    completed: 0,
+    withoutText: 0,
+    unusedFiles: 0,
+    problems: [],
+    unlisted: 0,
+    notes: [],
+  };
   readonly #causes = new Map<string, number>();
+  #unused = new Set<SourceFile>();
+  #firstWithoutText: string | undefined;
+
+  /** Counts the files of an archive as unused until `used` is called for them. */
+  expect(files: readonly SourceFile[]): void {
+    this.#unused = new Set(files);
+  }
+
+  used(file: SourceFile): void {
+    this.#unused.delete(file);
+  }
+
+  isUnused(file: SourceFile): boolean {
+    return this.#unused.has(file);
+  }
+
+  completed(): void {
+    this.counts.completed += 1;
+  }
+
+  withoutText(where: string): void {
+    this.counts.withoutText += 1;
+    this.#firstWithoutText ??= where;
+  }
+
+  /** Adds what is known only at the end. */
+  finish(): void {
+    const { notes, withoutText } = this.counts;
+    const names = [...this.#unused].map(({ name }) => name);
+    this.counts.unusedFiles = names.length;
+    if (withoutText > 0)
+      notes.push(printable(`Messages without text: ${withoutText}, the first in ${this.#firstWithoutText ?? ""}.`));
+    const more = names.length > NAMED_FILES ? ", …" : "";
+    if (names.length > 0)
+      notes.push(
+        printable(`Unused files in the archive: ${names.length} (${names.slice(0, NAMED_FILES).join(", ")}${more}).`),
+      );
+  }
 
   stored(added: number, known: number): void {
     this.counts.added += added;

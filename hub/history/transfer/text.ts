@@ -9,17 +9,14 @@ export const DEPTH_MAX = 500;
 const tooLong = (line: number) =>
   unreadable(`the entry at line ${line} is longer than ${ENTRY_CHARACTERS_MAX} characters`);
 
-function countLines(text: string): number {
-  let count = 0;
-  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count += 1;
-  return count;
-}
+const LINE_END = /(\r\n?|\n)/g;
+const countLines = (text: string): number => text.match(LINE_END)?.length ?? 0;
 
-/** Decodes UTF-8 or UTF-16, and turns every line end into "\n". `line` is where each piece begins. */
-export async function* readText(file: SourceFile): AsyncGenerator<{ text: string; line: number }> {
+/** Decodes UTF-8 or UTF-16. No piece ends within a line end, and `line` is where each begins. */
+async function* readText(file: SourceFile): AsyncGenerator<{ text: string; line: number }> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let line = 1;
-  let afterReturn = false;
+  let held = "";
   const decode = (bytes?: Uint8Array): string => {
     try {
       return decoder?.decode(bytes, { stream: bytes !== undefined }) ?? "";
@@ -30,7 +27,7 @@ export async function* readText(file: SourceFile): AsyncGenerator<{ text: string
         .decode(bytes)
         .replace(/^\ufffd+/, "")
         .split("\ufffd", 1);
-      const at = line + countLines(valid.replace(/\r\n?/g, "\n"));
+      const at = line + countLines(held + valid);
       throw unreadable(
         `line ${at} is not valid ${decoder?.encoding.toUpperCase() ?? ""}; if this is a text file, save it as UTF-8`,
         cause,
@@ -43,26 +40,41 @@ export async function* readText(file: SourceFile): AsyncGenerator<{ text: string
       if (encoding === "utf-32") throw unreadable("the file is UTF-32; save it as UTF-8");
       decoder = new TextDecoder(encoding, { fatal: true });
     }
-    const raw = decode(bytes);
-    const text = raw.slice(afterReturn && raw.startsWith("\n") ? 1 : 0).replace(/\r\n?/g, "\n");
-    afterReturn = raw.endsWith("\r");
+    const raw = held + decode(bytes);
+    held = raw.endsWith("\r") ? "\r" : "";
+    const text = raw.slice(0, raw.length - held.length);
     yield { text, line };
     line += countLines(text);
   }
   decode();
+  if (held !== "") yield { text: held, line };
 }
 
-export async function* readLines(file: SourceFile): AsyncGenerator<[line: string, where: string]> {
-  let rest = "";
-  let number = 1;
+const HEAD_CHARACTERS = 64 * 1024;
+
+/** Returns the beginning of a file, with its line ends as they are. */
+export async function readHead(file: SourceFile): Promise<string> {
+  let head = "";
+  for await (const { text } of readText(file)) if ((head += text).length >= HEAD_CHARACTERS) break;
+  return head;
+}
+
+/** `after` is the line end before the line. */
+export type Line = [text: string, where: string, after: string];
+
+export async function* readLines(file: SourceFile): AsyncGenerator<Line> {
+  let [rest, after, number] = ["", "", 1];
   for await (const { text } of readText(file)) {
-    const lines = text.split("\n");
-    lines[0] = rest + (lines[0] ?? "");
-    if (lines[0].length > ENTRY_CHARACTERS_MAX) throw tooLong(number);
-    rest = lines.pop() ?? "";
-    for (const line of lines) yield [line, `line ${number++}`];
+    const parts = text.split(LINE_END);
+    parts[0] = rest + (parts[0] ?? "");
+    if (parts[0].length > ENTRY_CHARACTERS_MAX) throw tooLong(number);
+    rest = parts.pop() ?? "";
+    for (let at = 0; at < parts.length; at += 2) {
+      yield [parts[at] ?? "", `line ${number++}`, after];
+      after = parts[at + 1] ?? "";
+    }
   }
-  if (rest !== "") yield [rest, `line ${number}`];
+  if (rest !== "") yield [rest, `line ${number}`, after];
 }
 
 class ExactTokenizer extends Tokenizer {
@@ -76,8 +88,30 @@ export interface JsonValue {
   readonly value: unknown;
 }
 
-/** Streams the values at `paths`, such as `$.messages.*`. Everything before a syntax error is still delivered. */
-export async function* readJson(file: SourceFile, paths: string[]): AsyncGenerator<JsonValue> {
+/** Yields pieces that end with a line or, in a very long line, after a comma, so that a repair sees whole values. */
+async function* wholePieces(file: SourceFile): ReturnType<typeof readText> {
+  let rest = { text: "", line: 1 };
+  for await (const piece of readText(file)) {
+    const end =
+      Math.max(piece.text.lastIndexOf("\n"), piece.text.lastIndexOf("\r")) + 1 || piece.text.lastIndexOf(",") + 1;
+    const text = end === 0 ? "" : rest.text + piece.text.slice(0, end);
+    yield { text, line: rest.line };
+    rest = { text: (end === 0 ? rest.text : "") + piece.text.slice(end), line: rest.line + countLines(text) };
+    if (rest.text.length > ENTRY_CHARACTERS_MAX) throw tooLong(rest.line);
+  }
+  yield rest;
+}
+
+/**
+ * Streams the values at `paths`, such as `$.messages.*`. Everything before a syntax error is still delivered.
+ *
+ * @param repair - corrects each line of a program that writes invalid JSON
+ */
+export async function* readJson(
+  file: SourceFile,
+  paths: string[],
+  repair?: (line: string) => string,
+): AsyncGenerator<JsonValue> {
   const tokenizer = new ExactTokenizer();
   const parser = new TokenParser({ paths, keepStack: false });
   const values: JsonValue[] = [];
@@ -90,12 +124,12 @@ export async function* readJson(file: SourceFile, paths: string[]): AsyncGenerat
   };
   parser.onValue = ({ value, key, stack }) =>
     values.push({ value, path: [...stack.slice(1).map((level) => level.key), key] });
-  for await (const piece of readText(file)) {
+  for await (const piece of repair ? wholePieces(file) : readText(file)) {
     let { line } = piece;
     try {
       // The parser reports no line, so it is given one at a time.
-      for (const text of piece.text.split(/(?<=\n)/)) {
-        tokenizer.write(text);
+      for (const text of piece.text.match(/[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g) ?? []) {
+        tokenizer.write(repair?.(text) ?? text);
         line += 1;
       }
     } catch (cause) {

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
+import { mediaOf } from "../../../hub/history/transfer/formats/whatsapp-files.ts";
 import { parseStamp } from "../../../hub/history/transfer/formats/whatsapp-time.ts";
 import { useImports, zipOf } from "../../support/hub/imports.ts";
 
-const { person, write } = useImports();
+const { person, write, engine } = useImports();
 const chat = (...lines: string[]) => lines.map((line) => `13/01/2024, ${line}\n`).join("");
 const dated = (...dates: string[]) => dates.map((date) => `${date}, 10:00 - Ann: hi\n`).join("");
 
@@ -32,6 +33,24 @@ test.each([
   "\u200f٢٠\u200f/٦\u200f/٢٠٢٣، ٣:٠٤ م - ",
   "२०/६/२३, ३:०४ pm - ",
   "6/20/23, 3:04:00 PM: ",
+  "20. 6. 2023. 15:04:00 ",
+  "6/20/23, 3:04 PM ",
+  "[06/2023/20, 15:04:00] ",
+  "2023年6月20日 下午3:04 - ",
+  "Jun 20, 2023, 3:04 PM - ",
+  "15:04, 20 Jun 2023 - ",
+  "20 de jun. de 2023 15:04 - ",
+  "[6/20/2566 BE, 3:04:00 PM] ",
+  "[20/6/66 15:04:00] ",
+  "[R5/06/20 15:04:00] ",
+  "[令和5年6月20日 午後3:04:00] ",
+  "[6/20/5 R, 3:04:00 PM] ",
+  "[民國112/6/20 下午3:04:00] ",
+  "۱۴۰۲/۳/۳۰،\u200f ۱۵:۰۴ - ",
+  "[3/30/1402 AP, 3:04:00 PM] ",
+  "[1444/12/2 هـ، 3:04:00 م] ",
+  "[3/30/1945 Saka, 3:04:00 PM] ",
+  "20/6/2023, 3:04 i.n. - ",
 ])("reads the header %j", async (header) => {
   const ann = person();
   await ann.import(`${header}Ann: at 5: fine`);
@@ -86,7 +105,7 @@ test("takes the date order from the complete file, and never guesses it", async 
 });
 
 test("reports dates and times that it cannot read", async () => {
-  const file = `Title\n${dated("13/01/2024", "31/02/2024", "1402/03/05")}${chat("3:00 zzz - Ann: hi", "25:00 - Ann: hi")}`;
+  const file = `Title\n${dated("13/01/2024", "31/02/2024", "1402/13/05")}${chat("3:00 zzz - Ann: hi", "25:00 - Ann: hi")}`;
   const { added, problems } = await person().import(file);
   expect([added, ...problems.map(({ where }) => where)]).toEqual([1, "line 1", "line 3", "line 4", "line 5", "line 6"]);
 });
@@ -164,4 +183,110 @@ test("takes attachments from the ZIP, and never from the folder of a text file",
   const bob = person();
   write("pixels", "00000001-Föhn.jpg");
   expect((await bob.import(text)).problems).toMatchObject([{ cause: "the export does not contain the file" }]);
+});
+
+test.each([
+  ["\u200e< pièce jointe : 00000003-PHOTO.jpg >", "00000003-PHOTO.jpg"],
+  ["\u200e<附件：00000003-PHOTO.jpg>", "00000003-PHOTO.jpg"],
+  ["\u200e<00000003-My offer (1).pdf eklendi>", "00000003-My offer (1).pdf"],
+  ["Offer.pdf • \u200e2 pages \u200e<attached: 00000002-Offer.pdf>", "00000002-Offer.pdf"],
+  ["Two\nlines \u200e<attached: 00000003-PHOTO.jpg>", "00000003-PHOTO.jpg"],
+  ["2015-08-04-PHOTO-00004762.jpg <\u200eattached>", "2015-08-04-PHOTO-00004762.jpg"],
+  ["\u200fIMG-20240113-WA0001.jpg\u200f (الملف مرفق)", "IMG-20240113-WA0001.jpg"],
+  ["IMG-20240113-WA0001.jpg（附件檔案）", "IMG-20240113-WA0001.jpg"],
+  ["DOC-20240113-WA0001. (file attached)", "DOC-20240113-WA0001."],
+  ["Offer (1).pdf (file attached)\nOffer (1).pdf", "Offer (1).pdf"],
+  ["README (file attached)", "README"],
+])("finds the file of %j", (text, name) => {
+  expect(mediaOf(text, (each) => each === name)).toMatchObject({ isMedia: true, names: [name] });
+});
+
+test("a sentence about a file is no attachment", () => {
+  expect(mediaOf("Did you get a.pdf (the new one)?", (name) => name === "a.pdf")).toMatchObject({ names: [] });
+});
+
+const iphone = (...lines: string[]) =>
+  lines.map((line) => `${/omitted|attached/.test(line) ? "\u200e" : ""}[13/01/2024, ${line}\r\n`).join("");
+
+test("tells an iPhone's notices from what people sent, and finds senders without a space", async () => {
+  const ann = person();
+  await ann.import(
+    iphone(
+      "10:00:00] Choir: \u200eBob added you",
+      "10:01:00] Bob: \u200eimage omitted",
+      "10:02:00] Bob: \u200eLocation: https://maps.example/?q=1,2",
+      "10:03:00] Bob:Note: hi",
+      "10:04:00] Eve:好的",
+      "10:05:00] Bob :): hi",
+      "10:06:00] Bob started a call at 10:30",
+    ),
+  );
+  expect((await ann.messages()).map(({ role, sender }) => role ?? sender)).toEqual([
+    "notice",
+    "Bob",
+    "Bob",
+    "Bob",
+    "Eve",
+    "Bob :)",
+    "notice",
+  ]);
+});
+
+test.each([
+  [chat("10:00 - Ann: See\n[12/01/2024, 09:00] Cy: Hi", "10:01 - Bob: ok"), ["Ann", "Bob"]],
+  [iphone("10:00:00] Ann: See\n[12/01/2024, 09:00:00] Cy: Hi", "10:01:00] Bob: ok"), ["Ann", "Bob"]],
+  [iphone("10:00:00] Ann: See\n12/01/2024, 09:00 - Cy: Hi", "10:01:00] Bob: ok"), ["Ann", "Bob"]],
+  [iphone("10:00:00] Ann: Late", "09:59:00] Bob: Early"), ["Ann", "Bob"]],
+  [chat("10:00 - Ann: Old phone") + iphone("10:01:00] Bob: New phone").replace("\r", ""), ["Ann", "Bob"]],
+  ["13. 1. 2024. 09:00:00 Ana: a - b\n13. 1. 2024. 09:01:00 +385 91 555: c\n", ["Ana", "+385 91 555"]],
+])("finds where the messages of %j begin", async (file, senders) => {
+  const ann = person();
+  await ann.import(file);
+  expect((await ann.messages()).map(({ sender }) => sender)).toEqual(senders);
+});
+
+test("an export with media completes one without, except for what was deleted or edited", async () => {
+  const ann = person();
+  const without = ["Offer.pdf • \u200e2 pages \u200edocument omitted", ...Array<string>(3).fill("\u200eimage omitted")];
+  const names = ["00000001-Offer.pdf", "00000002-a.jpg", "00000003-b.jpg", "00000004-c.jpg"];
+  const exportOf = (texts: string[]) => iphone(...texts.map((text) => `10:00:00] Ann: ${text}`));
+  await ann.import(exportOf(without));
+  const [, , deleted, edited] = await ann.messages();
+  await engine().delete(ann.name, deleted!.id);
+  await engine().update(ann.name, edited!.id, { text: "Removed" });
+  const text = exportOf(names.map((name) => `\u200e<attached: ${name}>\nCaption`));
+  const archive = zipOf({ "_chat.txt": text, ...Object.fromEntries(names.map((name) => [name, name])) });
+  expect(await ann.import(archive)).toMatchObject({ added: 0, known: 4, completed: 3, unusedFiles: 0 });
+  expect(await ann.import(archive)).toMatchObject({ added: 0, completed: 0 });
+  expect(await ann.import(exportOf(without))).toMatchObject({ added: 0, problems: [] });
+  expect(
+    (await ann.messages()).map(({ text: each, files }) => [each?.slice(-7), files?.map(({ name }) => name)]),
+  ).toEqual([
+    ["Caption", [names[0]]],
+    ["Caption", [names[1]]],
+    ["Removed", [names[3]]],
+  ]);
+});
+
+test("a forwarded export is an attachment in any language, and other files are counted", async () => {
+  const ann = person();
+  const report = await ann.import(
+    zipOf({
+      "دردشة.txt": chat(
+        "10:00 - Ann: WhatsApp Chat with Cy.txt (ملف)",
+        "10:01 - Ann: DOC-20240113-WA0001. (ملف)",
+        "10:02 - Ann: ",
+      ),
+      "WhatsApp Chat with Cy.txt": chat("09:00 - Cy: Only for Ann"),
+      "DOC-20240113-WA0001": "%PDF-1.7",
+      "stray.jpg": "pixels",
+    }),
+  );
+  expect(report).toMatchObject({ added: 3, withoutText: 1, unusedFiles: 1 });
+  expect(report.notes).toContain("Unused files in the archive: 1 (stray.jpg).");
+  expect((await ann.messages()).map(({ files }) => files?.[0]?.type)).toEqual([
+    "text/plain",
+    "application/pdf",
+    undefined,
+  ]);
 });

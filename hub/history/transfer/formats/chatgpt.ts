@@ -1,3 +1,4 @@
+import { withoutMarks } from "./chatgpt-marks.ts";
 import {
   type Digest,
   type Fields,
@@ -6,14 +7,24 @@ import {
   type Item,
   listOf,
   messageOf,
+  objectsIn,
   skip,
   textOf,
   titleOf,
 } from "./draft.ts";
 import { isoOf, NO_TIME_NOTE, readTime } from "./time.ts";
 
-/** Reads one entry of ChatGPT's conversations.json. It is a tree, of which the user sees one path. */
-export function* readChatGpt(entry: unknown, where: string, digest: Digest): Generator<Item, void, undefined> {
+/**
+ * Reads one entry of ChatGPT's conversations.json. It is a tree, of which the user sees one path.
+ *
+ * @param names - the names of attachments by their ids
+ */
+export function* readChatGpt(
+  entry: unknown,
+  where: string,
+  digest: Digest,
+  names: ReadonlyMap<string, string>,
+): Generator<Item, void, undefined> {
   const { mapping, title, current_node: current, create_time: created, conversation_id: key, id } = fieldsOf(entry);
   if (!isFields(mapping)) return yield skip(where, 'the conversation has no "mapping" with its messages');
   const nodes = new Map(Object.entries(mapping).map(([name, node]) => [name, fieldsOf(node)]));
@@ -40,9 +51,10 @@ export function* readChatGpt(entry: unknown, where: string, digest: Digest): Gen
     const all = [parts ?? [], textOf(body) ?? []].flat();
     const objects = all.filter(isFields);
     const text = all.flatMap((part) => textOf(isFields(part) ? part["text"] : part) ?? []).join("\n");
+    const assets = assetsOf(content, fieldsOf(metadata), names);
     if (
       hidden === true ||
-      (text === "" && objects.length + listOf(attachments).length + Object.keys(rest).length === 0)
+      (text === "" && assets.size + objects.length + listOf(attachments).length + Object.keys(rest).length === 0)
     ) {
       yield skip(at, hidden === true ? "ChatGPT hides this message" : "the message is empty");
       continue;
@@ -51,14 +63,7 @@ export function* readChatGpt(entry: unknown, where: string, digest: Digest): Gen
     if (time === undefined) yield NO_TIME_NOTE;
     else if (readTime(written) === undefined)
       yield skip(at, "it has no readable time, so the time of its neighbor was used", 0);
-    const assets = new Map<string, string | undefined>();
-    for (const { asset_pointer: pointer, id: file, name: fileName } of [
-      ...objects,
-      ...listOf(attachments).map(fieldsOf),
-    ]) {
-      const asset = textOf(pointer ?? file)?.replace(/^.*\/\//, "");
-      if (asset !== undefined) assets.set(asset, textOf(fileName));
-    }
+    const role = textOf(fieldsOf(author)["role"]);
     yield {
       where: at,
       paths: [...assets.keys()],
@@ -66,14 +71,35 @@ export function* readChatGpt(entry: unknown, where: string, digest: Digest): Gen
         id: `chatgpt-${digest(conversation, node)}`,
         conversation,
         time: isoOf(time),
-        role: textOf(fieldsOf(author)["role"]),
+        role,
         sender: textOf(fieldsOf(author)["name"]),
-        text: textOf(text),
+        // An answer that was stopped can end within an emoji.
+        text: textOf((role === "user" ? text : withoutMarks(text, metadata)).toWellFormed()),
         content: { ...rest, title: titleOf(title), type, model, recipient, attachments, parts: objects[0] && objects },
-        files: [...assets.values()].map((fileName) => ({ name: fileName })),
+        files: [...assets.values()],
       }),
     };
   }
+}
+
+/** Collects a message's uploads, pictures, recordings, video frames and the charts of its code, by their ids. */
+function assetsOf(content: unknown, metadata: Fields, names: ReadonlyMap<string, string>): Map<string, Fields> {
+  const assets = new Map<string, Fields>();
+  const add = (pointer: string, { name, mime_type: type, mimeType }: Fields = {}): void => {
+    const id = pointer.replace(/^.*\/\//, "");
+    assets.set(id, { name: textOf(name) ?? names.get(id)?.replace(/^.*\/(?=.)/, ""), type: textOf(type ?? mimeType) });
+  };
+  for (const object of objectsIn([content, metadata["aggregate_result"]])) {
+    for (const [field, value] of Object.entries(object)) {
+      if (typeof value !== "string") continue;
+      if (field === "asset_pointer" || (field === "image_url" && /^(file-service|sediment):/.test(value))) add(value);
+    }
+  }
+  for (const file of listOf(metadata["attachments"]).map(fieldsOf)) {
+    const pointer = textOf(file["asset_pointer"] ?? file["id"]);
+    if (pointer !== undefined) add(pointer, file);
+  }
+  return assets;
 }
 
 const createdAt = (node?: Fields): number | undefined => readTime(fieldsOf(node?.["message"])["create_time"]);

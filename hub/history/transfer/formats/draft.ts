@@ -1,5 +1,6 @@
 import { createHmac } from "node:crypto";
 import type { FileReference, NewMessage } from "../../model/schema.ts";
+import type { SourceFile } from "../source.ts";
 
 /** A message that was read from a file. The backend validates it. */
 export interface Draft {
@@ -7,12 +8,18 @@ export interface Draft {
   readonly message: NewMessage & { id: string };
   /** Where the export keeps the content of each of `message.files`. */
   readonly paths?: readonly (string | undefined)[];
+  /** What the sender wrote beside the files, if the text also names them and so differs between exports. */
+  readonly caption?: string | undefined;
+  /** The file chose the id, so a stored message with that id may be an unrelated one. */
+  readonly isIdGiven?: boolean;
+  /** Version 0.2.0 read this message too, and gave it the same id. */
+  readonly isFormer?: boolean;
   /** Sorts the messages of a file that may be out of order. Without it, a message follows the one before. */
   readonly rank?: number | undefined;
 }
 
-/** A parser's output: a message, a problem with the number of skipped messages, or a note for the report. */
-export type Item = Draft | { where: string; cause: string; skipped: number } | { note: string };
+/** A parser's output: a message, a problem with the number of skipped messages, a note, or a file that it has read. */
+export type Item = Draft | { where: string; cause: string; skipped: number } | { note: string } | { used: SourceFile };
 
 export type Fields = Record<string, unknown>;
 
@@ -31,6 +38,12 @@ export const titleOf = (value: unknown): string | undefined =>
   textOf(value)
     ?.slice(0, 1000)
     .replace(/\p{Cs}/gu, "\ufffd");
+
+/** Yields every object in a value, at any depth, and each before those that it contains. */
+export function* objectsIn(value: unknown): Generator<Fields> {
+  if (isFields(value)) yield value;
+  if (typeof value === "object" && value !== null) for (const inner of Object.values(value)) yield* objectsIn(inner);
+}
 
 export const present = (fields: Fields): Fields =>
   Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));

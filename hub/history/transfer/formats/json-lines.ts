@@ -1,3 +1,4 @@
+import { LIMITS } from "../../model/limits.ts";
 import { FileReference, NewMessage, SENDING_STATUSES } from "../../model/schema.ts";
 import {
   contentIds,
@@ -78,6 +79,20 @@ function offChannel({ known, extra }: ReturnType<typeof split>): ReturnType<type
   };
 }
 
+/** Returns the text in the `content` or `parts` of a model's message: a string, or parts that have `text`. */
+function textIn(content: unknown): string | undefined {
+  const parts = [fieldsOf(content)["parts"] ?? content].flat();
+  return textOf(parts.flatMap((part) => textOf(isFields(part) ? part["text"] : part) ?? []).join("\n"));
+}
+
+/** Adds a copy of the text in a message's content, unless that would make the message too large to store. */
+function withText(fields: Fields, text: string | undefined): Fields {
+  if (text === undefined) return fields;
+  const { sender, content, metadata, files } = fields;
+  const bytes = Buffer.byteLength(JSON.stringify({ text, sender, content, metadata, files }));
+  return bytes > LIMITS.messageBytes ? fields : { ...fields, text };
+}
+
 /** Names everyone whose messages a line has. */
 export const peopleOf = (line: Fields): string[] =>
   [line, ...listOf(line["messages"])].flatMap((part) => textOf(split(fieldsOf(part)).known["person"]) ?? []);
@@ -90,10 +105,14 @@ export class JsonLinesReader {
   /** If it is set, the messages of everyone else are skipped. */
   readonly #person: string | undefined;
   #first: string | undefined;
+  /** Lines without `content` have ids of their own, because version 0.2.0 neither read nor counted them. */
+  readonly #bareIdOf: Digest;
+  #firstBare: string | undefined;
 
   constructor(digest: Digest, zone: Zone | undefined, person: string | undefined) {
     this.#digest = digest;
     this.#idOf = contentIds(digest);
+    this.#bareIdOf = contentIds(digest);
     this.#zone = zone;
     this.#person = person;
   }
@@ -108,9 +127,8 @@ export class JsonLinesReader {
     const others = Object.keys({ ...rest, ...extra }).length > 0 ? { line: { ...rest, ...extra } } : {};
     for (const [index, entry] of messages.entries()) {
       const original = fieldsOf(entry);
-      const { role, content, text } = original;
+      const { role, content, parts, text } = original;
       const own = split(original);
-      const strings = [content].flat().flatMap((part) => textOf(isFields(part) ? part["text"] : part) ?? []);
       // OpenAI's messages are kept complete in `content`, so that they can be sent to a model again.
       const message =
         role === undefined || text !== undefined
@@ -121,31 +139,34 @@ export class JsonLinesReader {
                 id: undefined,
                 status: undefined,
                 metadata: undefined,
-                text: textOf(strings.join("\n")),
+                text: undefined,
                 content: original,
               },
               extra: {},
             };
       const fields = { person, time, conversation: conversation ?? id ?? `lines-${key}`, ...message.known };
       const at = `${where}, message ${index + 1}`;
-      yield* this.#message(
-        { known: fields, extra: { ...message.extra, ...(index === 0 && others) } },
-        at,
-        `lines-${key}-${index}`,
-      );
+      yield* this.#message({ known: fields, extra: { ...message.extra, ...(index === 0 && others) } }, at, {
+        id: `lines-${key}-${index}`,
+        text: message === own ? undefined : textIn(content ?? parts),
+      });
     }
   }
 
   *#message(
     { known, extra }: ReturnType<typeof split>,
     where: string,
-    derivedId?: string,
+    listed?: { id: string; text: string | undefined },
   ): Generator<Item, void, undefined> {
     const { person, position, changed, edited, group, copyTo, time: written, ...fields } = known;
     if (this.#person !== undefined && textOf(person) !== this.#person)
       return yield skip(where, "the message belongs to another person");
     if (fields["status"] === "deleted") return yield skip(where, "the message was deleted");
-    if (["text", "content", "files", "metadata", "status"].every((name) => fields[name] === undefined)) {
+    const isBare = ["text", "content", "files", "metadata", "status"].every((name) => fields[name] === undefined);
+    if (
+      isBare &&
+      (fields["role"] === undefined || !["parts", "tool_calls", "function_call"].some((name) => name in extra))
+    ) {
       return yield skip(
         where,
         `the message has neither "text" nor "content", only ${JSON.stringify(Object.keys({ ...known, ...extra }))}`,
@@ -164,15 +185,24 @@ export class JsonLinesReader {
       if (value !== undefined) yield { note: `The field "${name}" was not imported.` };
     }
     for (const name of Object.keys(extra)) yield { note: `The field ${JSON.stringify(name)} was kept in "content".` };
+    // A message from a history stays as it was stored.
+    const isStored = typeof position === "number" && changed !== undefined;
+    const lacksText = !isStored && fields["text"] === undefined && (fields["role"] ?? fields["sender"]) !== undefined;
+    const text = listed?.text ?? (lacksText ? textIn(fields["content"] ?? extra["parts"]) : undefined);
     if (Object.keys(extra).length > 0) fields["content"] = { ...extra, content: fields["content"] };
     for (const name of ["id", "conversation", "replyTo", "sender", "text"]) {
       if (typeof fields[name] === "number") fields[name] = String(fields[name]);
     }
     // Without a time, equal lines of different files are different messages. The first line identifies the file.
-    const origin = (): unknown => readTime(written, Number) ?? (this.#first ??= this.#digest(fields));
-    const id = fields["id"] ?? derivedId ?? `line-${this.#idOf(origin(), fields)}`;
+    const origin = (): unknown =>
+      readTime(written, Number) ??
+      (isBare ? (this.#first ?? (this.#firstBare ??= this.#digest(fields))) : (this.#first ??= this.#digest(fields)));
+    const id = fields["id"] ?? listed?.id ?? `line-${(isBare ? this.#bareIdOf : this.#idOf)(origin(), fields)}`;
     // Stored messages keep the order of their history, which need not be that of their times.
-    const rank = typeof position === "number" && changed !== undefined ? position : time;
-    yield { where, rank, message: messageOf({ ...fields, id, time: isoOf(time) }) };
+    yield {
+      where,
+      rank: isStored ? position : time,
+      message: messageOf({ ...withText(fields, text), id, time: isoOf(time) }),
+    };
   }
 }

@@ -5,6 +5,7 @@ import {
   type Fields,
   fieldsOf,
   type Item,
+  listOf,
   messageOf,
   skip,
   textOf,
@@ -25,21 +26,47 @@ function repair(value: unknown): Fields {
   return fieldsOf(JSON.parse(JSON.stringify(value), repairText));
 }
 
-/** Returns a reader for the messages of one message_N.json, which are newest first and have no ids. */
+export const CHAT_FIELDS = ["title", "thread_path", "threadName", "participants"];
+const MEDIA = ["photos", "videos", "audio_files", "gifs", "files", "sticker", "media"];
+
+/** Gives a message of an encrypted chat, or one from before 2019, the fields of Facebook's download. */
+function usualForm(entry: unknown): Fields {
+  if ("senderName" in fieldsOf(entry)) {
+    const { senderName, timestamp, text, ...rest } = fieldsOf(entry);
+    return { ...rest, sender_name: senderName, timestamp_ms: timestamp, content: text };
+  }
+  const message = repair(entry);
+  return { timestamp_ms: message["timestamp"], ...message };
+}
+
+/** Returns a reader for the messages of one file, which have no ids. `chat` has its `CHAT_FIELDS`. */
 export function messengerReader(chat: Fields, digest: Digest): (entry: unknown, where: string) => Item {
-  const { title, thread_path: thread } = repair(chat);
-  const conversation = `messenger-${digest(thread ?? title)}`;
+  // The number after the name of an encrypted chat is its place in one download.
+  const name = textOf(chat["threadName"])?.replace(/_\d+$/, "");
+  const { title = name, thread_path: thread } = repair(chat);
+  const key = name === undefined ? (thread ?? title) : [name, listOf(chat["participants"]).map(textOf).sort()];
+  const conversation = `messenger-${digest(key)}`;
   const idOf = contentIds(digest);
   return (entry, where) => {
-    const { sender_name: sender, timestamp_ms: written, content: text, ...rest } = repair(entry);
+    const { sender_name: sender, timestamp_ms: written, content: text, ...rest } = usualForm(entry);
     const time = readTime(written);
-    if (time === undefined) return skip(where, 'the message has no readable "timestamp_ms"');
-    const id = `messenger-${idOf(conversation, time)}`;
-    const content = { title: titleOf(title), message: rest };
+    if (time === undefined) return skip(where, 'the message has no readable "timestamp_ms" or "timestamp"');
+    const uris = MEDIA.flatMap((field) => rest[field] ?? []).flatMap((file) => textOf(fieldsOf(file)["uri"]) ?? []);
+    const paths = uris.filter((uri) => !/^https?:/.test(uri)).map((uri) => uri.replace(/^\.\//, ""));
     return {
       where,
       rank: time,
-      message: messageOf({ id, conversation, time: isoOf(time), sender, text: textOf(text), content }),
+      paths,
+      message: messageOf({
+        id: `messenger-${idOf(conversation, time)}`,
+        conversation,
+        time: isoOf(time),
+        role: rest["isUnsent"] === true || rest["is_unsent"] === true ? "notice" : undefined,
+        sender,
+        text: textOf(text),
+        content: { title: titleOf(title), message: rest },
+        files: paths.map(() => ({})),
+      }),
     };
   };
 }

@@ -1,4 +1,16 @@
-import { type Digest, type Fields, fieldsOf, isFields, type Item, messageOf, skip, textOf, titleOf } from "./draft.ts";
+import {
+  type Digest,
+  type Fields,
+  fieldsOf,
+  isFields,
+  type Item,
+  messageOf,
+  objectsIn,
+  skip,
+  textOf,
+  titleOf,
+} from "./draft.ts";
+import { blockText, inlineText } from "./telegram-text.ts";
 import { isoOf, readTime, UTC_NOTE, type Zone } from "./time.ts";
 
 /** Reads one message of Telegram Desktop's result.json. `chat` has the `id`, `type` and `name` of its chat. */
@@ -24,13 +36,16 @@ export function* readTelegram(
   const conversation = `telegram-${digest(kind, textOf(chat["id"] ?? chat["name"]))}`;
   const parts = [text ?? entities].flat();
   const reply = rest["reply_to_peer_id"] === undefined ? textOf(rest["reply_to_message_id"]) : undefined;
-  // A notice in parentheses replaces a file that was not exported.
-  const paths = ["photo", "file", "contact_vcard"]
-    .flatMap((field) => textOf(rest[field]) ?? [])
-    .filter((path) => !/^\(.*\)$/.test(path));
+  const files = [rest, ...objectsIn(rest["rich_message"])]
+    .flatMap((owner) =>
+      ["photo", "file", "contact_vcard"].map((field) => ({ owner, field, path: textOf(owner[field]) ?? "" })),
+    )
+    // A notice in parentheses replaces a file that was not exported.
+    .filter(({ path }) => !/^(\(.*\))?$/.test(path));
+  const blocks = rest["rich_message"] ?? rest["poll"] ?? rest["todo_list"];
   yield {
     where,
-    paths,
+    paths: files.map(({ path }) => path),
     rank: exact,
     message: messageOf({
       id: `${conversation}-${id}`,
@@ -38,15 +53,15 @@ export function* readTelegram(
       time: isoOf(time),
       role: rest["type"] === "service" ? "notice" : undefined,
       sender: textOf(from ?? actor),
-      text: textOf(parts.map((part) => textOf(isFields(part) ? part["text"] : part) ?? "").join("")),
+      text: textOf(inlineText(parts) || blockText(blocks) || inlineText(rest["gift_text"])),
       replyTo: reply && `${conversation}-${reply}`,
       content: {
         title: titleOf(chat["name"]),
         chatId: chat["id"],
         message: { ...rest, text: parts.some(isFields) ? parts : undefined },
       },
-      files: paths.map((path) =>
-        path === rest["file"] ? { name: textOf(rest["file_name"]), type: textOf(rest["mime_type"]) } : {},
+      files: files.map(({ owner, field }) =>
+        field === "file" ? { name: textOf(owner["file_name"]), type: textOf(owner["mime_type"]) } : {},
       ),
     }),
   };

@@ -1,4 +1,4 @@
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 
 /** Converts a wall-clock time, given in milliseconds as if it were UTC, to the instant that it means. */
 export type Zone = (wallClock: number) => number;

@@ -1,5 +1,7 @@
 import { dayOf } from "./time.ts";
 
+// The ids that version 0.2.0 gave to messages depend on this file. Add new forms to whatsapp-calendars.ts instead.
+
 export const DATE_ORDERS = ["dmy", "mdy", "ymd"] as const;
 export type DateOrder = (typeof DATE_ORDERS)[number];
 
@@ -11,6 +13,9 @@ export interface Stamp {
   /** The punctuation of the date. */
   readonly style: string;
   readonly timeFirst: boolean;
+  readonly hasSeconds: boolean;
+  /** What is written beside the time, such as "pm". */
+  readonly word: string;
 }
 
 const DATE = String.raw`(?<a>\d{1,4})(?<mark>[./-]) ?(?<b>\d{1,2})\k<mark> ?(?<c>\d{1,4})(?<end>\.?,?)`;
@@ -24,21 +29,26 @@ function asciiDigit(digit: string): string {
   return String(value % 10);
 }
 
-export function parseStamp(text: string): Stamp | undefined {
-  const plain = text
+/** Removes the differences in digits, spaces and commas between languages. */
+export const plainStamp = (text: string): string =>
+  text
     .replace(/\p{Cf}/gu, "")
     .replace(/[^\P{Nd}0-9]/gu, asciiDigit)
     .replace(/[\s_]+/g, " ")
     .replace(/[،，]/g, ",")
     .trim();
+
+export function parseStamp(text: string, hoursOf: HoursOf = usualHours): Stamp | undefined {
+  const plain = plainStamp(text);
   const dateFirst = DATE_FIRST.exec(plain);
   const groups = (dateFirst ?? TIME_FIRST.exec(plain))?.groups;
   if (!groups) return undefined;
   const { a = "", b = "", c = "", mark = "", end = "", before = "", after = "", minute, second = 0 } = groups;
-  const hour = hourOf(Number(groups["hour"]), wordOf(`${before} ${after}`));
+  const word = wordOf(`${before} ${after}`);
+  const hour = hourOf(Number(groups["hour"]), word, hoursOf);
   const valid = hour !== undefined && hour < 24 && Number(minute) < 60 && Number(second) < 60;
   const seconds = valid ? hour * 3600 + Number(minute) * 60 + Number(second) : undefined;
-  return { date: [a, b, c], seconds, style: mark + end, timeFirst: !dateFirst };
+  return { date: [a, b, c], seconds, style: mark + end, timeFirst: !dateFirst, hasSeconds: second !== 0, word };
 }
 
 /** Words such as "at" and "o'clock", which do not indicate the half of the day. */
@@ -48,8 +58,9 @@ const wordOf = (text: string): string =>
     .replace(FILLER, "")
     .toLowerCase()
     .replace(/[\s.,\p{Cf}]/gu, "");
-const LOCALES = `af am ar az bg bn ca cs da de el en es et fa fi fil fr ga gu he hi hr hu id it ja kk kn ko lo lt lv mk ml
-  mr ms nb nl pa pl pt ro ru sk sl sq sr sv sw ta te th tr uk ur uz vi zh zh-TW`;
+export const LOCALES =
+  `af am ar az bg bn ca cs da de el en es et fa fi fil fr ga gu he hi hr hu id it ja kk kn ko lo lt lv mk ml
+  mr ms nb nl pa pl pt ro ru sk sl sq sr sv sw ta te th tr uk ur uz vi zh zh-TW`.split(/\s+/);
 const PERIODS = new Map([
   ["am", [5.5]],
   ["vorm", [5.5]],
@@ -58,10 +69,15 @@ const PERIODS = new Map([
 ]);
 let localPeriods: Map<string, number[]> | undefined;
 
+/** Returns the hours of the day that a word stands for, or none if it is unknown. */
+export type HoursOf = (word: string) => readonly number[];
+export const usualHours: HoursOf = (word) =>
+  PERIODS.get(word) ?? (localPeriods ??= loadPeriods(LOCALES)).get(word) ?? [];
+
 /** Collects the hours that words such as "오후" and "abends" stand for, from the locale data that phones also use. */
-function loadPeriods(): Map<string, number[]> {
+export function loadPeriods(locales: readonly string[]): Map<string, number[]> {
   const periods = new Map<string, number[]>();
-  for (const locale of LOCALES.split(/\s+/)) {
+  for (const locale of locales) {
     for (const dayPeriod of [undefined, "short"] as const) {
       const clock = { hour: "numeric", minute: "2-digit", hourCycle: "h12", timeZone: "UTC" } as const;
       const format = new Intl.DateTimeFormat(locale, { ...clock, dayPeriod });
@@ -76,22 +92,28 @@ function loadPeriods(): Map<string, number[]> {
   return periods;
 }
 
-function hourOf(hour: number, word: string): number | undefined {
+function hourOf(hour: number, word: string, hoursOf: HoursOf): number | undefined {
   if (word === "" || hour > 12) return hour;
-  const hours = PERIODS.get(word) ?? (localPeriods ??= loadPeriods()).get(word) ?? [];
+  const hours = hoursOf(word);
   const distance = (from: number): number => Math.min(...hours.map((to) => 12 - Math.abs(12 - Math.abs(from - to))));
   const [early, late] = [hour % 12, (hour % 12) + 12];
   return distance(early) === distance(late) ? undefined : distance(early) < distance(late) ? early : late;
 }
 
-function readDay({ date: [a, b, c] }: Stamp, order: DateOrder): number | undefined {
-  const [written, month, day] = order === "dmy" ? [c, b, a] : order === "mdy" ? [c, a, b] : [a, b, c];
+/** Returns the start of a day in UTC, or undefined if there is no such day. The year is as it was written. */
+export type DayReader = (year: string, month: number, day: number) => number | undefined;
+
+export const gregorianDay: DayReader = (written, month, day) => {
   const number = Number(written);
-  // WhatsApp dates from 2009. Thai phones count years from 543 BC, and other calendars are not read.
-  if (written.length <= 2)
-    return number >= 9 && number < 50 ? dayOf(2000 + number, Number(month), Number(day)) : undefined;
+  // WhatsApp dates from 2009. Thai phones count years from 543 BC.
+  if (written.length <= 2) return number >= 9 && number < 50 ? dayOf(2000 + number, month, day) : undefined;
   const year = number > 2500 ? number - 543 : number;
-  return year >= 1970 && year < 2100 ? dayOf(year, Number(month), Number(day)) : undefined;
+  return year >= 1970 && year < 2100 ? dayOf(year, month, day) : undefined;
+};
+
+export function readDay({ date: [a, b, c] }: Stamp, order: DateOrder, days: DayReader): number | undefined {
+  const [year, month, day] = order === "dmy" ? [c, b, a] : order === "mdy" ? [c, a, b] : [a, b, c];
+  return days(year, Number(month), Number(day));
 }
 
 interface Evidence {
@@ -110,8 +132,10 @@ interface Evidence {
 export class Calendar {
   readonly #styles = new Map<string, Evidence>();
   readonly #order: DateOrder | undefined;
+  readonly #days: DayReader;
 
-  constructor(order: DateOrder | undefined) {
+  constructor(order: DateOrder | undefined, days: DayReader) {
+    this.#days = days;
     this.#order = order;
   }
 
@@ -124,7 +148,7 @@ export class Calendar {
       last: stamp.date,
     };
     this.#styles.set(styleOf(stamp), evidence);
-    const [dmy, mdy, ymd] = DATE_ORDERS.map((order) => readDay(stamp, order));
+    const [dmy, mdy, ymd] = DATE_ORDERS.map((order) => readDay(stamp, order, this.#days));
     const proof = dmy === mdy ? undefined : mdy === undefined ? "dmy" : dmy === undefined ? "mdy" : undefined;
     if (proof && !evidence.proofs.has(proof)) evidence.proofs.set(proof, example);
     if (!proof && dmy !== mdy) evidence.ambiguous ??= example;
@@ -152,7 +176,7 @@ export class Calendar {
     const proven = this.#styles.get(styleOf(stamp))?.proofs.keys() ?? [];
     const orders =
       stamp.date[0].length > 2 ? (["ymd"] as const) : [this.#order ?? [], ...proven, "dmy" as const].flat();
-    const day = orders.map((order) => readDay(stamp, order)).find((each) => each !== undefined);
+    const day = orders.map((order) => readDay(stamp, order, this.#days)).find((each) => each !== undefined);
     return day === undefined || stamp.seconds === undefined ? undefined : day + stamp.seconds * 1000;
   }
 }

@@ -1,0 +1,137 @@
+import { DAY_MS, dayOf } from "./time.ts";
+import {
+  DATE_ORDERS,
+  type DayReader,
+  gregorianDay,
+  type HoursOf,
+  loadPeriods,
+  LOCALES,
+  parseStamp,
+  plainStamp,
+  readDay,
+  type Stamp,
+  usualHours,
+} from "./whatsapp-time.ts";
+
+// Reads the dates of other calendars, and dates with words in them.
+
+/** Since WhatsApp began in 2009, no two calendars have had a year in common. `offset` leads to the Gregorian year. */
+const CALENDARS = [
+  { name: "roc", from: 100, to: 189, offset: 1911 },
+  { name: "persian", from: 1387, to: 1429, offset: 621 },
+  { name: "islamic-umalqura", from: 1430, to: 1500, offset: 578 },
+  { name: "indian", from: 1930, to: 1969, offset: 78 },
+] as const;
+const calendarOf = (year: number) => CALENDARS.find(({ from, to }) => year >= from && year <= to);
+const years = new Map<number, Map<string, number>>();
+
+function daysOfYear(year: number, { name, offset }: (typeof CALENDARS)[number]): Map<string, number> {
+  const format = new Intl.DateTimeFormat("en-US", { calendar: name, timeZone: "UTC" });
+  const days = new Map<string, number>();
+  for (let time = Date.UTC(year + offset - 2, 0); time < Date.UTC(year + offset + 2, 0); time += DAY_MS) {
+    const [month, day, written] = format.format(time).match(/\d+/g)?.map(Number) ?? [];
+    if (written === year) days.set([month, day].join(), time);
+  }
+  return days;
+}
+
+export const dayInAnyCalendar: DayReader = (written, month, day) => {
+  const year = Number(written);
+  // Thai phones shorten the Buddhist year 2569 to 69.
+  if (year >= 52 && year < 100) return dayOf(2500 + year - 543, month, day);
+  const calendar = calendarOf(year);
+  if (calendar === undefined) return gregorianDay(written, month, day);
+  if (!years.has(year)) years.set(year, daysOfYear(year, calendar));
+  return years.get(year)?.get([month, day].join());
+};
+
+export const isIslamic = ({ date }: Stamp): boolean =>
+  date.some((part) => calendarOf(Number(part))?.name === "islamic-umalqura");
+
+/** Returns whether a stamp is earlier than another one, in any order of day and month. */
+export function mayPrecede(stamp: Stamp, other: Stamp): boolean {
+  const timesOf = (each: Stamp): number[] =>
+    DATE_ORDERS.map((order) => (readDay(each, order, dayInAnyCalendar) ?? NaN) + 1000 * (each.seconds ?? 0));
+  const others = timesOf(other);
+  return timesOf(stamp).some((time, order) => time < (others[order] ?? NaN));
+}
+
+let rarePeriods: Map<string, number[]> | undefined;
+
+/** The time follows the phone's language, which may be one that WhatsApp is not translated into. */
+const hoursInAnyLanguage: HoursOf = (word) => {
+  const usual = usualHours(word);
+  if (usual.length > 0) return usual;
+  const letters = Array.from({ length: 26 }, (_, at) => (10 + at).toString(36));
+  rarePeriods ??= loadPeriods(
+    Intl.DateTimeFormat.supportedLocalesOf(letters.flatMap((a) => letters.map((b) => a + b))),
+  );
+  return rarePeriods.get(word) ?? [];
+};
+
+const JAPANESE_ERA = /^(R|H|令和|平成) ?(\d\d?|元)(?=[./年-])|(?<=\d[./-] ?)(\d\d?) (R|H|Reiwa|Heisei)(?=[, ])/u;
+const WORD = String.raw`[\p{L}\p{M}][\p{L}\p{M}.]{0,11}`;
+const DATE = String.raw`\d{1,4}[./-] ?\d\d?[./-] ?`;
+/** An era may be written before the date, before its last number, or after it. */
+const ERAS = [`^${WORD} ?(?=${DATE})`, `(?<=${DATE})${WORD} ?(?=\\d)`, `(?<=${DATE}\\d{1,4}\\.?) ${WORD}`].map(
+  (source) => new RegExp(source, "u"),
+);
+
+/** Parses a stamp whose date consists of numbers, in any calendar. */
+export function parseNumericStamp(text: string): Stamp | undefined {
+  const plain = plainStamp(text)
+    .replace(JAPANESE_ERA, (_, before?: string, first?: string, last?: string, after?: string) => {
+      const start = /^[R令]/.test(before ?? after ?? "") ? 2018 : 1988;
+      return String(start + (first === "元" ? 1 : Number(first ?? last)));
+    })
+    .replace(/(\d+) ?[年년] ?(\d\d?) ?[月월] ?(\d\d?) ?[日일] ?/u, "$1/$2/$3 ")
+    .replace(/^(\d\d?)([./-])(\d{4})\2(\d\d?)/, "$1$2$4$2$3");
+  const stamp = parseStamp(plain);
+  if (stamp?.seconds !== undefined) return stamp;
+  // The year says which calendar it is, so the name of its era need not be understood.
+  const hasEra = ({ date }: Stamp): boolean => date.some((part) => Number(part) > 51 && !/^20\d\d$/.test(part));
+  for (const era of ERAS) {
+    const bare = era.test(plain) ? parseStamp(plain.replace(era, "")) : undefined;
+    if (bare?.seconds !== undefined && hasEra(bare)) return bare;
+  }
+  return stamp && parseStamp(plain, hoursInAnyLanguage);
+}
+
+let months: Map<string, number> | undefined;
+const nameOf = (month: string): string => month.toLowerCase().replace(/[.,]/g, "");
+
+/** Collects the names of months. A name that means different months in different languages gets 0, which is no month. */
+function loadMonths(): Map<string, number> {
+  const numbers = new Map<string, number>();
+  for (const locale of LOCALES) {
+    for (const month of ["short", "long"] as const) {
+      const format = new Intl.DateTimeFormat(locale, { month, day: "numeric", calendar: "gregory", timeZone: "UTC" });
+      for (let number = 1; number <= 12; number++) {
+        const part = format.formatToParts(Date.UTC(2020, number - 1)).find(({ type }) => type === "month");
+        const name = nameOf(part?.value ?? "");
+        numbers.set(name, (numbers.get(name) ?? number) === number ? number : 0);
+      }
+    }
+  }
+  return numbers;
+}
+
+export const NAMED_STYLE = "/named";
+const LINK = "(?:de )?";
+const NAMED_DATE = new RegExp(
+  String.raw`(?<![\d:.])(?:(?<day>\d\d?)\.? ${LINK}(?<month>${WORD})|(?<first>${WORD}) (?<then>\d\d?)(?![\d:]))` +
+    String.raw`(?:,? ${LINK}(?<year>\d{4}))?`,
+  "gu",
+);
+
+/** Parses a stamp with the name of a month, as phones wrote it until 2015. A date without a year cannot be read. */
+export function parseNamedStamp(text: string): Stamp | undefined {
+  const plain = plainStamp(text);
+  for (const { 0: date, groups = {} } of plain.matchAll(NAMED_DATE)) {
+    const { first = "", then = "", month = first, day = then, year = "0000" } = groups;
+    const number = (months ??= loadMonths()).get(nameOf(month));
+    const stamp = number === undefined ? undefined : parseStamp(plain.replace(date, `${year}/${number}/${day}`));
+    if (stamp) return { ...stamp, style: NAMED_STYLE, timeFirst: false };
+  }
+  return undefined;
+}
