@@ -6,6 +6,7 @@ import { parseArgs, promisify } from "node:util";
 import { hasKafka } from "../../support/kafka.ts";
 import { backlog, type Direction, PROCESSOR_TIME, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
+import { type ExportFormat, importExport } from "./imports.ts";
 import type { Job } from "./library.ts";
 import { file, followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
@@ -25,6 +26,7 @@ const SIZES = options.quick
       people: [50, 500],
       followers: 2000,
       mebibytes: 256,
+      exports: { ChatGPT: 20, WhatsApp: 1 },
       waiting: 5000,
       cluster: { rate: 25, seconds: 2, warmUp: 200, people: 20_000 },
     }
@@ -35,6 +37,7 @@ const SIZES = options.quick
       people: [1000, 100_000],
       followers: 50_000,
       mebibytes: 2048,
+      exports: { ChatGPT: 1000, WhatsApp: 50 },
       waiting: 100_000,
       cluster: { rate: 30, seconds: 10, warmUp: 3000, people: 1_000_000 },
     };
@@ -69,6 +72,18 @@ const clusterSection = (measure: typeof growth, factor: number): Section => ({
   measure: () => inDirectory((directory) => measure(directory, SIZES.cluster)),
   checks: (first, ...others) =>
     others.map((other) => ["CPU time vs. the first column", other[HUB_TIME], factor, first[HUB_TIME]]),
+});
+
+const importSection = (kind: ExportFormat): Section => ({
+  measure: () =>
+    columns(
+      [SIZES.exports[kind] / 10, SIZES.exports[kind]],
+      (megabytes) => `${format(megabytes)} MB`,
+      (megabytes) => inDirectory((directory) => importExport(directory, kind, megabytes)),
+    ),
+  checks: (small, large) => [
+    ["CPU time vs. a tenth of the size", large["CPU time of the import (s)"], 15, small["CPU time of the import (s)"]],
+  ],
 });
 
 const SECTIONS: Record<string, Section> = {
@@ -143,6 +158,8 @@ const SECTIONS: Record<string, Section> = {
     }),
     checks: (hub) => [["memory vs. the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes]],
   },
+  "import-chatgpt": importSection("ChatGPT"),
+  "import-whatsapp": importSection("WhatsApp"),
   growth: clusterSection(growth, 2),
   inactive: clusterSection(inactive, 5),
   hubs: clusterSection(hubs, 3),
