@@ -37,3 +37,4 @@ export type { HistorySession, SessionOptions } from "./client/session.ts";
 export type { TranscriptEntry, TranscriptOptions } from "./client/transcript.ts";
 export { type OperationEvent, OPERATIONS } from "./model/telemetry.ts";
 export type { ImportOptions, ImportReport } from "./transfer/import.ts";
+export type { ImportProgress } from "./transfer/report.ts";

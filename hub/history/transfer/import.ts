@@ -8,7 +8,7 @@ import { digestWith } from "./formats/draft.ts";
 import { type Zone, zoneOf } from "./formats/time.ts";
 import { DATE_ORDERS, type DateOrder } from "./formats/whatsapp-time.ts";
 import { READERS } from "./read.ts";
-import { type ImportCounts, Tally } from "./report.ts";
+import { type ImportCounts, type ImportProgress, Tally } from "./report.ts";
 import { type Files, openSource, type SourceFile, unreadable } from "./source.ts";
 import { Writer } from "./writer.ts";
 
@@ -19,15 +19,8 @@ export interface ImportOptions {
   readonly dateOrder?: DateOrder | undefined;
   /** The time zone of times that have none, such as `Europe/Oslo`. Chat exports default to UTC. */
   readonly timeZone?: string | undefined;
-  /** Is called many times while a file is read. */
+  /** Is called for each part of a file that is read or uploaded, and for each batch that is stored. */
   readonly onProgress?: ((progress: ImportProgress) => void) | undefined;
-}
-
-export interface ImportProgress extends Readonly<Pick<ImportCounts, "added" | "known" | "skipped">> {
-  /** The file that is being read. Most formats are read more than once, and each time starts at 0 bytes. */
-  readonly file: string;
-  readonly readBytes: number;
-  readonly totalBytes: number;
 }
 
 export interface ImportReport extends Readonly<ImportCounts> {
@@ -48,7 +41,7 @@ export async function importFile(
   options: ImportOptions = {},
 ): Promise<ImportReport> {
   const { conversation, dateOrder, timeZone, onProgress } = options;
-  const tally = new Tally();
+  const tally = new Tally(onProgress);
   const { counts } = tally;
   try {
     checkedName("person", person);
@@ -73,8 +66,7 @@ export async function importFile(
       if (found === undefined) continue;
       format ??= found;
       tally.used(document);
-      const file = onProgress === undefined ? document : watched(document, counts, onProgress);
-      await importDocument(file, found, isAlone ? "" : `${file.name}, `, context, tally);
+      await importDocument(tally.watched(document), found, isAlone ? "" : `${document.name}, `, context, tally);
     }
     tally.finish();
     // Our own export of an empty history is valid. Any other file without messages is probably the wrong one.
@@ -97,25 +89,6 @@ function checkZone(timeZone: string): Zone {
   } catch (cause) {
     throw unreadable(`the time zone ${JSON.stringify(timeZone)} is unknown; use a name such as Europe/Oslo`, cause);
   }
-}
-
-function watched(file: SourceFile, counts: ImportCounts, onProgress: (progress: ImportProgress) => void): SourceFile {
-  async function* bytes(): AsyncGenerator<Uint8Array> {
-    let readBytes = 0;
-    for await (const chunk of file.bytes()) {
-      const { added, known, skipped } = counts;
-      onProgress({
-        file: file.name,
-        readBytes: (readBytes += chunk.length),
-        totalBytes: file.size,
-        added,
-        known,
-        skipped,
-      });
-      yield chunk;
-    }
-  }
-  return { ...file, bytes };
 }
 
 /**

@@ -30,6 +30,13 @@ export interface ImportCounts {
   readonly notes: string[];
 }
 
+export interface ImportProgress extends Readonly<Pick<ImportCounts, "added" | "known" | "skipped">> {
+  /** The file that was read last. Most formats are read more than once, and each time starts at 0 bytes. */
+  readonly file: string;
+  readonly readBytes: number;
+  readonly totalBytes: number;
+}
+
 /** Shortens a text and replaces its control characters, because causes quote the file and end up in terminals. */
 const printable = (text: string): string => truncateText(text, 400).replace(/[\p{Cc}\p{Cs}]/gu, "\ufffd");
 
@@ -51,6 +58,17 @@ export class Tally {
   readonly #causes = new Map<string, number>();
   #unused = new Set<SourceFile>();
   #firstWithoutText: string | undefined;
+  readonly #onProgress: ((progress: ImportProgress) => void) | undefined;
+  #position = { file: "", readBytes: 0, totalBytes: 0 };
+
+  constructor(onProgress: ((progress: ImportProgress) => void) | undefined) {
+    this.#onProgress = onProgress;
+  }
+
+  /** Returns the same file, which reports progress while it is read. */
+  watched(file: SourceFile): SourceFile {
+    return { ...file, bytes: () => this.#read(file) };
+  }
 
   /** Counts the files of an archive as unused until `used` is called for them. */
   expect(files: readonly SourceFile[]): void {
@@ -91,6 +109,7 @@ export class Tally {
   stored(added: number, known: number): void {
     this.counts.added += added;
     this.counts.known += known;
+    this.#report();
   }
 
   problem(where: string, cause: string, skipped: number): void {
@@ -107,5 +126,20 @@ export class Tally {
   note(text: string): void {
     const { notes } = this.counts;
     if (notes.length < 50 && !notes.includes(printable(text))) notes.push(printable(text));
+  }
+
+  async *#read(file: SourceFile): AsyncGenerator<Uint8Array> {
+    let readBytes = 0;
+    for await (const chunk of file.bytes()) {
+      readBytes += chunk.length;
+      this.#position = { file: file.name, readBytes, totalBytes: file.size };
+      this.#report();
+      yield chunk;
+    }
+  }
+
+  #report(): void {
+    const { added, known, skipped } = this.counts;
+    this.#onProgress?.({ ...this.#position, added, known, skipped });
   }
 }

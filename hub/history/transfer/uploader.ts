@@ -152,7 +152,7 @@ export class Uploader {
           name: nameOf(reference.name ?? posix.basename(file.name)),
           type: await typeOf(file, reference),
         };
-        upload = await withBackoff(() => backend.upload(person, file.bytes(), options));
+        upload = await withBackoff(() => backend.upload(person, this.#tally.watched(file).bytes(), options));
         this.#loose.set(upload.id, { path, file });
         this.#uploads.set(path, upload);
       }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { withoutMarks } from "../../../hub/history/transfer/formats/chatgpt-marks.ts";
-import type { ImportProgress } from "../../../hub/history/transfer/import.ts";
+import type { ImportProgress } from "../../../hub/history/transfer/report.ts";
 import { jsonLines, useImports, zipOf } from "../../support/hub/imports.ts";
 
 const { person, write, engine } = useImports();
@@ -62,7 +62,7 @@ describe("ChatGPT", () => {
     const progress: ImportProgress[] = [];
     await ann.import(file, { onProgress: (each) => progress.push(each) });
     expect(await ann.messages()).toMatchObject([{ text: "Hi \ufffd" }]);
-    expect(progress.at(-1)).toMatchObject({ readBytes: file.length, totalBytes: file.length });
+    expect(progress.at(-1)).toMatchObject({ readBytes: file.length, totalBytes: file.length, added: 1 });
   });
 });
 
