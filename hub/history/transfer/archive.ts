@@ -115,6 +115,13 @@ const looseName = (name: string): string =>
     .replace(/\p{Cf}|\.$/gu, "")
     .toLowerCase();
 
+/** Our export's folder for an attachment, ChatGPT's id of a file, and its id of a picture of one page of a file. */
+const IDS = [
+  /(?<=^|\/)files\/[^/]+\//g,
+  /(?<=^|\/)file[-_][a-z\d]+(?=[^/]*$)/gi,
+  /(?<=^|\/)\w+#file_[^/-]+?(?=(?:-[^/]*|\.dat)?$)/g,
+];
+
 class Index {
   readonly #exact = new Map<string, SourceFile>();
   readonly #loose = new Map<string, SourceFile>();
@@ -125,8 +132,7 @@ class Index {
     for (const file of files) {
       this.#exact.set(file.name, file);
       this.#loose.set(looseName(file.name), file);
-      const ids = /(?<=^|\/)files\/[^/]+\/|(?<=^|\/)file[-_][a-z\d]+(?=[^/]*$)/gi;
-      for (const id of file.name.match(ids) ?? []) this.#byId.set(id, file);
+      for (const id of IDS.flatMap((pattern) => file.name.match(pattern) ?? [])) this.#byId.set(id, file);
     }
   }
 

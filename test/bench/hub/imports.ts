@@ -18,14 +18,15 @@ const words = (count: number, seed: number): string =>
   Array.from({ length: count }, (_, at) => WORDS[(seed + at * at) % WORDS.length]).join(" ");
 
 /** Real exports have more metadata than text. */
+const SEARCH_RESULTS = Array.from({ length: 12 }, (_, rank) => ({ rank, snippet: words(50, rank) }));
+
 function conversation(number: number): string {
   const nodes = Array.from({ length: 20 }, (_, at) => {
-    const results = Array.from({ length: 12 * (at % 2) }, (_each, rank) => ({ rank, snippet: words(50, rank) }));
     const message = {
       author: { role: at % 2 === 0 ? "user" : "assistant" },
       create_time: 1_700_000_000 + 20 * number + at,
       content: { content_type: "text", parts: [words(at % 2 === 0 ? 30 : 350, number + at)] },
-      metadata: { model_slug: "gpt-4o", search_result_groups: results },
+      metadata: { model_slug: "gpt-4o", search_result_groups: at % 2 === 0 ? [] : SEARCH_RESULTS },
     };
     return [`n${at}`, { parent: at === 0 ? null : `n${at - 1}`, message }] as const;
   });

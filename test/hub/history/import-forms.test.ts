@@ -56,6 +56,13 @@ describe("ChatGPT", () => {
     ]);
   });
 
+  test("takes the picture of a document's page, and not the document", async () => {
+    const ann = person();
+    const file = conversations({ parts: [{ asset_pointer: "sediment://9f#file_a#p_0.jpg" }] });
+    await ann.import(zipOf({ "conversations.json": file, "9f#file_a#p_0.jpg-p_0.jpg": "page", "file_a.dat": "all" }));
+    expect(await ann.attachment((await ann.messages())[0]!.files![0]!.id)).toBe("page");
+  });
+
   test("reads a wrapped list and an answer that ends within an emoji, and reports progress", async () => {
     const ann = person();
     const file = `{"conversations": ${conversations({ parts: ["Hi \ud83d"] })}}`;
@@ -138,12 +145,13 @@ test("JSON Lines of models get their text, unless the copy would not fit", async
     { role: "user", content: "One" },
     { role: "assistant", content: [{ type: "text", text: "Two" }, { type: "tool_use" }] },
     { role: "model", parts: [{ text: "Three" }] },
+    { type: "human", content: "Four" },
     { role: "assistant", tool_calls: [{ id: "call_1" }] },
     { role: "tool", content: "x".repeat(200_000) },
     { role: "user", content: "Stored", position: 1, changed: 1 },
   );
-  expect(await ann.import(file)).toMatchObject({ added: 6, withoutText: 3 });
-  expect((await ann.messages()).flatMap(({ text }) => text ?? [])).toEqual(["One", "Two", "Three"]);
+  expect(await ann.import(file)).toMatchObject({ added: 7, withoutText: 3 });
+  expect((await ann.messages()).flatMap(({ text }) => text ?? [])).toEqual(["One", "Two", "Three", "Four"]);
 });
 
 test("a stored message takes each of the person's uploads once, unless it is copied to others", async () => {

@@ -187,7 +187,9 @@ export class JsonLinesReader {
     for (const name of Object.keys(extra)) yield { note: `The field ${JSON.stringify(name)} was kept in "content".` };
     // A message from a history stays as it was stored.
     const isStored = typeof position === "number" && changed !== undefined;
-    const lacksText = !isStored && fields["text"] === undefined && (fields["role"] ?? fields["sender"]) !== undefined;
+    // Other programs name the writer in a field of their own, such as `author` or `type`.
+    const isSaid = (fields["role"] ?? fields["sender"]) !== undefined || Object.keys(extra).length > 0;
+    const lacksText = !isStored && fields["text"] === undefined && isSaid;
     const text = listed?.text ?? (lacksText ? textIn(fields["content"] ?? extra["parts"]) : undefined);
     if (Object.keys(extra).length > 0) fields["content"] = { ...extra, content: fields["content"] };
     for (const name of ["id", "conversation", "replyTo", "sender", "text"]) {
