@@ -134,7 +134,7 @@ export class Uploader {
       const updated = await withBackoff(() => backend.update(person, id, { attach }));
       this.keep(updated);
       if ((updated.files ?? []).length > files.length) this.#tally.completed();
-      // An export without media leaves out captions too.
+      // An export without media may leave out captions too.
       if (edited === undefined && !text.includes(draft.caption ?? ""))
         await withBackoff(() => backend.update(person, id, { text: draft.message.text ?? "" }));
     } catch (error) {

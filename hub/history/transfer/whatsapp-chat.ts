@@ -10,6 +10,7 @@ import type { Context } from "./context.ts";
 import { type SourceFile, unreadable } from "./source.ts";
 import { findStored, withBackoff } from "./stored.ts";
 import { type Line, readHead, readLines } from "./text.ts";
+import { OmittedFiles } from "./whatsapp-omitted.ts";
 
 // Reads a WhatsApp export, and finds the conversation and the ids that its messages already have (hub/adr/0027).
 
@@ -86,6 +87,7 @@ async function survey(file: SourceFile, context: Context): Promise<[Reading | un
   const formerCalendar = new Calendar(dateOrder, gregorianDay);
   const formerIdentity = (block: FormerBlock, wallClock: number): unknown[] =>
     identityOf({ sender: block.sender, text: block.text, isMedia: wasMedia(block) }, wallClock);
+  const omitted = new OmittedFiles(context);
   let formerFirst: FormerBlock | undefined;
   for await (const block of blocksOf(file, new FormerBlockReader())) {
     if (!block.stamp) continue;
@@ -108,10 +110,11 @@ async function survey(file: SourceFile, context: Context): Promise<[Reading | un
           continue;
         }
         const entry = entryOf(block, hasFile, senders);
+        const asText = entry.names.length > 0 ? await omitted.identityOf(conversation, old, wallClock) : undefined;
         const id =
           formerClock === undefined
             ? idWith(idOf, conversation, identityOf(entry, wallClock))
-            : idWith(formerIdOf, conversation, formerIdentity(old, formerClock));
+            : idWith(formerIdOf, conversation, asText ?? formerIdentity(old, formerClock));
         yield {
           ...draftOf(entry, { where: old.where, id, conversation, wallClock, zone }),
           isFormer: formerClock !== undefined,

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test } from "vitest";
-import { useImports } from "../../support/hub/imports.ts";
+import { useImports, zipOf } from "../../support/hub/imports.ts";
 import { RELEASED_IMPORTS, SALT } from "./released-imports.ts";
 import recorded from "./released-imports.json" with { type: "json" };
 
@@ -11,13 +11,16 @@ beforeAll(() => {
   engine().importSalt = () => Promise.resolve(SALT);
 });
 
-describe.each(Object.entries(RELEASED_IMPORTS))("what 0.2.0 imported of %s", (name, { files, options, unread = 0 }) => {
-  const stored = (recorded as Record<string, (string | null)[][]>)[name]!.map(([id, conversation, role, text]) => ({
+const storedOf = (name: string) =>
+  (recorded as Record<string, (string | null)[][]>)[name]!.map(([id, conversation, role, text]) => ({
     id: id!,
     conversation: conversation!,
     ...(role && { role }),
     ...(text ? { text } : { content: null }),
   }));
+
+describe.each(Object.entries(RELEASED_IMPORTS))("what 0.2.0 imported of %s", (name, { files, options, unread = 0 }) => {
+  const stored = storedOf(name);
 
   test.each([
     ["is not added again", () => false],
@@ -34,4 +37,18 @@ describe.each(Object.entries(RELEASED_IMPORTS))("what 0.2.0 imported of %s", (na
     expect(messages.slice(0, kept.length).map(({ id, text }) => ({ id, text }))).toEqual(kept);
     expect(messages).toHaveLength(kept.length + unread);
   });
+});
+
+test("a ZIP gives each file to the message that 0.2.0 imported without it", async () => {
+  const [ann, name] = [person(), "documents and captions without media"];
+  await engine().append(ann.name, storedOf(name));
+  const names = ["00000001-Offer.pdf", "00000002-a.jpg", "00000003-b.jpg"];
+  const chat = names.reduce(
+    (text, file) => text.replace(/\w+ omitted/, `<attached: ${file}>`),
+    RELEASED_IMPORTS[name]!.files[0]!,
+  );
+  const archive = zipOf({ "_chat.txt": chat, ...Object.fromEntries(names.map((file) => [file, file])) });
+  expect(await ann.import(archive)).toMatchObject({ added: 0, completed: 3 });
+  expect(await ann.import(archive)).toMatchObject({ added: 0, completed: 0 });
+  expect((await ann.messages()).map(({ files }) => files?.[0]?.name)).toEqual([undefined, ...names]);
 });
