@@ -127,6 +127,11 @@ interface Addressed {
   readonly aliases?: readonly string[] | undefined;
   /** The time of the event, in Unix milliseconds. @default now */
   readonly timeMs?: number | undefined;
+  /**
+   * The event is from the channel's sync of earlier chats. It is stored without being announced as received, and not at
+   * all for a person who has been erased since.
+   */
+  readonly synced?: true | undefined;
 }
 
 /** The hub downloads a file that has a `channelId`, by passing it to `Connector.download`. It keeps a `url` as a link. */
@@ -134,6 +139,7 @@ export type IncomingFile = Pick<MessageFile, "channelId" | "url" | "name" | "typ
 
 type Author = Pick<Message, "sender" | "senderName" | "senderUsername" | "senderLanguage">;
 type Content = Author &
+  Pick<Message, "contacts" | "links" | "order" | "form" | "forwarded"> &
   Pick<Message, "text" | "choice" | "location" | "reaction" | "thread" | "album" | "native"> & {
     readonly files?: readonly IncomingFile[];
   };
@@ -154,6 +160,13 @@ export interface MessageReceived extends Addressed, Loose<Content> {
   readonly quote?: Loose<Quote> | undefined;
   /** The `Outgoing.reference` that came back with an echo. */
   readonly reference?: string | undefined;
+  /**
+   * The channel has withheld the content. A later event with the same `channelId` replaces it. For a `synced` echo,
+   * that event may have an empty `address`.
+   */
+  readonly placeholder?: true | undefined;
+  /** How far a `synced` echo got. */
+  readonly status?: Receipt["status"] | undefined;
 }
 
 /** The new content of a message. If the original has not arrived, this is stored instead. */
@@ -197,6 +210,8 @@ export interface Notice extends Loose<Addressed> {
   readonly channelId?: string | undefined;
   /** Becomes the account's problem, as when the channel has restricted it. */
   readonly problem?: string | undefined;
+  /** Drops the notice unless the person has a history. */
+  readonly needsHistory?: boolean | undefined;
 }
 
 export type ChannelEvent = MessageReceived | MessageEdited | MessageDeleted | Receipt | Moved | Notice;
@@ -221,6 +236,15 @@ export interface Located {
   readonly request: HttpRequest;
   readonly name?: string | undefined;
   readonly type?: string | undefined;
+  /** The size of the content. A download of another size is repeated. */
+  readonly bytes?: number | undefined;
+  /** The SHA-256 digest of the content, in hex or base64. It takes precedence over `bytes`. */
+  readonly sha256?: string | undefined;
+}
+
+/** The channel lacks a file, which it may still be processing. The hub asks a few more times. */
+export interface Missing extends Pick<Retry, "code" | "detail"> {
+  readonly result: "missing";
 }
 
 export interface Checked<Settings> {
@@ -264,7 +288,7 @@ export interface Connector<Settings = Record<string, unknown>> {
   poll?(account: Account<Settings>, after: string): Exchange<Polled | Retry>;
   /** @param last - the person's last message in this conversation */
   typing?(address: string, last: Message | undefined, account: Account<Settings>): Exchange<void>;
-  download?(channelId: string, account: Account<Settings>): Exchange<Located | Retry | Rejected>;
+  download?(channelId: string, account: Account<Settings>): Exchange<Located | Missing | Retry | Rejected>;
   /** Runs when the account is saved or the hub starts, and then daily. It renews tokens and subscriptions. */
   check?(account: Account<Settings>): Exchange<Checked<Settings> | Retry>;
 }

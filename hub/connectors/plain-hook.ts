@@ -3,13 +3,12 @@ import { matches } from "../../common/schema-check.ts";
 import { channelFields, Failure, FileReference, optional } from "../history/model/schema.ts";
 import type { ChannelEvent, Hook, Limits, MessageReceived, Received } from "./connector.ts";
 import { fieldsOf, idOf, isFields, present, textOf } from "./content.ts";
+import { inParts } from "./hook-parts.ts";
 
 // The JSON that the hooks of `webhook` and `sandbox` accounts accept.
 
 /** These channels have no rate limit of their own. An account can set one with `perSecond`. */
 export const UNPACED: Limits = { perSecond: 1e6, perSecondInConversation: 1e6, burstInConversation: 1 };
-
-const PART_EVENTS = 1024;
 
 const Id = Type.Union([Type.String({ minLength: 1 }), Type.Integer()]);
 const Text = optional(Type.String());
@@ -43,14 +42,7 @@ const withoutNulls = (item: unknown): object =>
 
 export function receivePlain({ json, headers }: Hook): Received {
   if (!isFields(json)) throw new Error("The body is not a JSON object. Send `messages` or `receipts` in one");
-  return nextPart(eventsIn(withoutNulls(json), headers["webhook-id"]));
-}
-
-function nextPart(rest: Iterator<ChannelEvent, void>): Received {
-  const events: ChannelEvent[] = [];
-  for (let next = rest.next(); next.done !== true; next = rest.next())
-    if (events.push(next.value) === PART_EVENTS) return { events, more: () => nextPart(rest) };
-  return { events };
+  return inParts(eventsIn(withoutNulls(json), headers["webhook-id"]));
 }
 
 function* eventsIn(lists: object, delivery: string | undefined): Generator<ChannelEvent, void> {

@@ -1,5 +1,6 @@
 import { Type } from "typebox";
 import type { MessageReceived } from "../connectors/connector.ts";
+import { isFields } from "../connectors/content.ts";
 import { checked, checkedName, checkSize, Message } from "../history/internal.ts";
 import type { ActiveAccount } from "./accounts/accounts.ts";
 import { personAt } from "./accounts/directory.ts";
@@ -7,19 +8,10 @@ import { personAt } from "./accounts/directory.ts";
 // A channel's delivery is never rejected for its content, so these functions make any content fit the history.
 
 const FIELDS = [
-  "text",
-  "sender",
-  "senderName",
-  "senderUsername",
-  "senderLanguage",
-  "quote",
-  "choice",
-  "location",
-  "reaction",
-  "thread",
-  "album",
-  "files",
-] as const;
+  ...(["text", "choice", "location", "reaction", "thread", "album", "files", "placeholder"] as const),
+  ...(["sender", "senderName", "senderUsername", "senderLanguage"] as const),
+  ...(["quote", "contacts", "links", "order", "form", "forwarded"] as const),
+];
 const Content = Type.Pick(Message, [...FIELDS, "channelId", "native"]);
 export type Content = Pick<Message, (typeof FIELDS)[number] | "channelId" | "native">;
 
@@ -58,23 +50,29 @@ export interface Storable {
   readonly overflow?: string;
 }
 
+/** Replaces the unpaired surrogates in all strings of a value. */
+function wellFormed(value: unknown): unknown {
+  if (typeof value === "string") return value.toWellFormed();
+  if (Array.isArray(value)) return value.map(wellFormed);
+  if (!isFields(value)) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, wellFormed(each)]));
+}
+
 export function storable(event: Partial<Omit<MessageReceived, "kind">>): Storable {
-  const wellFormed = (value: unknown): unknown => (typeof value === "string" ? value.toWellFormed() : value);
-  const fields = Object.fromEntries(FIELDS.map((field) => [field, wellFormed(event[field])]));
   const channelId = isName(event.channelId) ? event.channelId : undefined;
-  const files = event.files?.map((file) => ({
-    ...file,
-    name: wellFormed(file.name),
-    pending: file.channelId !== undefined && file.error === undefined ? true : undefined,
-  }));
-  const quote =
-    event.quote && Object.fromEntries(Object.entries(event.quote).map(([name, value]) => [name, wellFormed(value)]));
-  const known = { ...fields, channelId, quote, files: files?.length === 0 ? undefined : files };
+  const known = (): object => {
+    const files = event.files?.map((file) => ({
+      ...file,
+      pending: file.channelId !== undefined && file.error === undefined ? true : undefined,
+    }));
+    const given = { ...event, files: files?.length === 0 ? undefined : files };
+    return { ...Object.fromEntries(FIELDS.map((field) => [field, wellFormed(given[field])])), channelId };
+  };
   const text = typeof event.text === "string" ? event.text.toWellFormed() : undefined;
   // Each candidate keeps everything, in a form that is less convenient than the one before.
   const candidates = [
-    () => ({ ...known, native: event.native }),
-    () => ({ ...known, native: JSON.stringify(event.native) }),
+    () => ({ ...known(), native: event.native }),
+    () => ({ ...known(), native: JSON.stringify(event.native) }),
     () => ({ channelId, text, native: JSON.stringify(event) }),
   ];
   for (const candidate of candidates) {

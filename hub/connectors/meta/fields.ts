@@ -1,4 +1,5 @@
-import { fieldsOf } from "../content.ts";
+import type { Link } from "../../history/model/schema.ts";
+import { fieldsOf, numberOf, present } from "../content.ts";
 
 // Meta adds fields, omits them and changes their types without notice. These readers never throw, so that one odd
 // item cannot hide the others of its delivery.
@@ -12,8 +13,20 @@ export function textAt(value: unknown, ...path: string[]): string | undefined {
   return typeof found === "number" || (typeof found === "string" && found !== "") ? String(found) : undefined;
 }
 
+/** Reads the number at a path, which may arrive as a string. */
+export const numberAt = (value: unknown, ...path: string[]): number | undefined =>
+  numberOf(Number(textAt(value, ...path)));
+
 /** Reads the list at a path. A single item in place of a list counts as a list of one. */
 export const listAt = (value: unknown, ...path: string[]): unknown[] => [valueAt(value, ...path) ?? []].flat();
+
+export const someOf = <Item>(items: Item[]): Item[] | undefined => (items.length > 0 ? items : undefined);
+
+export type PossibleLink = Pick<Link, "type"> & { readonly [Name in "id" | "url" | "title"]?: string | undefined };
+
+/** Keeps the links that have more than a type. */
+export const linksOf = (links: readonly PossibleLink[]): Link[] | undefined =>
+  someOf(links.flatMap(({ type, ...rest }) => (Object.values(rest).some(Boolean) ? { type, ...present(rest) } : [])));
 
 export const hasOnly = (value: unknown, names: readonly string[]): boolean =>
   Object.keys(fieldsOf(value)).every((name) => names.includes(name));

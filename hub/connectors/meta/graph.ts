@@ -15,6 +15,7 @@ import type {
   Retry,
 } from "../connector.ts";
 import { checkLimit, describeFile, fieldsOf, MB } from "../content.ts";
+import { inParts } from "../hook-parts.ts";
 import { type ErrorTable, isInvalidToken, problemOf } from "./errors.ts";
 import { listAt, textAt, valueAt } from "./fields.ts";
 
@@ -65,11 +66,20 @@ export const graphMethods: Pick<Connector<GraphSettings>, "verify" | "challenge"
 };
 
 /** Reads every entry of a delivery. An entry or body without events becomes a notice. */
-export function readDelivery({ json, body }: Hook, readEntry: (entry: unknown) => ChannelEvent[]): Received {
-  const orNotice = (events: ChannelEvent[], native: () => unknown): ChannelEvent[] =>
-    events.length > 0 ? events : [{ kind: "notice", native: native() }];
-  const events = listAt(json, "entry").flatMap((entry) => orNotice(readEntry(entry), () => ({ entry: [entry] })));
-  return { events: orNotice(events, () => json ?? new TextDecoder().decode(body)) };
+export function readDelivery({ json, body }: Hook, readEntry: (entry: unknown) => Iterable<ChannelEvent>): Received {
+  function* inEntries(): Generator<ChannelEvent, void> {
+    for (const entry of listAt(json, "entry")) yield* orNotice(readEntry(entry), () => ({ entry: [entry] }));
+  }
+  return inParts(orNotice(inEntries(), () => json ?? new TextDecoder().decode(body)));
+}
+
+function* orNotice(events: Iterable<ChannelEvent>, native: () => unknown): Generator<ChannelEvent, void> {
+  let isEmpty = true;
+  for (const event of events) {
+    isEmpty = false;
+    yield event;
+  }
+  if (isEmpty) yield { kind: "notice", native: native() };
 }
 
 /** Returns the text of a draft, unless it has only white space, which Meta rejects. */

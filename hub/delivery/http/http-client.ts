@@ -14,7 +14,7 @@ export const TIMEOUT_MS = 30_000;
 /** A poll can return 100 updates, each with two texts of 4,096 characters that JSON escapes into 6 bytes each. */
 export const RESPONSE_BYTES = 16 * 1024 ** 2;
 const STREAM_BUFFER_BYTES = 256 * 1024;
-const REDIRECTS = new Set([301, 302, 303, 307, 308]);
+export const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const USER_AGENT = `concord/${VERSION}`;
 const PRIVATE_ADVICE = "has a private address. To allow it, add it to --allow-addresses";
 const decoder = new TextDecoder();
@@ -25,6 +25,8 @@ export interface CallContext {
     { readonly origin: string | undefined; readonly headers: Readonly<Record<string, string>> } | undefined;
   readonly openFile?: ((id: string) => Promise<Download>) | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Returns a redirect as a response, for a caller that follows it. */
+  readonly returnsRedirects?: boolean;
   /** The request is written only while this is valid, because the next owner may have sent it and later ones. */
   readonly claim?: Pick<Claim, "isValid"> | undefined;
 }
@@ -189,7 +191,7 @@ class Call implements Dispatcher.DispatchHandler {
   }
 
   onResponseStart(_: unknown, status: number, headers: Record<string, string | string[] | undefined>): void {
-    if (REDIRECTS.has(status))
+    if (REDIRECTS.has(status) && this.#context.returnsRedirects !== true)
       this.#fail(`responded with ${status}, but the hub follows no redirects. Use the final URL`);
     if (status < 200 || this.#isEnded) return;
     for (const [name, value] of Object.entries(headers)) if (Array.isArray(value)) headers[name] = value.join(", ");

@@ -8,6 +8,7 @@ import type {
   Notice,
   Receipt,
 } from "../../connectors/connector.ts";
+import { present } from "../../connectors/content.ts";
 import {
   attachmentsOf,
   type Change,
@@ -33,6 +34,7 @@ import { commitProgress, commitStep, type Progress, rankOf } from "../progress.t
 import { type Reference, referenceTo } from "../reference.ts";
 import { failureOf } from "../send/sender.ts";
 import { type Content, isName, OVERFLOW_FILE, storable, timeOf } from "../storable.ts";
+import { isUnplaced, updateTypeOf } from "./sync.ts";
 
 /** Bounds the search for the messages that a receipt with a time covers. */
 const WATERMARK_ROWS = 10_000;
@@ -59,6 +61,7 @@ export class Conversation {
    * @param isSending - whether a send was running before this call
    */
   async apply(event: ChannelEvent, reference: Reference | undefined, isSending: boolean): Promise<boolean> {
+    if (event.synced === true && (event.kind === "message" || event.kind === "echo")) return this.#synced(event);
     switch (event.kind) {
       case "receipt":
         return (await this.#receipt(event, reference)) || !isSending;
@@ -88,9 +91,31 @@ export class Conversation {
       // The message is ours even if it has been erased since, and then it must not come back.
       return true;
     }
-    if ((await this.#find(event.channelId)) !== undefined) return true;
-    if (!isSending) await this.#add("sent", event);
-    return !isSending;
+    const known = await this.#find(event.channelId);
+    if (known !== undefined) await this.#fill(known, event);
+    else if (isSending) return false;
+    else await this.#add("sent", event);
+    return true;
+  }
+
+  /** Returns false for the content of a placeholder that has not arrived, if nothing else tells whose it is. */
+  async #synced(event: MessageReceived): Promise<boolean> {
+    const known = await this.#find(event.channelId);
+    if (known !== undefined) await this.#fill(known, event);
+    else if (isUnplaced(event)) return this.#person.key !== undefined;
+    else await this.#add(event.kind === "echo" ? "sent" : "received", event);
+    return true;
+  }
+
+  /** Gives a placeholder its content, if the application need not reply to that. It keeps its time and direction. */
+  async #fill(row: Row, event: MessageReceived): Promise<void> {
+    const { placeholder, native: _, ...old } = messageOf(row);
+    if (placeholder !== true || event.placeholder === true) return;
+    const { senderName, senderUsername, ...content } = await this.#contentOf(event);
+    const author = old.direction === "in" ? present({ senderName, senderUsername }) : {};
+    const quoted = isName(event.replyTo) ? await this.#quoted(old.address ?? "", event.replyTo) : undefined;
+    const message = { ...old, ...content, ...author, ...(quoted && { replyTo: quoted.id }) };
+    commitStep(this.#person, row, { type: updateTypeOf(message), message }, attachmentsOf(old));
   }
 
   /** Returns whether it is certain that the receipt has found all of its messages. */
@@ -148,7 +173,7 @@ export class Conversation {
   }
 
   async #edit(row: Row, event: MessageEdited): Promise<void> {
-    const old = messageOf(row);
+    const { placeholder: _, ...old } = messageOf(row);
     const edited = timeOf(event.timeMs);
     if (event.timeMs !== undefined && isOvertaken(edited, old.edited)) return;
     const { text, location, native, files: given } = await this.#contentOf(event);
@@ -158,19 +183,22 @@ export class Conversation {
     const message = { ...old, text, location: location ?? old.location, native, files: files ?? old.files } as Message;
     if (JSON.stringify(message) === row.json) return;
     const released = attachmentsOf(old).filter((id) => !attachmentsOf(message).includes(id));
-    commitStep(this.#person, row, { type: "updated", message: { ...message, edited } }, released);
+    const type = event.synced === true ? updateTypeOf(old) : "updated";
+    commitStep(this.#person, row, { type, message: { ...message, edited } }, released);
   }
 
   async #add(
     type: "received" | "sent" | "deleted",
     event: MessageReceived | MessageEdited | MessageDeleted,
   ): Promise<void> {
-    const { address, channelId, timeMs } = event;
-    const { key = channelId, replyTo, quote } = event as Partial<MessageReceived>;
-    const derived = await this.#idFor(address, key);
-    // A person can know this id in advance, from the `replyTo` of a message that has overtaken this one.
-    const { id, row } = await placeOf(this.#person, derived, await findRow(this.#person, derived));
-    if (row !== undefined) return;
+    const { address, channelId, timeMs, synced } = event;
+    const { key = channelId, replyTo, quote, status } = event as Partial<MessageReceived>;
+    const first = await this.#placeFor(address, key);
+    const known = first.row ?? (event.kind === "message" && key === channelId ? await this.#find(key) : undefined);
+    const replaced = known !== undefined && event.kind === "message" && supersedes(event, known) ? known : undefined;
+    // A placeholder can come late, and under another address of the person.
+    if (replaced === undefined && (first.row ?? ("placeholder" in event && event.placeholder && known))) return;
+    const { id, row } = first.row === undefined ? first : await this.#placeFor(address, `${key} content`);
     const time = timeOf(timeMs);
     const quoted = isName(replyTo) ? await this.#quoted(address, replyTo) : undefined;
     // A quote must not bring back the content of a deleted message.
@@ -184,8 +212,19 @@ export class Conversation {
       ...(type === "sent" && { sent: time }),
       ...(event.kind === "edit" && { edited: time }),
       ...(quoted && { replyTo: quoted.id }),
+      // Only a live message is `received`, so that nothing takes an earlier one for the start of a turn.
+      ...(synced && { synced, status: status ?? "complete" }),
+      ...(synced && status === "failed" && { error: { reason: "channel" } }),
     };
-    this.#commit(type, id, input);
+    // The content is a new message, because an application may have replied to the placeholder under its id.
+    if (row === undefined) this.#commit(synced && type !== "deleted" ? "stored" : type, id, input);
+    if (replaced !== undefined) commitDeletion(this.#person, replaced);
+  }
+
+  async #placeFor(address: string, key: string | undefined): Promise<{ id: string; row: Row | undefined }> {
+    const derived = await this.#idFor(address, key);
+    // A person can know this id in advance, from the `replyTo` of a message that has overtaken this one.
+    return placeOf(this.#person, derived, await findRow(this.#person, derived));
   }
 
   /** Finds the message that a reply quotes. If it arrives later, it gets the returned id. */
@@ -195,7 +234,8 @@ export class Conversation {
     return { id: row?.id ?? id, row };
   }
 
-  async #notice({ address, channelId, native, timeMs }: Notice): Promise<void> {
+  async #notice({ address, channelId, native, timeMs, needsHistory }: Notice): Promise<void> {
+    if (needsHistory === true && this.#person.key === undefined) return;
     const id = await this.#idFor("notice", JSON.stringify(native));
     if ((await findRow(this.#person, id)) !== undefined) return;
     const content = await this.#contentOf({ channelId, native });
@@ -239,6 +279,12 @@ export class Conversation {
     const { key } = this.#person;
     return key && referenceTo(key, pseudonym, position) === text ? rowAt(this.#person, position) : undefined;
   }
+}
+
+/** Returns whether a live message takes the place of its placeholder, or of the copy that a sync has brought first. */
+function supersedes(event: MessageReceived, row: Row): boolean {
+  const { placeholder, synced } = messageOf(row);
+  return event.placeholder !== true && (placeholder === true || synced === true);
 }
 
 /**

@@ -1,6 +1,6 @@
 import mime from "mime";
 import { ConcordError } from "../../../common/errors.ts";
-import type { Located, Rejected, Retry } from "../../connectors/connector.ts";
+import type { Located, Missing, Rejected, Retry } from "../../connectors/connector.ts";
 import { UNKNOWN_TYPE } from "../../connectors/content.ts";
 import {
   type FileInfo,
@@ -17,9 +17,11 @@ import { commitStep } from "../progress.ts";
 import { type Attempt, type Outcome, SKIPPED } from "../queue/queue.ts";
 import { storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
+import { openLink, verified, WrongFileError } from "./file-fetch.ts";
+import { updateTypeOf } from "./sync.ts";
 
 export const PARALLEL_DOWNLOADS = 16;
-/** A link that the channel rejects is looked up this often before the file counts as gone. */
+/** A file that the channel lacks, or whose link fails, is looked up this often before it counts as gone. */
 const LINK_ATTEMPTS = 5;
 /** No channel keeps a received file for longer than a week. */
 export const GIVE_UP_MS = 7 * 86_400_000;
@@ -83,19 +85,24 @@ export class Downloads {
       return { result: "rejected", reason: "account_removed", detail: "The account was removed before the download" };
     try {
       const located = await http.run(account.connector.download(file.channelId ?? "", account), { account, signal });
+      if (located.result === "missing") return missing(located, failures);
       if (located.result !== "located") return located;
-      const response = await http.open(located.request, { account, signal });
+      const response = await openLink(http, located.request, { account, signal });
       try {
         if (response.status !== 200) return linkFailure(response.status, failures);
         const options = describe(file, located, response.headers["content-type"]);
         const key = await engine.keyOf(task.pseudonym);
         if (key?.id !== task.personId)
           throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the download");
-        return { result: "stored", info: await engine.transfers.attach(key, response.body, options) };
+        return {
+          result: "stored",
+          info: await engine.transfers.attach(key, verified(response, file, located), options),
+        };
       } finally {
         response.discard();
       }
     } catch (error) {
+      if (error instanceof WrongFileError) return missing({ code: "wrong_file", detail: error.message }, failures);
       if (isNotFound(error) || (ConcordError.is(error) && error.code === "CONCORD_REQUEST_TOO_LARGE"))
         return { result: "rejected", reason: "content", detail: (error as Error).message };
       return retryAfter(error);
@@ -109,7 +116,7 @@ export class Downloads {
       const file = message?.files?.find((each) => each.pending === true && each.channelId === channelId);
       if (row !== undefined && message !== undefined && file !== undefined) {
         delete Object.assign(file, result).pending;
-        commitStep(person, row, { type: "updated", message });
+        commitStep(person, row, { type: updateTypeOf(message), message });
       } else if (result.id !== undefined && person.key?.id === task.personId)
         // The message was deleted or edited during the download.
         person.tail.released.add(result.id);
@@ -119,9 +126,13 @@ export class Downloads {
 
 function linkFailure(status: number, failures: number): Retry | Rejected {
   const cause = { code: String(status), detail: `The link to the file returned the status ${status}` };
-  if (status >= 500 || status === 429) return { result: "retry", cause: "channel", ...cause };
-  if (failures + 1 < LINK_ATTEMPTS) return { result: "retry", cause: "conversation", ...cause };
-  return { result: "rejected", reason: "channel", ...cause };
+  const isTemporary = status >= 500 || status === 408 || status === 429;
+  return isTemporary ? { result: "retry", cause: "channel", ...cause } : missing(cause, failures);
+}
+
+function missing({ code, detail }: Omit<Missing, "result">, failures: number): Retry | Rejected {
+  if (failures + 1 < LINK_ATTEMPTS) return { result: "retry", cause: "conversation", code, detail };
+  return { result: "rejected", reason: "channel", detail, ...(code !== undefined && { code }) };
 }
 
 /**

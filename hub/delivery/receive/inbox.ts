@@ -5,9 +5,9 @@ import { invariant } from "../../../common/assert.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { ChannelEvent, Hook, Notice, Received } from "../../connectors/connector.ts";
 import { decrypt, encrypt, type ForPerson, personTurn } from "../../history/internal.ts";
-import { ignore } from "../../../common/concurrency.ts";
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import type { Task } from "../queue/backlog.ts";
+import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, OTHER_HUBS_MS } from "../context.ts";
 import { personAt } from "../accounts/directory.ts";
 import { parseJson } from "../http/http-client.ts";
@@ -18,6 +18,7 @@ import type { Call, Sender } from "../send/sender.ts";
 import { anonymous, SAME_DIGITS } from "../anonymous.ts";
 import { isAddress } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
+import { erasedAmong, isUnplaced, PLACEHOLDER_WAIT_MS, placeholderAliasOf } from "./sync.ts";
 
 /** A large hook is applied in slices of this many events, so that other requests run in between. */
 const SLICE_EVENTS = 128;
@@ -61,6 +62,8 @@ export class Inbox {
   readonly #key: KeyObject;
   /** Returns how many of the events were handled. The rest depends on the sends of other hubs. */
   readonly #applyAtOwner: ForPerson<Batch, number>;
+  /** A hub of release 0.2.0 would announce earlier chats as new. It rejects this call, and the channel retries. */
+  readonly #syncAtOwner: ForPerson<Batch, number>;
   /** Routing an event needs its person's key or alias, which only their owner has in memory. */
   readonly #routeAtOwner: ForPerson<{ readonly account: string; readonly event: ChannelEvent }, void>;
   readonly #nameOf: ForPerson<undefined, string | undefined>;
@@ -77,6 +80,7 @@ export class Inbox {
       events.flatMap((event) => this.#sendsBefore(account, pseudonym, event));
     const routing = { isRepeatable: true };
     this.#applyAtOwner = runner.define("receive", (pseudonym, batch) => this.#applyTo(pseudonym, batch), routing);
+    this.#syncAtOwner = runner.define("sync", (pseudonym, batch) => this.#applyTo(pseudonym, batch), routing);
     this.#routeAtOwner = runner.define(
       "routeEvent",
       async (_, { account, event }) => this.#apply(context.accounts.require(account), [event], "unknown"),
@@ -134,7 +138,8 @@ export class Inbox {
     const { engine, http, signal } = this.#context;
     const startedMs = performance.now();
     const [event, another] = events;
-    if (engine.hubs.isShared && another === undefined && event !== undefined && isAddress(account, event.address)) {
+    const isSingle = another === undefined && event !== undefined && event.synced !== true;
+    if (engine.hubs.isShared && isSingle && isAddress(account, event.address)) {
       const likely = referenceIn(event)?.pseudonym ?? engine.pseudonymOf(personAt(account, event.address));
       await this.#routeAtOwner(likely, { account: account.name, event });
     } else await this.#apply(account, events, engine.hubs.isShared ? "unknown" : "here");
@@ -176,6 +181,10 @@ export class Inbox {
 
   async #route(account: ActiveAccount, given: ChannelEvent): Promise<Routed> {
     const { directory } = this.#context;
+    if (isUnplaced(given)) {
+      const { person } = await directory.resolve(account, placeholderAliasOf(given) ?? "");
+      return { event: given, person, reference: undefined, isBack: false };
+    }
     if (!isAddress(account, given.address)) {
       const event = given.kind === "notice" ? { ...given, address: undefined } : forAccount(given);
       return { event, person: `account:${account.name}`, reference: undefined, isBack: false };
@@ -186,12 +195,13 @@ export class Inbox {
     if (name !== undefined) return { event, person: name, reference, isBack: false };
     const others = event.kind === "moved" && isAddress(account, event.to) ? [event.to] : [];
     const { person, movedTo } = await directory.resolve(account, given.address, [...(event.aliases ?? []), ...others]);
-    return { event, person, reference, isBack: movedTo !== undefined && event.kind === "message" };
+    return { event, person, reference, isBack: movedTo !== undefined && event.kind === "message" && !event.synced };
   }
 
   async #applyFor(account: ActiveAccount, name: string, routed: readonly Routed[], sends: Sends): Promise<void> {
     const pseudonym = this.#context.engine.pseudonymOf(name);
-    const handled = await this.#applyAtOwner(pseudonym, { account: account.name, name, routed, sends });
+    const apply = routed.some(({ event }) => event.synced) ? this.#syncAtOwner : this.#applyAtOwner;
+    const handled = await apply(pseudonym, { account: account.name, name, routed, sends });
     const events = routed.slice(handled).map(({ event }) => event);
     if (events.length === 0) return;
     const responses = await gathered(this.#hasSends({ account: account.name, pseudonym, events }), OTHER_HUBS_MS);
@@ -204,15 +214,22 @@ export class Inbox {
     const account = accounts.require(batch.account);
     const early: ChannelEvent[] = [];
     let handled = 0;
+    let isErased: (event: ChannelEvent) => boolean = () => false;
     const { receipts, lane } = await engine.runner.write(pseudonym, async (person) => {
       const conversation = new Conversation(person, name, account);
+      isErased = await erasedAmong(
+        engine,
+        account,
+        name,
+        routed.map(({ event }) => event),
+      );
       for (const { event, reference } of routed) {
         // One receipt can cover thousands of messages.
         if (handled > 0) await personTurn(pseudonym);
-        const mayWait = sends !== "ignored" && reference === undefined;
+        const mayWait = sends !== "ignored" && reference === undefined && event.synced !== true;
         const isHere = mayWait && this.#sendsBefore(account.name, pseudonym, event).length > 0;
         const isElsewhere = mayWait && sends !== "here" && mayConcernOthers(event) && isDeferrable(event);
-        if (!(await conversation.apply(event, reference, isHere || isElsewhere))) {
+        if (!isErased(event) && !(await conversation.apply(event, reference, isHere || isElsewhere))) {
           if (!isHere && sends === "unknown") break;
           early.push(event);
         }
@@ -223,12 +240,15 @@ export class Inbox {
     for (const { event, isBack } of routed.slice(0, handled)) {
       if ((event.kind === "notice" || event.kind === "receipt") && event.problem !== undefined)
         accounts.upkeep.note(account.name, anonymous(event.problem, event));
-      if (!isAddress(account, event.address) || early.includes(event)) continue;
+      if (!isAddress(account, event.address) || early.includes(event) || isErased(event)) continue;
       await directory.link(account, name, [event.address, ...(event.aliases ?? [])]);
       if (isBack) await directory.move(account, name, event.address);
       if (event.kind === "moved" && isAddress(account, event.to))
         await directory.move(account, name, event.address, event.to);
     }
+    const placed = routed.slice(0, handled).filter(({ event }) => !isUnplaced(event) && !isErased(event));
+    const aliases = placed.flatMap(({ event }) => placeholderAliasOf(event) ?? []);
+    await mapInParallel(aliases, (alias) => directory.link(account, name, [alias]));
     for (const { message, channelId } of receipts) {
       if (channelId !== undefined) queues.get(`send/${account.name}`).release(lane, channelId);
       const { status, error, traceparent } = message;
@@ -243,7 +263,7 @@ export class Inbox {
 
   /** Returns the running sends that the event may be about. */
   #sendsBefore(account: string, pseudonym: string, event: ChannelEvent): Call[] {
-    if (event.kind === "notice" || event.kind === "moved") return [];
+    if (event.kind === "notice" || event.kind === "moved" || event.synced === true) return [];
     const matches = (call: Call): boolean =>
       event.kind === "message"
         ? call.pseudonym !== pseudonym && call.address.slice(-SAME_DIGITS) === event.address.slice(-SAME_DIGITS)
@@ -283,7 +303,14 @@ export class Inbox {
     await Promise.allSettled(this.#awaitSends({ account: name, pseudonym: task.pseudonym, events: [event] }));
     const account = this.#context.accounts.find(name);
     // The event must not bring back a person who was erased while it waited.
-    if (account !== undefined && !backlog.isDropped(task)) await this.#apply(account, [event], "ignored");
+    if (account === undefined || backlog.isDropped(task)) return SKIPPED;
+    const alias = personAt(account, placeholderAliasOf(event) ?? "");
+    const isLost = isUnplaced(event) && (await this.#context.directory.alias(alias)) === undefined;
+    if (isLost && waitedMsOf(task) < PLACEHOLDER_WAIT_MS)
+      return { result: "retry", cause: "conversation", detail: NO_PLACEHOLDER };
+    // The notice has none of the content, because no erasure could tell whose it is.
+    const dropped = noticeOf({ dropped: NO_PLACEHOLDER, number: task.order });
+    await this.#apply(account, [isLost ? dropped : event], "ignored");
     return SKIPPED;
   }
 }
@@ -302,6 +329,8 @@ const isDeferrable = (event: ChannelEvent): boolean => JSON.stringify(event).len
 
 const UNKNOWN_ACCOUNT =
   "The hook received an event for a number, Page or user that no account has. Check the account's id, or add an account";
+
+const NO_PLACEHOLDER = "The sync of earlier chats has a file, but no chat with its message";
 
 const noticeOf = (native: unknown): Notice => ({ kind: "notice", native });
 

@@ -43,15 +43,19 @@ export class Mentions {
 
   /**
    * Returns the message without the person: itself if it does not name them, and undefined if it must be deleted.
-   * Another member's message loses only its quote of them, and the channel's JSON if that names them.
+   * Another member's message loses only its quote of them, and the contact cards and JSON that name them.
    */
   async removedFrom(message: Message): Promise<Message | undefined> {
     await personTurn("mentions");
     if (this.isAddress(message.sender) || (await this.#isInOverflow(message))) return undefined;
     const { quote, ...unquoted } = message;
-    const kept: Message = this.isAddress(quote?.sender) ? unquoted : message;
+    let kept: Message = this.isAddress(quote?.sender) ? unquoted : message;
+    const { contacts, ...withoutCards } = kept;
+    if (contacts !== undefined && (await this.#isIn(JSON.stringify(contacts)))) kept = withoutCards;
     const { native, ...rest } = kept;
     if (native === undefined || !(await this.#isIn(JSON.stringify(native)))) return kept;
+    // The JSON of a waiting message can restrict who sees it, so it must not be sent without that.
+    if (message.status === "accepted") return undefined;
     // An event that did not fit the fields of a message is kept as text, so its sender is unknown.
     return message.role === "system" || typeof native === "string" ? undefined : rest;
   }

@@ -20,7 +20,7 @@ import { readableBlocks } from "./rows.ts";
 
 const ACCOUNT = "account:";
 /** Only a message with one of these fields can name someone other than the owner of its history. */
-const MAY_NAME_OTHERS = /"(sender|native|files)":/;
+const MAY_NAME_OTHERS = /"(sender|native|files|contacts)":/;
 
 /** The result of searching one history. */
 interface Searched {
@@ -143,6 +143,7 @@ async function commitAll(
     const message = type === "deleted" ? deletedMessage(old, 0) : old;
     if (rest?.native === undefined) delete message.native;
     if (rest?.quote === undefined) delete message.quote;
+    if (rest?.contacts === undefined) delete message.contacts;
     // WhatsApp's id of a message contains the number of its sender.
     if (type === "deleted") delete message.channelId;
     commitStep(person, row, { type, message }, type === "deleted" ? attachmentsOf(old) : undefined);

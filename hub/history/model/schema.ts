@@ -82,6 +82,32 @@ export const Quote = Type.Object({
 });
 export type Quote = Static<typeof Quote>;
 
+/** A contact card that a person has shared. */
+export const Contact = Type.Object({
+  name: optional(text("The full name.")),
+  phones: optional(Type.Array(text("A phone number, as it is written on the card."))),
+  emails: optional(Type.Array(text("An email address."))),
+});
+export type Contact = Static<typeof Contact>;
+
+/** Something outside the conversation that a received message shares or refers to. */
+export const Link = Type.Object({
+  type: text("`page`, `post`, `story`, `product`, `ad`, or `referral` for another way into the conversation."),
+  id: optional(text("Your id of the product or the referral, or the channel's id of the ad, post or story.")),
+  url: optional(text("Its address on the web. It can expire.")),
+  title: optional(text("Its title.")),
+});
+export type Link = Static<typeof Link>;
+
+/** A line of an order from a catalog. */
+export const OrderItem = Type.Object({
+  id: text("Your id of the product."),
+  quantity: optional(Type.Number()),
+  price: optional(Type.Number({ description: "The price of one unit." })),
+  currency: optional(text("The ISO 4217 code of the currency.")),
+});
+export type OrderItem = Static<typeof OrderItem>;
+
 export const FAILURE_REASONS = [
   "window_closed",
   "unreachable",
@@ -175,6 +201,13 @@ export const Message = Type.Object({
   senderUsername: optional(text("The sender's username on the channel, without `@`. People can change it.")),
   senderLanguage: optional(text("The language of the sender's app, as an IETF tag such as `pt-br`.")),
   quote: optional(Quote),
+  contacts: optional(Type.Array(Contact)),
+  links: optional(Type.Array(Link)),
+  order: optional(Type.Array(OrderItem)),
+  form: optional(Type.Record(Type.String(), Type.Unknown(), { description: "The values of a submitted form." })),
+  forwarded: optional(Type.Boolean({ description: "The sender has forwarded the message from another chat." })),
+  placeholder: optional(Type.Boolean({ description: "The channel has withheld the content. It may follow." })),
+  synced: optional(Type.Boolean({ description: "The message is from the channel's sync of earlier chats." })),
   choice: optional(text("The id of the choice that the person picked.")),
   album: optional(text("An identifier shared by files that were sent together as separate messages.")),
   ...channelFields,

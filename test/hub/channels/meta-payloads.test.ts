@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { allMessages, deliveriesOf, expectStored, responsesOf } from "./expected.ts";
@@ -57,7 +58,8 @@ describe.runIf(HAS_SAMPLES && RUNS_SLOW).each(CHANNELS)(
       const { http: status, result, address = ANN, aliases = [], message_id, error_code } = response;
       const respond = { status, body: body.toString().replace("https://media.example", mock.url) };
       if (result === "file_url") {
-        mock.fault({ respond }, { when: ({ path }) => path.endsWith("/17") });
+        const lookup = { ...respond, body: respond.body.replace(/\b[\da-f]{64}\b/, hash("sha256", "png")) };
+        mock.fault({ respond: lookup }, { when: ({ path }) => path.endsWith("/17") });
         mock.fault({ respond: { body: "png" } }, { when: ({ path }) => path === "/media-url/url" });
         await hub.deliver(mock.message(ANN, { type: "image", image: { id: "17" } }));
         await until(hub.messages).toMatchObject([{ files: [{ type: "image/png", bytes: 3 }] }]);

@@ -1,6 +1,6 @@
 import type { ChannelEvent, IncomingFile, MessageReceived, Notice } from "../../connector.ts";
 import { fieldsOf } from "../../content.ts";
-import { coordinatesAt, hasOnly, listAt, textAt, timeAt, valueAt } from "../fields.ts";
+import { coordinatesAt, hasOnly, linksOf, listAt, type PossibleLink, textAt, timeAt, valueAt } from "../fields.ts";
 
 // Messenger and Instagram use the same webhooks. Instagram forbids copies of media, and of messages that were unsent.
 
@@ -9,6 +9,10 @@ export type Platform = "Messenger" | "Instagram";
 const DOWNLOADED = ["image", "audio", "video", "file", "sticker"];
 /** These attachments have a URL, but it leads to a web page. */
 const NO_FILES = ["fallback", "template", "location"];
+const POSTS = ["share", "post", "ig_post", "reel", "ig_reel"];
+const STORIES = ["story_mention", "story", "ig_story"];
+/** The dashboard's test deliveries have the items of these fields in `changes`. */
+const MESSAGING_FIELDS = ["messages", "messaging_postbacks", "message_reactions", "message_edit", "message_edits"];
 const PLAIN_TEXT = ["mid", "seq", "text", "is_echo"];
 
 function partiesOf(item: unknown, accountId: string | undefined) {
@@ -25,15 +29,54 @@ function filesOf(attachment: unknown, platform: Platform): IncomingFile[] {
   return [platform === "Messenger" && DOWNLOADED.includes(type) ? { channelId: url } : { url }];
 }
 
-function contentOf(message: unknown, platform: Platform): Partial<Omit<MessageReceived, "kind" | "address">> {
+/** Returns the pages, posts, stories and products that an attachment shares. */
+function sharedIn(attachment: unknown): PossibleLink[] {
+  const type = textAt(attachment, "type") ?? "";
+  const payload = valueAt(attachment, "payload");
+  const linkTo = (linkType: string, part: unknown): PossibleLink => ({
+    type: linkType,
+    id: ["retailer_id", "reel_video_id", "ig_post_media_id", "story_media_id", "id"]
+      .map((name) => textAt(part, name))
+      .find(Boolean),
+    url: textAt(part, "url") ?? textAt(part, "story_media_url") ?? textAt(part, "default_action", "url"),
+    title: textAt(part, "title"),
+  });
+  // Older deliveries have the title and the URL beside the payload.
+  if (type === "fallback") return [linkTo("page", { ...fieldsOf(attachment), ...fieldsOf(payload) })];
+  if (POSTS.includes(type) || STORIES.includes(type)) return [linkTo(POSTS.includes(type) ? "post" : "story", payload)];
+  return [
+    ...listAt(payload, "product", "elements").map((product) => linkTo("product", product)),
+    ...[...listAt(payload, "generic", "elements"), ...listAt(payload, "elements")].map((card) => linkTo("page", card)),
+  ];
+}
+
+/** Returns the ad, link or product through which the person came to the conversation. */
+const referredBy = (referral: unknown): PossibleLink[] => [
+  { type: "ad", id: textAt(referral, "ad_id"), title: textAt(referral, "ads_context_data", "ad_title") },
+  { type: "referral", id: textAt(referral, "ref"), url: textAt(referral, "referer_uri") },
+  { type: "product", id: textAt(referral, "product", "id") },
+];
+
+function contentOf(item: unknown, platform: Platform): Partial<Omit<MessageReceived, "kind" | "address">> {
+  const message = valueAt(item, "message");
   const attachments = listAt(message, "attachments");
   // A sticker can be listed twice, once as an image.
   const files = new Map(
     attachments.flatMap((each) => filesOf(each, platform)).map((file) => [file.url ?? file.channelId, file]),
   );
   const locations = attachments.map((each) => coordinatesAt(valueAt(each, "payload", "coordinates"), "lat", "long"));
+  const story = valueAt(message, "reply_to", "story");
+  // The echo of a message with buttons has its text in a template.
+  const text = textAt(message, "text") ?? attachments.map((each) => textAt(each, "payload", "text")).find(Boolean);
+  const links = linksOf([
+    ...attachments.flatMap(sharedIn),
+    { type: "story", id: textAt(story, "id"), url: textAt(story, "url") },
+    ...referredBy(valueAt(message, "referral") ?? valueAt(item, "referral")),
+  ]);
   return {
-    text: textAt(message, "text"),
+    text,
+    links,
+    placeholder: (text === undefined && links === undefined && attachments.length === 0) || undefined,
     files: files.size > 0 ? [...files.values()] : undefined,
     location: locations.find(Boolean),
     choice: textAt(message, "quick_reply", "payload"),
@@ -46,6 +89,7 @@ function readItem(item: unknown, accountId: string | undefined, platform: Platfo
   const { address, byAccount, ...rest } = partiesOf(item, accountId);
   if (address === undefined) return [];
   const event = { ...rest, address };
+  const senderUsername = byAccount ? undefined : textAt(item, "sender", "username");
   const kind = byAccount ? "echo" : "message";
   const { message, message_edit: edit, reaction, postback, delivery, read } = fieldsOf(item);
   const channelId = textAt(message ?? edit ?? reaction ?? postback ?? read, "mid");
@@ -54,9 +98,11 @@ function readItem(item: unknown, accountId: string | undefined, platform: Platfo
 
   if (message && channelId) {
     if (valueAt(message, "is_deleted") === true) return [{ kind: "delete", ...event, channelId }];
-    const content = contentOf(message, platform);
+    const content = contentOf(item, platform);
     const isPlain = hasOnly(message, PLAIN_TEXT) && hasOnly(item, ["sender", "recipient", "timestamp", "message"]);
-    return [{ kind, ...event, channelId, ...content, native: isPlain && content.text ? undefined : item }];
+    return [
+      { kind, ...event, senderUsername, channelId, ...content, native: isPlain && content.text ? undefined : item },
+    ];
   }
   // Instagram also reports edits without a text, which change nothing.
   const text = textAt(edit, "text");
@@ -70,7 +116,12 @@ function readItem(item: unknown, accountId: string | undefined, platform: Platfo
   if (postback) {
     const choice = textAt(postback, "payload");
     const key = channelId ?? keyOf(choice);
-    return [{ kind, ...event, channelId, key, text: textAt(postback, "title"), choice, native: item }];
+    const content = {
+      text: textAt(postback, "title"),
+      choice,
+      links: linksOf(referredBy(valueAt(postback, "referral"))),
+    };
+    return [{ kind, ...event, senderUsername, channelId, key, ...content, native: item }];
   }
   if (byAccount || !(delivery ?? read)) return [];
   const receipt = { kind: "receipt", ...event, status: read ? "read" : "delivered" } as const;
@@ -110,7 +161,9 @@ export function readMessengerEntry(entry: unknown, platform: Platform): ChannelE
     // Another app controls these conversations, so the application must not reply to them.
     ...listAt(entry, "standby").map(notice("standby")),
     ...listAt(entry, "changes").flatMap((change) =>
-      textAt(change, "field") === "messages" ? readMessaging(valueAt(change, "value")) : notice("changes")(change),
+      MESSAGING_FIELDS.includes(textAt(change, "field") ?? "")
+        ? readMessaging(valueAt(change, "value"))
+        : notice("changes")(change),
     ),
   ];
 }

@@ -9,6 +9,7 @@ const read = (connector: Connector, fields: object) =>
 const attached = (...types: string[]) => ({
   message: { mid: "m", attachments: types.map((type) => ({ type, payload: { url: "u" } })) },
 });
+const template = (payload: object) => ({ message: { mid: "m", attachments: [{ type: "template", payload }] } });
 const fromAccount = { sender: { id: 1 }, recipient: { id: 2 } };
 const notice = { kind: "notice", address: "2" };
 
@@ -18,6 +19,15 @@ test.each<[Connector, object, object]>([
   [messenger, attached("image", "sticker"), { files: [{ channelId: "u" }] }],
   [messenger, attached("reel"), { files: [{ url: "u" }] }],
   [messenger, attached("fallback"), { files: undefined, native: attached("fallback") }],
+  [messenger, attached("fallback"), { links: [{ type: "page", url: "u" }] }],
+  [messenger, template({ product: { elements: [{ retailer_id: "p" }] } }), { links: [{ type: "product", id: "p" }] }],
+  [messenger, { ...fromAccount, ...template({ text: "Which?" }) }, { kind: "echo", text: "Which?" }],
+  [messenger, { postback: { payload: "go", referral: { ref: "r" } } }, { links: [{ type: "referral", id: "r" }] }],
+  [messenger, { message: { mid: "m", text: "a", referral: { ad_id: 7 } } }, { links: [{ type: "ad", id: "7" }] }],
+  [instagram, { message: { mid: "m", reply_to: { story: { id: 7 } } } }, { links: [{ type: "story", id: "7" }] }],
+  [instagram, attached("ig_post"), { links: [{ type: "post", url: "u" }], files: [{ url: "u" }] }],
+  [instagram, { message: { mid: "m", is_unsupported: true } }, { placeholder: true }],
+  [instagram, { sender: { id: 2, username: "ann" }, message: { mid: "m", text: "a" } }, { senderUsername: "ann" }],
   [messenger, { referral: { ref: "ad" } }, notice],
   [messenger, { optin: {} }, notice],
   [messenger, { policy_enforcement: { action: "block" } }, { problem: expect.stringContaining("blocked") }],

@@ -1,19 +1,27 @@
-import type { ChannelEvent, MessageReceived, Notice, Receipt } from "../../connector.ts";
+import type { ChannelEvent, Notice, Receipt } from "../../connector.ts";
 import { fieldsOf, present } from "../../content.ts";
 import { failureOf, problemInReceipt, WHATSAPP_ERRORS } from "../errors.ts";
-import { coordinatesAt, hasOnly, listAt, textAt, timeAt, valueAt } from "../fields.ts";
+import { hasOnly, listAt, someOf, textAt, timeAt, valueAt } from "../fields.ts";
+import { contentOf, isPlaceholder, ownNumberIn } from "./content.ts";
+import { digitsOf, isByBusiness, progressOf, statusOf, threadsIn } from "./history.ts";
 
 /** The parts of a change that all its items share. */
 interface Change {
   readonly accountId: string | undefined;
   readonly field: string | undefined;
-  /** Each contact is listed under its number and under its user id. */
+  /** The business's own phone number. */
+  readonly business: string | undefined;
+  /** Each contact is listed under its number and under its user ids. */
   readonly contacts: ReadonlyMap<string | undefined, unknown>;
+  /** The only contact of the change. An item that names nobody is about them. */
+  readonly soleContact: unknown;
+  /** The contact whose earlier chat has the items. */
+  readonly thread?: unknown;
+  readonly synced: true | undefined;
   readonly errors: unknown;
 }
 type Reader = (item: unknown, change: Change) => ChannelEvent[] | undefined;
 
-const MEDIA_TYPES = ["image", "audio", "video", "document", "sticker"];
 const PLAIN_TEXT = ["from", "from_user_id", "from_parent_user_id", "group_id", "id", "timestamp", "type", "text"];
 const STATUSES = new Map<unknown, Receipt["status"]>([
   ["sent", "sent"],
@@ -24,44 +32,36 @@ const STATUSES = new Map<unknown, Receipt["status"]>([
 ]);
 const RESTRICTIONS = ["ACCOUNT_RESTRICTION", "ACCOUNT_VIOLATION", "ACCOUNT_DELETED", "DISABLED_UPDATE"];
 
+/** The fields in which each kind of item has its person's number, user id and parent user id. */
+const SIDES = {
+  from: ["from", "from_user_id", "from_parent_user_id"],
+  to: ["to", "to_user_id", "to_parent_user_id"],
+  recipient: ["recipient_id", "recipient_user_id", "recipient_parent_user_id"],
+  contact: ["wa_id", "user_id", "parent_user_id"],
+} as const;
+
+const idsIn = (item: unknown, side: keyof typeof SIDES) => SIDES[side].map((name) => textAt(item, name));
+
 /** Finds all addresses of a person. In a group, they are the sender's and must not become the group's aliases. */
-function partiesOf(item: unknown, numberName: string, userIdName: string, { accountId, contacts }: Change) {
-  const given = [textAt(item, numberName), textAt(item, userIdName)];
-  const contact = contacts.get(given[0]) ?? contacts.get(given[1]);
-  const all = [given[0], textAt(contact, "wa_id"), given[1], textAt(contact, "user_id")];
-  const [person, ...aliases] = new Set(all.filter((address) => address !== undefined));
+function partiesOf(item: unknown, side: keyof typeof SIDES, change: Change) {
+  const { accountId, contacts, thread, synced } = change;
+  const given = idsIn(item, side);
+  const listed = given.some(Boolean) ? given.map((id) => contacts.get(id)).find(Boolean) : change.soleContact;
+  const contact = thread ?? listed;
+  const known = idsIn(contact, "contact");
+  const all = [thread === undefined ? given[0] : known[0], given[0], known[0], given[1], known[1]];
+  // A parent id is shared by the businesses of a group, so it serves only if there is no other address.
+  const [person = given[2] ?? known[2], ...aliases] = new Set(all.filter((address) => address !== undefined));
   const group = textAt(item, "group_id");
   const address = group ?? person;
   if (address === undefined) return undefined;
+  const username = textAt(contact, "profile", "username");
   return {
-    event: { accountId, address, aliases: group ? [] : aliases, timeMs: timeAt(item, "timestamp") },
+    event: { accountId, address, aliases: group ? [] : aliases, timeMs: timeAt(item, "timestamp"), synced },
     sender: group && person,
-    senderName: textAt(contact, "profile", "name") ?? textAt(contact, "profile", "username"),
+    senderName: textAt(contact, "profile", "name") ?? username,
+    senderUsername: username?.replace(/^@/, ""),
   };
-}
-
-function contentOf(message: unknown): Pick<MessageReceived, "text" | "files" | "choice" | "location"> {
-  const type = textAt(message, "type") ?? "text";
-  const body = valueAt(message, type);
-  if (MEDIA_TYPES.includes(type)) {
-    const file = present({
-      channelId: textAt(body, "id"),
-      name: textAt(body, "filename"),
-      type: textAt(body, "mime_type"),
-    });
-    return { text: textAt(body, "caption"), files: file.channelId ? [file] : undefined };
-  }
-  if (type === "location") {
-    const place = present({ name: textAt(body, "name"), address: textAt(body, "address") });
-    const coordinates = coordinatesAt(body, "latitude", "longitude");
-    return { location: coordinates && { ...coordinates, ...place } };
-  }
-  if (type === "interactive") {
-    const reply = valueAt(body, "button_reply") ?? valueAt(body, "list_reply");
-    return { text: textAt(reply, "title"), choice: textAt(reply, "id") };
-  }
-  if (type === "button") return { text: textAt(body, "text"), choice: textAt(body, "payload") };
-  return { text: textAt(body, type === "text" ? "body" : "text") };
 }
 
 /**
@@ -73,7 +73,8 @@ function readSystem(item: unknown, change: Change): ChannelEvent[] | undefined {
   const address = textAt(item, "from") ?? textAt(item, "from_user_id") ?? inSentence;
   const to =
     textAt(item, "system", "wa_id") ?? textAt(item, "system", "new_wa_id") ?? textAt(item, "system", "user_id");
-  if (address === undefined || to === undefined || to === address) return undefined;
+  // A change in an earlier chat may have been followed by another.
+  if (address === undefined || to === undefined || to === address || change.synced) return undefined;
   return [{ kind: "moved", accountId: change.accountId, address, to }];
 }
 
@@ -82,7 +83,10 @@ function readMessage(item: unknown, change: Change, kind: "message" | "echo"): C
   if (type === "system") return readSystem(item, change);
   if (type === "request_welcome" || valueAt(item, "interactive", "type") === "call_permission_reply") return undefined;
   const byAccount = kind === "echo";
-  const parties = partiesOf(item, byAccount ? "to" : "from", byAccount ? "to_user_id" : "from_user_id", change);
+  // The media of an earlier chat may name no recipient. The hub then finds its placeholder by the id.
+  const unplaced = { event: { accountId: change.accountId, address: "", aliases: [], synced: change.synced } };
+  const isMedia = byAccount && change.synced && change.thread === undefined && contentOf(item).files !== undefined;
+  const parties = partiesOf(item, byAccount ? "to" : "from", change) ?? (isMedia ? unplaced : undefined);
   if (parties === undefined) return undefined;
   const { event, ...author } = parties;
   const common = { ...event, ...(!byAccount && author) };
@@ -97,21 +101,39 @@ function readMessage(item: unknown, change: Change, kind: "message" | "echo"): C
   }
   const channelId = textAt(item, "id");
   if (channelId === undefined) return undefined;
+  const message = { kind, ...common, channelId, status: byAccount ? statusOf(item) : undefined };
   if (type === "reaction") {
     const replyTo = textAt(item, "reaction", "message_id");
-    return [{ kind, ...common, channelId, replyTo, reaction: textAt(item, "reaction", "emoji") ?? "" }];
+    return [{ ...message, replyTo, reaction: textAt(item, "reaction", "emoji") ?? "" }];
   }
   const content = contentOf(item);
   const isPlain = content.text !== undefined && hasOnly(item, PLAIN_TEXT) && change.errors === undefined;
   const native = isPlain ? undefined : { ...present({ errors: change.errors }), ...fieldsOf(item) };
   // The context of a question about a product has an id, but quotes no message.
   const replyTo = valueAt(item, "context", "referred_product") ? undefined : textAt(item, "context", "id");
-  return [{ kind, ...common, channelId, replyTo, ...content, native }];
+  const ownNumber = byAccount || textAt(item, "group_id") ? undefined : ownNumberIn(item);
+  const aliases = ownNumber === undefined ? event.aliases : [...event.aliases, ownNumber];
+  return [{ ...message, aliases, replyTo, ...content, native, placeholder: isPlaceholder(item) || undefined }];
 }
+
+/** The list `messages` of a sync has both directions. */
+const listOfMessage = (item: unknown, { synced, business, thread }: Change): string =>
+  synced && isByBusiness(item, business, thread) ? "message_echoes" : "messages";
+
+/** Reads a change of the address book of the WhatsApp Business app. */
+const readContactChange: Reader = (item, change) => {
+  const contact = valueAt(item, "contact");
+  const ids = [digitsOf(textAt(contact, "phone_number")), textAt(contact, "user_id")];
+  const [address, ...aliases] = ids.filter((id) => id !== undefined);
+  const timeMs = timeAt(item, "metadata", "timestamp");
+  // A business that has erased a person is likely to remove their contact too.
+  const needsHistory = address !== undefined && valueAt(item, "action") === "remove";
+  return [{ ...noticeOf("state_sync", item, change), address, aliases, timeMs, synced: true, needsHistory }];
+};
 
 const readStatus: Reader = (item, change) => {
   const status = STATUSES.get(valueAt(item, "status"));
-  const parties = partiesOf(item, "recipient_id", "recipient_user_id", change);
+  const parties = partiesOf(item, "recipient", change);
   const channelId = textAt(item, "id");
   // Calls and payments also report their progress as statuses.
   if (!status || !parties || !channelId || (textAt(item, "type") ?? "message") !== "message") return undefined;
@@ -133,6 +155,7 @@ const READERS = new Map<string, Reader | undefined>([
   ["message_echoes", (item, change) => readMessage(item, change, "echo")],
   ["statuses", readStatus],
   ["user_id_update", readUserIdUpdate],
+  ["state_sync", readContactChange],
   // These lists only yield notices, but each item belongs in the history of its person or group.
   ["groups", undefined],
   ["calls", undefined],
@@ -142,11 +165,16 @@ const READERS = new Map<string, Reader | undefined>([
 function noticeOf(list: string, item: unknown, change: Change): Notice {
   const isOutgoing = list === "message_echoes" || valueAt(item, "direction") === "BUSINESS_INITIATED";
   const side = list === "statuses" ? "recipient" : isOutgoing ? "to" : "from";
-  const parties =
-    partiesOf(item, side === "recipient" ? "recipient_id" : side, `${side}_user_id`, change) ??
-    partiesOf(item, "wa_id", "user_id", change);
+  const parties = partiesOf(
+    item,
+    idsIn(item, "contact").some(Boolean) && !idsIn(item, side).some(Boolean) ? "contact" : side,
+    change,
+  );
   const { accountId, field } = change;
-  return { kind: "notice", accountId, ...parties?.event, native: { field, value: { [list]: [item] } } };
+  // An erasure finds a notice in the account's history only by the addresses in it.
+  const contacts = parties ? undefined : someOf([...new Set(change.contacts.values())]);
+  const value = { [list]: [item], ...present({ contacts }) };
+  return { kind: "notice", accountId, ...parties?.event, native: { field, value } };
 }
 
 function restrictionOf(field: string | undefined, value: unknown): string | undefined {
@@ -156,29 +184,51 @@ function restrictionOf(field: string | undefined, value: unknown): string | unde
   return `WhatsApp reported ${event} for the business account. Open WhatsApp Manager for the details.`;
 }
 
-function readChange(native: unknown): ChannelEvent[] {
+function readItem(given: string, item: unknown, change: Change): ChannelEvent[] {
+  const list = given === "messages" ? listOfMessage(item, change) : given;
+  return READERS.get(list)?.(item, change) ?? [noticeOf(list, item, change)];
+}
+
+function* readHistory(chunks: readonly unknown[], change: Change): Generator<ChannelEvent, void> {
+  for (const { contact, messages } of threadsIn(chunks)) {
+    const inThread = { ...change, thread: contact, synced: true } as const;
+    for (const item of messages) yield* readItem("messages", item, inThread);
+  }
+  const { accountId, field } = change;
+  yield { kind: "notice", accountId, native: { field, value: { history: chunks.map(progressOf) } } };
+}
+
+function* readChange(native: unknown): Generator<ChannelEvent, void> {
   const value = fieldsOf(valueAt(native, "value"));
   const accountId = textAt(value, "metadata", "phone_number_id");
   const field = textAt(native, "field");
-  const contacts = new Map<string | undefined, unknown>();
-  for (const contact of listAt(value, "contacts")) {
-    contacts.set(textAt(contact, "wa_id"), contact).set(textAt(contact, "user_id"), contact);
-  }
+  const listed = listAt(value, "contacts");
+  const contacts = new Map(listed.flatMap((contact) => idsIn(contact, "contact").map((id) => [id, contact] as const)));
   contacts.delete(undefined);
-  const change = { accountId, field, contacts, errors: value["errors"] };
+  const change: Change = {
+    accountId,
+    field,
+    business: textAt(value, "metadata", "display_phone_number"),
+    contacts,
+    soleContact: listed.length === 1 ? listed[0] : undefined,
+    synced: field === "history" || undefined,
+    errors: value["errors"],
+  };
 
-  const lists = Object.keys(value).filter((name) => READERS.has(name));
-  const events = lists.flatMap((list) =>
-    listAt(value, list).flatMap((item) => READERS.get(list)?.(item, change) ?? noticeOf(list, item, change)),
-  );
-  if (events.length === 0) return [{ kind: "notice", accountId, native, problem: restrictionOf(field, value) }];
+  const lists = Object.keys(value).filter((name) => READERS.has(name) || name === "history");
+  if (lists.every((list) => listAt(value, list).length === 0)) {
+    yield { kind: "notice", accountId, native, problem: restrictionOf(field, value) };
+    return;
+  }
+  for (const list of lists)
+    if (list === "history") yield* readHistory(listAt(value, list), change);
+    else for (const item of listAt(value, list)) yield* readItem(list, item, change);
   // Errors beside messages are kept with those messages.
   const read = [...lists, "messaging_product", "metadata", "contacts", ...("messages" in value ? ["errors"] : [])];
   const rest = Object.entries(value).filter(([name]) => !read.includes(name));
-  if (rest.length > 0) events.push({ kind: "notice", accountId, native: { field, value: Object.fromEntries(rest) } });
-  return events;
+  if (rest.length > 0) yield { kind: "notice", accountId, native: { field, value: Object.fromEntries(rest) } };
 }
 
-export function readWhatsappEntry(entry: unknown): ChannelEvent[] {
-  return listAt(entry, "changes").flatMap(readChange);
+export function* readWhatsappEntry(entry: unknown): Generator<ChannelEvent, void> {
+  for (const change of listAt(entry, "changes")) yield* readChange(change);
 }

@@ -1,0 +1,36 @@
+import type { Exchange, Located, Missing, Retry } from "../../connector.ts";
+import { failureOf, problemOf, WHATSAPP_ERRORS } from "../errors.ts";
+import { numberAt, textAt, valueAt } from "../fields.ts";
+import { bearer, graph, type GraphSettings, incomplete } from "../graph.ts";
+
+/** In a lookup, this code concerns the file and not the account. */
+const UNKNOWN_OBJECT = "100";
+const MEDIA_HOSTS = /\.(fbsbx\.com|facebook\.com|fbcdn\.net|whatsapp\.net)$/;
+
+/**
+ * Returns whether a download may carry the token. It goes only to the host that has it already, or over TLS to Meta.
+ */
+const mayGetToken = ({ protocol, hostname }: URL, api: URL): boolean =>
+  (hostname === api.hostname && protocol === api.protocol) || (protocol === "https:" && MEDIA_HOSTS.test(hostname));
+
+/** A link expires after 5 minutes, so every attempt looks up a new one. A link in a webhook is never used. */
+export function* locateMedia(id: string, settings: GraphSettings): Exchange<Located | Missing | Retry> {
+  const response = yield graph(settings, encodeURIComponent(id));
+  const problem = problemOf(response, WHATSAPP_ERRORS);
+  // Meta's errors do not tell a file that has expired from one that it cannot provide at the moment.
+  if (problem?.result === "rejected" || problem?.code === UNKNOWN_OBJECT) {
+    const detail = failureOf(valueAt(response.json, "error"), WHATSAPP_ERRORS).detail ?? problem.detail;
+    return { result: "missing", code: problem.code, detail: detail ?? "WhatsApp does not have the file" };
+  }
+  const { json } = response;
+  const link = URL.parse(textAt(json, "url") ?? "");
+  if (problem || link === null) return problem ?? incomplete("url");
+  const headers = mayGetToken(link, new URL(settings.apiUrl)) ? bearer(settings) : {};
+  return {
+    result: "located",
+    request: { method: "GET", url: link.href, headers },
+    type: textAt(json, "mime_type"),
+    bytes: numberAt(json, "file_size") || undefined,
+    sha256: textAt(json, "sha256"),
+  };
+}
