@@ -12,7 +12,13 @@ export function readDocument(tree: Tree, locate: Locate, depth?: number): Input 
   const first = (list: Tree | undefined): Tree | undefined => (list?.kind === "list" ? list.items[0] : undefined);
   const has = (...names: readonly string[]): boolean => names.every((name) => field(tree, name) !== undefined);
   if (has(MARKER)) return readExport(tree, locate);
-  if (tree.kind === "list" && (tree.items.length === 0 || field(first(tree), "key") !== undefined))
+  // Other lists have the fields Key and Value too, such as the tags of AWS, and their values are not base64.
+  const isOfApi = (item: Tree | undefined): boolean =>
+    field(item, "Key") !== undefined && (field(item, "ModifyIndex") ?? field(item, "Flags")) !== undefined;
+  if (
+    tree.kind === "list" &&
+    (tree.items.length === 0 || field(first(tree), "key") !== undefined || isOfApi(first(tree)))
+  )
     return readConsul(tree, locate);
   if (field(tree, "kvs")?.kind === "list" || field(field(tree, "header"), "cluster_id") !== undefined)
     return readEtcd(tree, locate);
@@ -21,7 +27,14 @@ export function readDocument(tree: Tree, locate: Locate, depth?: number): Input 
   const isEmptyTxn = success?.kind === "list" && success.items.length === 0;
   if (isEmptyTxn || has("compare", "success") || field(first(success), "put") !== undefined)
     return readPuts(tree, locate);
-  return readConfig(tree, locate, depth);
+  const config = readConfig(tree, locate, depth);
+  if (!isOfApi(field(first(field(tree, "Results")), "KV"))) return config;
+  return {
+    ...config,
+    warnings: [
+      "The file is read as configuration. To import the keys of this Consul transaction, pass --format consul",
+    ],
+  };
 }
 
 /**
@@ -33,7 +46,8 @@ export function readConfig(tree: Tree, locate: Locate, depth = Infinity): Input 
   if (tree.kind !== "mapping")
     throw inputError(
       locate(tree.at),
-      "expected names with values, such as port: 8080. To store the file as one value, use concord put --file",
+      "expected names with values, such as port: 8080. To store the file as one value, use concord put --file" +
+        (tree.kind === "list" ? ". For keys from Consul, pass --format consul, or use consul kv export" : ""),
     );
   const entries: InputEntry[] = [];
   const flatten = ({ members }: Mapping, parent: string, level: number): void => {

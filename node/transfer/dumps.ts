@@ -47,29 +47,48 @@ export function* writeEtcd(entries: readonly Entry[]): Generator<string> {
   yield `\n],"count":${entries.length}}\n`;
 }
 
-/** Reads the output of `consul kv export`. */
+/** Reads the output of `consul kv export`, or a response of Consul's HTTP API for keys or for a transaction. */
 export function readConsul(tree: Tree, locate: Locate): Input {
-  if (tree.kind !== "list") throw inputError(locate(tree.at), "a Consul export must be a list. Omit --format");
-  const flagged: Uint8Array[] = [];
-  const scoped: Uint8Array[] = [];
-  const entries = tree.items.map((item) => {
-    const fields = new Fields(item, locate, CONSUL_FIELDS);
-    if (fields.get("value") === undefined) throw fields.error('the field "value" is missing. Export again');
+  const entries: InputEntry[] = [];
+  const [flagged, scoped, locked]: [Uint8Array[], Uint8Array[], Uint8Array[]] = [[], [], []];
+  for (const item of consulItems(tree, locate)) {
+    if (item.kind === "scalar")
+      throw inputError(locate(item.at), "it has keys but no values. Request ?recurse instead of ?keys");
+    // The API has the same fields in capitals, and adds more in new versions.
+    const isApi = item.kind === "mapping" && item.members.has("Key");
+    const fields = new Fields(item, locate, isApi ? undefined : CONSUL_FIELDS);
+    const named = (name: string): string => (isApi ? name : name.toLowerCase());
+    if (fields.get(named("Value")) === undefined)
+      throw fields.error(`the field "${named("Value")}" is missing. Export again`);
     const keyBase64 = fields.text("keyBase64");
     const key = (keyBase64 === undefined ? encodeText : decodeBase64)(
-      keyBase64 ?? fields.text("key") ?? "",
+      keyBase64 ?? fields.text(named("Key")) ?? "",
       item.at,
       locate,
     );
-    if ((fields.text("flags") ?? "0") !== "0") flagged.push(key);
-    if (["namespace", "partition"].some((name) => (fields.text(name) ?? "default") !== "default")) scoped.push(key);
-    return entryOf(fields, key, locate);
-  });
+    if ((fields.text("Session") ?? "") !== "") {
+      locked.push(key);
+      continue;
+    }
+    if ((fields.text(named("Flags")) ?? "0") !== "0") flagged.push(key);
+    if (["Namespace", "Partition"].some((name) => (fields.text(named(name)) || "default") !== "default"))
+      scoped.push(key);
+    entries.push(entryOf(fields, key, locate, named("Value")));
+  }
   const warnings = [
     ...warningFor(flagged, (keys) => `The flags of ${keys} are not imported, because Concord has no flags`),
     ...warningFor(scoped, (keys) => `The namespace and partition of ${keys} are not imported. Use --prefix instead`),
+    ...warningFor(locked, (keys) => `Skipped ${keys} that a session has locked. consul kv export includes such keys`),
   ];
   return { kind: "dump", entries, locate, warnings };
+}
+
+function consulItems(tree: Tree, locate: Locate): readonly Tree[] {
+  if (tree.kind === "list") return tree.items;
+  const txn = tree.kind === "mapping" ? new Fields(tree, locate) : undefined;
+  if (txn?.get("Results")?.kind !== "list")
+    throw inputError(locate(tree.at), "expected a list of keys, or the results of a transaction. Omit --format");
+  return txn.list("Results").map((result) => new Fields(result, locate, ["KV"]).get("KV") ?? result);
 }
 
 /** Reads the output of `etcdctl get -w json`. */
@@ -122,8 +141,8 @@ function readRows(rows: readonly Fields[], locate: Locate): Input {
   return { kind: "dump", entries, locate, warnings: [...leaseWarning(leased), ...ttlWarning(expiring)] };
 }
 
-function entryOf(fields: Fields, key: Uint8Array, locate: Locate): InputEntry {
-  const value = bytesField(fields, "value", "valueText", locate);
+function entryOf(fields: Fields, key: Uint8Array, locate: Locate, valueName = "value"): InputEntry {
+  const value = bytesField(fields, valueName, "valueText", locate);
   return { key, value, contentType: fields.text("contentType"), at: fields.at };
 }
 

@@ -4,11 +4,14 @@ import { ConcordError } from "../../common/errors.ts";
 import { counted, quotedText } from "../contract/text.ts";
 import { textOf } from "../../common/text/utf8.ts";
 
-/** The fields of a stored key that an export contains. */
-export interface Entry {
-  readonly key: Uint8Array;
+export interface Content {
   readonly value: Uint8Array;
   readonly contentType?: string | undefined;
+}
+
+/** The fields of a stored key that an export contains. */
+export interface Entry extends Content {
+  readonly key: Uint8Array;
 }
 
 export interface InputEntry extends Entry {
@@ -89,7 +92,7 @@ export function quote(what: string | Uint8Array): string {
 }
 
 /** Returns one warning for all of these keys, or none if there are none. */
-export function warningFor(keys: readonly Uint8Array[], sentence: (keys: string) => string): string[] {
+export function warningFor(keys: readonly (string | Uint8Array)[], sentence: (keys: string) => string): string[] {
   const [first] = keys;
   if (first === undefined) return [];
   return [sentence(`${counted(keys.length, "key")} (${quote(first)}${keys.length > 1 ? ", …" : ""})`)];
@@ -98,4 +101,28 @@ export function warningFor(keys: readonly Uint8Array[], sentence: (keys: string)
 export function sizeError(location: string, key: Uint8Array, bytes: number, bytesMax: number): ConcordError {
   const reason = `the value of ${quote(key)} has ${bytes} bytes, but the cluster accepts at most ${bytesMax}`;
   return inputError(location, `${reason}. Remove it, or raise --max-request-bytes on the members`);
+}
+
+/**
+ * Returns the document with this number, counted from 1, or the only one.
+ *
+ * @param positionOf - where a document begins
+ */
+export function chosenDocument<T>(
+  documents: readonly T[],
+  number: number | undefined,
+  positionOf: (document: T) => number,
+  locate: Locate,
+): T {
+  const [first, second] = documents;
+  if (first === undefined) throw inputError(locate(0), "it has no keys. Check the file");
+  const choose = `Choose one with --document, from 1 to ${documents.length}`;
+  if (number === undefined && second !== undefined)
+    throw inputError(locate(positionOf(second)), `a second document begins. ${choose}`);
+  const chosen = documents[(number ?? 1) - 1];
+  if (chosen !== undefined) return chosen;
+  throw inputError(
+    locate(positionOf(documents.at(-1) ?? first)),
+    `the last document begins, so there is no document ${number}. ${choose}`,
+  );
 }

@@ -1,4 +1,4 @@
-/** `.env` files. A comment that begins with `# concord:` holds what the format cannot. */
+/** The `.env` files that all common parsers read alike. A comment that begins with `# concord:` holds what the format cannot. */
 import { parseEnv } from "node:util";
 import { toBase64 } from "../../common/base64.ts";
 import { joinBytes } from "../../common/bytes.ts";
@@ -10,7 +10,6 @@ import {
   type Input,
   type InputEntry,
   inputError,
-  lineLocator,
   type Locate,
   NO_BYTES,
   parseKey,
@@ -21,11 +20,11 @@ import { headerOf, MARKER, readHeader } from "./export-file.ts";
 import { Fields, treeOfJson } from "./tree.ts";
 
 const NOTE = "# concord:";
-const NOTE_START = /#\s*concord:\s*(?=\{)/;
+export const NOTE_START = /#\s*concord:\s*(?=\{)/;
 /** A note is an object without nesting. Another comment may follow it. */
 const NOTE_OBJECT = /^\{(?:"(?:[^"\\]|\\.)*"|[^"}])*\}(?=\s*#)/;
 const SHELL_NAME = /^[A-Za-z_]\w*$/;
-const BLANK_OR_COMMENT = /[ \t]*(#[^\n]*)?(?:\n|$)/y;
+export const BLANK_OR_COMMENT = /[ \t]*(#[^\n]*)?(?:\n|$)/y;
 const NAME_AND_EQUALS = /[ \t]*(?:export[ \t]+)?([\p{L}\p{N}_./-]+)[ \t]*=/uy;
 const QUOTED_VALUE = /[ \t]*("[^"]*"|'[^']*'|`[^`]*`)/y;
 const BARE_VALUE = /[^#\n]*/y;
@@ -67,24 +66,38 @@ function literalOf(value: Uint8Array): string | undefined {
   return /["\\$`]/.test(text) ? undefined : `"${text}"`;
 }
 
+/** Matches sticky patterns one after the other. */
+export class Scanner {
+  position = 0;
+  readonly #text: string;
+
+  constructor(text: string) {
+    this.#text = text;
+  }
+
+  get isDone(): boolean {
+    return this.position >= this.#text.length;
+  }
+
+  readonly take = (pattern: RegExp): RegExpExecArray | null => {
+    pattern.lastIndex = this.position;
+    const match = pattern.exec(this.#text);
+    this.position += match?.[0].length ?? 0;
+    return match;
+  };
+}
+
 /**
  * `parseEnv` silently skips a malformed line, truncates values and keeps the last duplicate. So the file is split into
  * assignments here, and it decodes only those values that every common parser reads alike.
  */
-export function readEnv(fileText: string, name: string): Input {
-  const text = fileText.replace(/\r\n?/g, "\n");
-  const locate = lineLocator(name, text);
+export function readPortableEnv(text: string, locate: Locate): Input {
   const entries: InputEntry[] = [];
   let prefix: Uint8Array | undefined;
-  let position = 0;
-  const take = (pattern: RegExp): RegExpExecArray | null => {
-    pattern.lastIndex = position;
-    const match = pattern.exec(text);
-    position += match?.[0].length ?? 0;
-    return match;
-  };
-  while (position < text.length) {
-    const at = position;
+  const scanner = new Scanner(text);
+  const { take } = scanner;
+  while (!scanner.isDone) {
+    const at = scanner.position;
     const blank = take(BLANK_OR_COMMENT);
     if (blank !== null) {
       const header = blank[1]?.includes(MARKER) === true ? noteOf(blank[1], at, locate, [MARKER, "prefix"]) : undefined;

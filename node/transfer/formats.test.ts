@@ -158,7 +158,71 @@ test("importing a dump warns about data that Concord does not keep", () => {
   expect(read('{"header":{"cluster_id":1,"revision":1}}')).toEqual({});
 });
 
+type Case = [text: string, values: Record<string, string>, warning?: string, options?: ReadOptions];
+
+const readsAs =
+  (path: string) =>
+  (...[text, values, warning = "", options]: Case) => {
+    for (const file of [text, `\ufeff${text.replaceAll("\n", "\r\n")}\r\n`]) {
+      expect(read(file, path, options)).toEqual(values);
+      expect(checked(file, path, options).warnings).toEqual(warning === "" ? [] : [expect.stringMatching(warning)]);
+    }
+  };
+
+describe(".properties", () => {
+  test.each<Case>([
+    ["url=jdbc\\:h2\\:mem\nname=caf\\u00e9 \\ud83d\\ude00", { url: "jdbc:h2:mem", name: "café 😀" }],
+    ["! note\na 1\nb:2\nc\\ d = x\\ty\ne", { a: "1", b: "2", "c d": "x\ty", e: "" }],
+    ["list=a,\\\n   #b\n# not continued \\\ndir=C:\\\\tmp\\\\", { list: "a,#b", dir: "C:\\tmp\\" }],
+    ["color = #fff", { color: "#fff" }],
+    ["url=${base}/a#top", { url: "${base}/a#top" }],
+    ["a=1\na=2", { a: "2" }, "more than once"],
+    ["a=1\n#---\na=2", { a: "2" }, "", { document: 2 }],
+    ['a="x"', { a: '"x"' }, "As in Java, quotes", { format: "properties" }],
+  ])("%j is read as Java reads it", readsAs("a.properties"));
+
+  test.each<Case>([
+    ['a="x"\nb=1 # note\nexport c=2', { a: "x", b: "1", c: "2" }, "3 keys.*--format properties"],
+    ["dir=C:\\temp\\new", { dir: "C:\\temp\\new" }, "--format properties"],
+    ["db:\n  port: 1", { "db/port": "1" }, "--format properties"],
+    [write("env", entriesOf({ "p/a": "x\\:y" }), "p/"), { "p/a": "x\\:y" }],
+  ])("%j keeps the values that 0.2.0 gave it", readsAs("a.properties"));
+
+  test("a file that is not UTF-8 is read as ISO 8859-1", () => {
+    expect(read(Buffer.from("a=café", "latin1"), "a.properties")).toEqual({ a: "café" });
+  });
+});
+
+test.each<Case>([
+  ['A=Shop\nB="${A} mail"', { A: "Shop", B: "Shop mail" }],
+  ['A="say \\"x\\""', { A: 'say "x"' }],
+  ["A=1\nA=2", { A: "2" }, "more than once"],
+  ["A=${HOME}/x", { A: "${HOME}/x" }, "stored as it is written"],
+  ["A=1\nB=$A", { A: "1", B: "$A" }, "--format compose"],
+  ['A=1\nB="\\${A}\\t$A"\nC=x#y', { A: "1", B: "${A}\t$A", C: "x" }, "", { format: "laravel" }],
+  ["A=\nB: ${A:-x}${A-y}$$\nC=x#y\nD='it\\'s'", { A: "", B: "x$", C: "x#y", D: "it's" }, "", { format: "compose" }],
+  ["A=1\nB", { A: "1" }, "Skipped 1 key", { format: "compose" }],
+  ["A=$B\\$\nB=`1`", { A: "1$", B: "1" }, "", { format: "dotenv" }],
+  ['# Created by Vercel CLI\nA="{"k":"x\\ny"}"\nB="${A}\\n"', { A: '{"k":"x\\ny"}', B: "${A}\n" }],
+])(".env: %j is read as the program that it is for reads it", readsAs(".env"));
+
+test("a document of a YAML file is chosen by its number, not counting empty ones", () => {
+  const text = "---\n# none\n---\na: 1\n---\na: !secret x\n---\na: 3\n";
+  expect([1, 3].map((document) => read(text, "a.yaml", { document }))).toEqual([{ a: "1" }, { a: "3" }]);
+  expect(() => read(text, "a.yaml", { document: 4 })).toThrow("from 1 to 3");
+  expect(() => read("A=1", ".env", { document: 1 })).toThrow("--document applies only");
+});
+
+const API_KEY = '{"Key": "a", "Flags": 0, "Value": "MQ==", "ModifyIndex": 5}';
+
+test.each<Case>([
+  [`[${API_KEY}, {"Key": "b/", "Flags": 0, "Value": null}]`, { a: "1", "b/": "" }],
+  [`[${API_KEY}, {"Key": "lock", "Value": null, "Session": "4ca8"}]`, { a: "1" }, "a session has locked"],
+  [`{"Results": [{"KV": ${API_KEY}}], "Errors": null}`, { a: "1" }, "", { format: "consul" }],
+])("response %# of Consul's HTTP API is read", readsAs("a.json"));
+
 const BOMB = Array.from({ length: 30 }, (_, n) => `a${n + 1}: &a${n + 1} [*a${n}, *a${n}]\n`).join("");
+const DOUBLING = Array.from({ length: 40 }, (_, n) => `A${n + 1}=\${A${n}}\${A${n}}\n`).join("");
 const CHAIN = Array.from({ length: 200 }, (_, n) => `a${n + 1}: &a${n + 1} [*a${n}]\n`).join("");
 
 test.each([
@@ -198,14 +262,16 @@ test.each([
   ["a.yaml", "# nothing\n", "no keys"],
   ["a.yaml", `a0: &a0 []\n${BOMB}`, "aliases expand"],
   ["a.yaml", `a0: &a0 []\n${CHAIN}`, "nested deeper"],
+  ["a.json", '[{"Key": "a", "Value": "b"}]', "expected names with values.*--format consul"],
+  ["a.json", '[{"Key": "a", "Flags": 0}]', '"Value" is missing'],
+  ["a.properties", "a=1\nb \\u00e\n", "line 2.*four hex digits"],
+  ["a.properties", "a=1\n#---\na=2\n", "line 3: a second document.*--document"],
+  [".env", `A0=xx\n${DOUBLING}`, "references expand"],
   [".env", "A=1\nB\nC=3\n", "line 2: expected NAME=value"],
-  [".env", "A=1\r\nA=2\r\n", 'line 2: "A" is already defined'],
   [".env", 'A="x\nB=2\n', "line 1.*no closing quote"],
   [".env", 'A="x\nB="2"\n', "line 1.*after its closing quote"],
-  [".env", 'A="say \\"x\\""\n', "line 1"],
-  [".env", 'A="x\\ty"\n', "an escape"],
-  [".env", "A=pass#word\n", "has a #"],
-  [".env", "A=${HOME}/x\n", "not expanded"],
+  [".env", 'A="x\\ty"\n', "line 1: programs differ.*--format laravel, compose or dotenv"],
+  [".env", "A=pass#word\n", "line 1: programs differ"],
   [".env", "A=x \\\n  B=y\n", "backslash"],
   [".env", 'A=1 # concord: {"key\n', "not JSON"],
 ])("bad input %# in %s is rejected with its cause", (path, text, message) => {

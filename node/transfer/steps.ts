@@ -8,15 +8,19 @@ import type { Operation } from "../contract/operations.ts";
 import { TXN_OPERATIONS_MAX } from "../contract/rest-limits.ts";
 import { brokenJsonWarnings, isBrokenJson } from "./broken-json.ts";
 import type { Checked } from "./check.ts";
-import { type Entry, type InputEntry, quote } from "./entry.ts";
+import { type Content, type Entry, type InputEntry, quote } from "./entry.ts";
 import { isReserved, leaseWarning, scan } from "./read-keys.ts";
 
 /** A third of the default request limit, so that other clients' writes do not wait long behind a batch. */
 const BATCH_BYTES = 512 * 1024;
 
-export type Step =
+export type Step = (
   | (Entry & { readonly action: "create" | "change" })
-  | { readonly action: "delete"; readonly key: Uint8Array; readonly modRevision: number };
+  | { readonly action: "delete"; readonly key: Uint8Array; readonly modRevision: number }
+) & {
+  /** What the key holds now, if the plan was made with `withPrevious`. */
+  readonly previous?: Content | undefined;
+};
 
 export interface ImportPlan {
   /** Deletes come last, so that an interrupted import has not removed a key before its replacement exists. */
@@ -47,6 +51,7 @@ export async function planImport(
   store: KeyValueStore,
   { entries, locate, hasAllContentTypes }: Checked,
   prunedPrefix?: Uint8Array,
+  { withPrevious = false } = {},
 ): Promise<ImportPlan> {
   const steps: Step[] = [];
   const broken: InputEntry[] = [];
@@ -59,18 +64,25 @@ export async function planImport(
       const contentType = hasAllContentTypes ? given : (given ?? stored?.contentType);
       if (isBrokenJson(value, contentType, stored?.value)) broken.push(entry);
       if (stored === undefined || stored.contentType !== contentType || compareBytes(stored.value, value) !== 0)
-        steps.push({ action: stored === undefined ? "create" : "change", key, value, contentType });
+        steps.push({
+          action: stored === undefined ? "create" : "change",
+          key,
+          value,
+          contentType,
+          ...(withPrevious && { previous: stored }),
+        });
     }
   });
   const unchanged = entries.length - steps.length;
   const warnings = brokenJsonWarnings(broken, locate);
   if (prunedPrefix === undefined) return { steps, unchanged, warnings };
   const imported = new Set(entries.map(({ key }) => toBase64(key)));
-  const { rows } = await scan(store, [{ prefix: prunedPrefix }], { keysOnly: true });
+  const { rows } = await scan(store, [{ prefix: prunedPrefix }], { keysOnly: !withPrevious });
   const leased: Uint8Array[] = [];
-  for (const { keyBytes: key, lease, modRevision } of rows) {
+  for (const row of rows) {
+    const { keyBytes: key, lease, modRevision } = row;
     if (imported.has(toBase64(key)) || isReserved(key, prunedPrefix)) continue;
-    if (lease === undefined) steps.push({ action: "delete", key, modRevision });
+    if (lease === undefined) steps.push({ action: "delete", key, modRevision, ...(withPrevious && { previous: row }) });
     else leased.push(key);
   }
   return { steps, unchanged, warnings: [...warnings, ...leaseWarning(leased)] };

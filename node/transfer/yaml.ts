@@ -14,7 +14,7 @@ import {
   YAMLException,
 } from "js-yaml";
 import { toBase64 } from "../../common/base64.ts";
-import { type Entry, formatKey, inputError, type Locate, quote, valueText } from "./entry.ts";
+import { chosenDocument, type Entry, formatKey, inputError, type Locate, quote, valueText } from "./entry.ts";
 import { headerOf } from "./export-file.ts";
 import { addMember, DEPTH_MAX, depthError, type Mapping, type Member, type Scalar, type Tree } from "./tree.ts";
 
@@ -45,10 +45,13 @@ function yamlOf({ value, contentType }: Entry): string | object {
   return contentType === undefined ? text : { ...type, text };
 }
 
-/** @throws ConcordError with the line and the cause */
-export function parseYamlFile(text: string, locate: Locate): Tree {
+/**
+ * @param document - the number of the document to read, which is required if there are several
+ * @throws ConcordError with the line and the cause
+ */
+export function parseYamlFile(text: string, locate: Locate, document?: number): Tree {
   try {
-    return new TreeBuilder(text, locate).build();
+    return new TreeBuilder(text, chosenDocument(documentsOf(text), document, positionOf, locate), locate).build();
   } catch (error) {
     if (!(error instanceof YAMLException)) throw error;
     const at = error.mark?.position ?? 0;
@@ -56,6 +59,24 @@ export function parseYamlFile(text: string, locate: Locate): Tree {
     if (noBreakAt >= 0 && noBreakAt <= at) throw inputError(locate(noBreakAt), NO_BREAK_REASON);
     throw inputError(locate(at), `it is not YAML (${error.reason}). Correct that line`);
   }
+}
+
+/** Returns the events of each document that is not empty. */
+function documentsOf(text: string): Event[][] {
+  const documents: Event[][] = [];
+  for (const event of parseEvents(text, { maxDepth: DEPTH_MAX }))
+    if (event.type === EVENT_ID.DOCUMENT) documents.push([]);
+    else documents.at(-1)?.push(event);
+  const isEmpty = (root: Event | undefined): boolean =>
+    root === undefined ||
+    root.type === EVENT_ID.POP ||
+    (root.type === EVENT_ID.SCALAR && getScalarValue(text, root) === "");
+  return documents.filter(([root]) => !isEmpty(root));
+}
+
+function positionOf([root]: readonly Event[]): number {
+  if (root?.type === EVENT_ID.SCALAR) return root.valueStart;
+  return root?.type === EVENT_ID.MAPPING || root?.type === EVENT_ID.SEQUENCE ? root.start : 0;
 }
 
 interface Anchored {
@@ -76,19 +97,14 @@ class TreeBuilder {
   #aliasCharacters = 0;
   #deepest = 0;
 
-  constructor(text: string, locate: Locate) {
+  constructor(text: string, events: readonly Event[], locate: Locate) {
     this.#text = text;
     this.#locate = locate;
-    this.#events = parseEvents(text, { maxDepth: DEPTH_MAX }).values();
+    this.#events = events.values();
   }
 
   build(): Tree {
-    const documents: Tree[] = [];
-    while (this.#events.next().done !== true) documents.push(...this.#children(0));
-    const [first, second] = documents.filter((tree) => tree.kind !== "scalar" || tree.text !== "");
-    if (second !== undefined) throw this.#error("a second document begins. Import each from its own file", second.at);
-    if (first === undefined) throw this.#error("it has no keys. Check the file", 0);
-    return first;
+    return this.#children(0)[0] as Tree;
   }
 
   /** Reads nodes up to the end of the current document or collection. */

@@ -7,27 +7,40 @@ import { HttpConnection } from "../../client/http-connection.ts";
 import { restCall } from "../../client/rest-call.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { StoreStatus } from "../../contract/rest.ts";
-import { keyJson } from "../../contract/rest-row.ts";
 import { counted } from "../../contract/text.ts";
 import { checkInput } from "../../transfer/check.ts";
-import { type Entry, formatKey, type Input, inputError, quote } from "../../transfer/entry.ts";
+import { type Entry, type Input, inputError, quote } from "../../transfer/entry.ts";
 import { readFolder, writeFolder } from "../../transfer/folder.ts";
 import { checkPrune, joinWarning } from "../../transfer/folder-prefix.ts";
-import { FILE_BYTES_MAX, type FileFormat, formatOfName, FORMATS, readFile, WRITERS } from "../../transfer/formats.ts";
+import {
+  FILE_BYTES_MAX,
+  type FileFormat,
+  formatOfName,
+  FORMATS,
+  IMPORT_FORMATS,
+  noDocuments,
+  readFile,
+  type ReadOptions,
+  WRITERS,
+} from "../../transfer/formats.ts";
 import { readExported } from "../../transfer/read-keys.ts";
 import { type ImportPlan, planImport, type Progress, runImport, type Step } from "../../transfer/steps.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, listLines, type Plan } from "../confirm.ts";
 import { addClientOptions, atAnyEndpoint, type ClientOptions, optionalNumber, withSession } from "../context.ts";
+import { stepJson, stepJsonWithValues, stepLine, stepLinesWithValues } from "../import-plan.ts";
 import { examples, print } from "../output.ts";
 import type { StreamingIo } from "../program.ts";
 import { revertCommand } from "../undo-command.ts";
 
 interface ImportFlags extends ClientOptions, ConfirmFlags {
-  readonly format?: FileFormat | "folder" | "config";
+  readonly format?: ReadOptions["format"] | "folder";
   readonly prefix?: string;
   readonly stripPrefix?: string;
   readonly depth?: string;
+  readonly document?: string;
   readonly prune?: boolean;
+  readonly values?: boolean;
+  readonly exitCode?: boolean;
 }
 
 interface ExportFlags extends ClientOptions {
@@ -37,23 +50,39 @@ interface ExportFlags extends ClientOptions {
 }
 
 const FILE_LIMIT = `${FILE_BYTES_MAX / 1024 / 1024} MiB`;
+/** The exit status of `--exit-code` if the store differs from the input, as with diff. */
+const DIFFERS = 1;
 
-export function registerTransfer(program: Command, io: StreamingIo): void {
+export function registerTransfer(program: Command, io: StreamingIo, setStatus: (status: number) => void): void {
   const formatOption = (description: string, choices: readonly string[]): Option =>
     new Option("--format <format>", description).choices(choices);
 
   addConfirmOptions(addClientOptions(program.command("import <path>"), io))
-    .description("write the keys of a folder, or of a JSON, YAML, .env, Consul or etcd file; - is standard input")
+    .description(
+      "write the keys of a folder, or of a JSON, YAML, .env, .properties, Consul or etcd file; - is standard input",
+    )
     .option("--prefix <prefix>", "put the keys under this prefix; it replaces the prefix of a Concord export")
     .option("--strip-prefix <prefix>", "first remove this prefix from every key")
     .option("--prune", "delete the keys under --prefix that are not in the input")
     .option("--depth <number>", "for nested JSON or YAML: turn this many levels into keys, and store the rest as JSON")
-    .addOption(formatOption("the format; default: detected. config is plain JSON or YAML", [...FORMATS, "config"]))
+    .option("--document <number>", "for YAML or .properties with several documents: read this one; the first is 1")
+    .option("--exit-code", "with --dry-run: exit with status 1 if the import would change something")
+    .option("--values", "with --dry-run: print the old and new values; default for a command typed in a terminal")
+    .option("--no-values", "with --dry-run: print only the keys")
+    .addOption(
+      formatOption(
+        "the format; default: detected. config is plain JSON or YAML, and the last four are kinds of .env",
+        IMPORT_FORMATS,
+      ),
+    )
     .addHelpText(
       "after",
       examples("import flags.json", "import config/ --prefix config/ --prune --dry-run", "import .env --prefix web/"),
     )
-    .action((path: string, options: ImportFlags) => importKeys(path, options, io));
+    .action(async (path: string, options: ImportFlags) => {
+      const { steps } = await importKeys(path, options, io);
+      if (options.exitCode === true && steps.length > 0) setStatus(DIFFERS);
+    });
 
   addClientOptions(program.command("export <prefix> [path]"), io)
     .description('write the keys under a prefix to a file, a folder or standard output; "" is all keys')
@@ -66,30 +95,36 @@ export function registerTransfer(program: Command, io: StreamingIo): void {
     );
 }
 
-async function importKeys(path: string, options: ImportFlags, io: StreamingIo): Promise<void> {
+async function importKeys(path: string, options: ImportFlags, io: StreamingIo): Promise<ImportPlan> {
   const [prefix, stripPrefix] = [options.prefix, options.stripPrefix].map((text) =>
     text === undefined ? undefined : Buffer.from(text),
   );
   const isPruning = options.prune === true;
   if (isPruning && !options.prefix)
     throw new ConcordError("CONCORD_USAGE", "--prune deletes keys only under a prefix. Name one with --prefix");
+  if ((options.exitCode === true || options.values === true) && options.dryRun !== true)
+    throw new ConcordError("CONCORD_USAGE", "--exit-code and --values apply only to a dry run. Add --dry-run");
+  // Values may be secrets, which must not reach the log of a script unless it asks for them.
+  const showsValues =
+    options.dryRun === true && (options.values ?? (options.output === "text" && (await io.wasTyped?.()) === true));
   const valueBytesMax = await valueLimit(options);
   const input = await onFiles(`Cannot read ${quote(path)}`, () => readInput(path, valueBytesMax, options, io));
   if (isPruning && input.entries.length === 0 && input.kind !== "export")
     throw inputError(quote(path), "it has no keys, so --prune would delete all. To do that, use concord del --prefix");
   const checked = checkInput(input, { prefix, stripPrefix, valueBytesMax });
   const prefixes = { prefix: options.prefix ?? "", replaced: stripPrefix ?? input.prefix };
-  await withSession(options, async (store) => {
-    const plan = await planImport(store, checked, isPruning ? prefix : undefined);
+  return withSession(options, async (store) => {
+    const plan = await planImport(store, checked, isPruning ? prefix : undefined, { withPrevious: showsValues });
     const { steps } = plan;
     const pruneWarning = checkPrune(prefixes, checked.entries, steps);
     warn(io, [...joinWarning(input, prefixes), ...checked.warnings, ...plan.warnings, ...pruneWarning]);
-    if (!(await confirm(io, options, () => confirmationOf(plan, options)))) return;
+    if (!(await confirm(io, options, () => confirmationOf(plan, options, showsValues)))) return plan;
     const onProgress = ({ written }: Progress): void => io.progress(`${written} of ${steps.length} changes written`);
     const progress = await runImport(store, steps, { signal: io.interrupted(), onProgress }).finally(() =>
       io.progress(""),
     );
     printImported(plan, progress, options, io);
+    return plan;
   });
 }
 
@@ -101,11 +136,13 @@ async function valueLimit(options: ClientOptions): Promise<number> {
 async function readInput(path: string, valueBytesMax: number, options: ImportFlags, io: StreamingIo): Promise<Input> {
   const { format } = options;
   const depth = optionalNumber("--depth", options.depth, 1);
+  const document = optionalNumber("--document", options.document, 1);
   const file = path === "-" ? undefined : path;
   const isFolder = format === "folder" || (format === undefined && file !== undefined && statSync(file).isDirectory());
+  if (isFolder && document !== undefined) throw noDocuments();
   const input = isFolder
     ? readFolder(path, valueBytesMax)
-    : readFile(await readBytes(file, io), file, { format, depth });
+    : readFile(await readBytes(file, io), file, { format, depth, document });
   if (depth !== undefined && (isFolder || input.kind !== "config"))
     throw new ConcordError("CONCORD_USAGE", "--depth applies only to a plain JSON or YAML file. Omit it");
   return input;
@@ -126,23 +163,21 @@ async function readBytes(file: string | undefined, io: StreamingIo): Promise<Uin
 
 const withAction = (steps: readonly Step[], action: Step["action"]): Step[] =>
   steps.filter((step) => step.action === action);
-const stepLine = ({ action, key }: Step): string => `${action} ${formatKey(key)}`;
 
 function countsOf({ steps, unchanged }: ImportPlan): Record<"created" | "changed" | "deleted" | "unchanged", number> {
   const count = (action: Step["action"]): number => withAction(steps, action).length;
   return { created: count("create"), changed: count("change"), deleted: count("delete"), unchanged };
 }
 
-const itemsOf = (steps: readonly Step[]): object[] => steps.map(({ action, key }) => ({ action, ...keyJson(key) }));
-
-function confirmationOf(plan: ImportPlan, { dryRun }: ImportFlags): Plan {
+function confirmationOf(plan: ImportPlan, { dryRun }: ImportFlags, showsValues: boolean): Plan {
+  const listed = dryRun === true ? plan.steps : withAction(plan.steps, "delete");
   const counts = countsOf(plan);
   const { created, changed, deleted, unchanged } = counts;
   return {
     action: `create ${counted(created, "key")}, change ${changed} and delete ${deleted}, leaving ${unchanged} unchanged`,
-    affected: (dryRun === true ? plan.steps : withAction(plan.steps, "delete")).map(stepLine),
+    affected: showsValues ? listed.flatMap(stepLinesWithValues) : listed.map(stepLine),
     undo: "concord revert can undo an import until its history is compacted.",
-    json: { ...counts, items: itemsOf(plan.steps) },
+    json: { ...counts, items: plan.steps.map(showsValues ? stepJsonWithValues : stepJson) },
     isEmpty: deleted === 0,
   };
 }
@@ -153,7 +188,7 @@ function printImported(plan: ImportPlan, { revisions }: Progress, options: Impor
   const undo =
     revisions &&
     revertCommand(io, options, { prefix: sharedPrefix(plan.steps) }, { before: revisions[0] - 1, until: revisions[1] });
-  print(io, options.output, { ...counts, revision: revisions?.[1], items: itemsOf(deletes), undo }, () => {
+  print(io, options.output, { ...counts, revision: revisions?.[1], items: deletes.map(stepJson), undo }, () => {
     const summary = Object.entries(counts).map(([name, count]) => `${count} ${name}`);
     const revision = revisions === undefined ? "" : `, revision ${revisions[1]}`;
     const undoLine = undo === undefined ? "" : `To undo: ${undo}\n`;

@@ -62,6 +62,25 @@ test("a dry run lists the changes, a prune names its deletes, and the printed co
   expect(await stored()).toEqual(before);
 });
 
+test("a dry run shows values to a person or on request, and its exit status can report drift", async () => {
+  await putAll({ "app/port": "80\n", "app/old": "x" });
+  const dryRun = (flags: string[], options?: CommandOptions) =>
+    importText("port: 8080", ["--prefix", "app/", "--prune", "--dry-run", ...flags], options);
+  const lines = '  change app/port\n    - "80\\n"\n    + "8080"\n  delete app/old\n    - "x"\n';
+  expect((await dryRun([], { typed: "" })).out).toContain(lines);
+  expect(await dryRun(["--values"])).toMatchObject({ status: 0, out: expect.stringContaining(lines) });
+  expect((await dryRun(["--no-values"], { typed: "" })).out).not.toContain("8080");
+  expect((await dryRun(["-o", "json"], { typed: "" })).out).not.toContain("8080");
+  expect(JSON.parse((await dryRun(["-o", "json", "--values"])).out)).toMatchObject({
+    items: [{ valueText: "8080", previous: { valueText: "80\n" } }, { previous: { valueText: "x" } }],
+  });
+
+  expect((await dryRun(["--exit-code"])).status).toBe(1);
+  expect((await importText("port: 1", ["--exit-code"])).status).toBe(64);
+  await importText("port: 8080", ["--prefix", "app/", "--prune"]);
+  expect((await dryRun(["--exit-code"])).status).toBe(0);
+});
+
 test("mistakes that would delete or misplace keys are rejected before the first write", async () => {
   await putAll({ "app/a": "1" });
   const dump = (await run(["export", "app/", "--format", "consul"])).out;

@@ -1,0 +1,109 @@
+/** The rules by which phpdotenv (Laravel), Docker Compose, dotenv with dotenv-expand, and Vercel treat a `.env` file. */
+import { isJsonDocument } from "../../common/text/json-text.ts";
+import { interpolate, type Scope } from "./env-references.ts";
+
+/** A value as it is written. The group that matched names its quotes. */
+export type Written = Readonly<Partial<Record<"double" | "single" | "bare" | "pulled", string>>>;
+
+export interface Dialect {
+  /** Matches what separates a name from its value. */
+  readonly equals: RegExp;
+  /** Matches a value, in one of the groups of `Written`. */
+  readonly value: RegExp;
+  /** Whether a value can refer to a variable that is set further down. */
+  readonly looksAhead: boolean;
+  decode(written: Written, scope: Scope): string;
+}
+
+const sticky = (...alternatives: readonly string[]): RegExp => new RegExp(alternatives.join("|"), "y");
+const EQUALS_OR_COLON = /[ \t]*[=:][ \t]*/y;
+const DOUBLE_QUOTED = String.raw`"(?<double>[^"\\]*(?:\\[^][^"\\]*)*)"`;
+const CONTROLS: Readonly<Record<string, string>> = { f: "\f", n: "\n", r: "\r", t: "\t", v: "\v" };
+
+const LARAVEL: Dialect = {
+  equals: /[ \t]*=[ \t]*/y,
+  value: sticky(DOUBLE_QUOTED, String.raw`'(?<single>[^'\n]*)'`, String.raw`(?!["'])(?<bare>[^ \t\n#]*)`),
+  looksAhead: false,
+  decode({ double, single, bare = "" }, scope) {
+    if (single !== undefined) return single;
+    if (bare.startsWith("`")) scope.doubt();
+    const tokens = double === undefined ? /\$\{([\w.]+)\}|\$[{(]/g : /\$\{([\w.]+)\}|\$[{(]|\\[^]/g;
+    return (double ?? bare).replace(tokens, (text, name?: string) => {
+      if (text.startsWith("$")) {
+        if (text === "${") scope.doubt();
+        return (name === undefined ? undefined : scope.get(name)) ?? scope.keep(text);
+      }
+      const escaped = text.slice(1);
+      if ('"\\$'.includes(escaped)) return escaped;
+      return CONTROLS[escaped] ?? scope.fail("has an unknown escape. Write two backslashes, or use single quotes");
+    });
+  },
+};
+
+const COMPOSE_ESCAPES: Readonly<Record<string, string>> = { ...CONTROLS, a: "\x07", b: "\b", $: "$$" };
+
+const COMPOSE: Dialect = {
+  equals: EQUALS_OR_COLON,
+  value: sticky(
+    DOUBLE_QUOTED,
+    String.raw`'(?<single>[^'\\]*(?:\\[^][^'\\]*)*)'`,
+    String.raw`(?!["'])(?<bare>[^\n]*?)(?= #|\n|$)`,
+  ),
+  looksAhead: false,
+  decode({ double, single, bare = "" }, scope) {
+    if (single !== undefined) return single.replace(/\\[^]/g, (text) => (text === "\\'" ? "'" : text));
+    // Compose takes a comment for the value if no value, or a tab, precedes it.
+    if (/^#\s|\t#|^`/.test(bare)) scope.doubt();
+    const text = double?.replace(/\\(?:([abfnrtv$"\\])|0([0-3][0-7]{2}))/g, (_, code?: string, octal?: string) =>
+      code === undefined ? String.fromCharCode(parseInt(octal ?? "", 8)) : (COMPOSE_ESCAPES[code] ?? code),
+    );
+    return interpolate(text ?? bare.trimEnd(), "compose", scope);
+  },
+};
+
+/** dotenv ends a quoted value only at a quote that nothing but a comment follows. */
+const dotenvQuoted = (quote: string, group: string): string =>
+  String.raw`${quote}(?<${group}>(?:\\${quote}|[^${quote}])*|[^#\n]*)${quote}(?=[ \t]*(?:#|\n|$))`;
+const DOTENV_VALUES = [
+  dotenvQuoted('"', "double"),
+  dotenvQuoted("'", "single"),
+  dotenvQuoted("`", "single"),
+  String.raw`(?!["'\x60])(?<bare>[^#\n]*)`,
+];
+
+const DOTENV: Dialect = {
+  equals: EQUALS_OR_COLON,
+  value: sticky(...DOTENV_VALUES),
+  looksAhead: true,
+  decode({ double, single, bare = "" }, scope) {
+    const text = double === undefined ? (single ?? bare.trimEnd()) : withLineEnds(double);
+    const value = interpolate(text, "dotenv", scope);
+    // Whoever wrote these expected what a shell does: escapes in double quotes, and no references in single ones.
+    const escaped = Array.from(double?.matchAll(/\\([^])/g) ?? [], ([, character]) => character).join("");
+    const isEscaped = /^["\\$fnrtv]+$/.test(escaped) && /["\\]/.test(escaped);
+    if (isEscaped || (single !== undefined && value !== single)) scope.doubt();
+    return value;
+  },
+};
+
+/** `vercel env pull` puts each value between double quotes, and escapes nothing but line ends. */
+const VERCEL: Dialect = {
+  ...DOTENV,
+  value: sticky(String.raw`"(?<pulled>[^\n]*)"(?=[ \t]*(?:\n|$))`, ...DOTENV_VALUES),
+  decode(written, scope) {
+    const { pulled } = written;
+    if (pulled === undefined) return DOTENV.decode(written, scope);
+    // A string of JSON cannot contain a line end, so a \n in it was stored that way, as in a service account's key.
+    const json = pulled.replace(/"[^"\\]*(?:\\.[^"\\]*)*"?|\\[nr]/g, (text) =>
+      text.startsWith('"') ? text : withLineEnds(text),
+    );
+    return isJsonDocument(json) ? json : withLineEnds(pulled);
+  },
+};
+
+function withLineEnds(text: string): string {
+  return text.replaceAll("\\n", "\n").replaceAll("\\r", "\r");
+}
+
+export const DIALECTS = { laravel: LARAVEL, compose: COMPOSE, dotenv: DOTENV, vercel: VERCEL } as const;
+export type DialectName = keyof typeof DIALECTS;
