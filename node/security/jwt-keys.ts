@@ -7,6 +7,10 @@ import { isObject } from "./jwt-claims.ts";
 
 /** Shorter keys are weak. With longer ones, every invalid token would stall the member. */
 const RSA_BITS = { min: 2048, max: 8192 };
+/** A SPIFFE trust bundle marks the keys of its JWTs with `jwt-svid`, and those of its certificates with `x509-svid`. */
+const SIGNING_USES: readonly unknown[] = ["sig", "jwt-svid"];
+/** An error gives the reason for this many keys. */
+const FLAWS_MAX = 3;
 
 const PSS = { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
 const ECDSA = { dsaEncoding: "ieee-p1363" } as const;
@@ -37,22 +41,35 @@ export interface VerifyingKey {
 
 /** Skips keys for encryption and entries that it does not understand, as RFC 7517 section 5 recommends. */
 export function verifyingKeys(jwks: readonly unknown[], allowed = ALL): VerifyingKey[] {
-  const allowedNames = algorithmsToStore(allowed);
-  return jwks.filter(isObject).flatMap((entry) => {
-    // Some providers write null or "" for the members that a key does not have.
-    const given = Object.fromEntries(Object.entries(entry).filter(([, value]) => value !== null && value !== ""));
-    const { kid, use = "sig" } = given;
-    const key = use === "sig" ? imported(given) : undefined;
-    if (key === undefined) return [];
-    const alg = storedName(given["alg"]);
-    const algorithms = ALL.filter((each) => {
-      const name = storedName(each);
-      return allowedNames.includes(name) && (alg ?? name) === name && SCHEMES[each].family === familyOf(key);
-    });
-    const labels = { ...(typeof kid === "string" && { kid }), ...(typeof alg === "string" && { alg }) };
-    const jwk = { ...key.export({ format: "jwk" }), ...labels } as Jwk;
-    return algorithms.length === 0 ? [] : { jwk, key, algorithms };
+  return jwks.map((entry) => keyOrFlaw(entry, allowed)).filter((key) => typeof key !== "string");
+}
+
+/** Returns the key, or why it cannot verify tokens. */
+function keyOrFlaw(entry: unknown, allowed: readonly JwtAlgorithm[]): VerifyingKey | string {
+  if (!isObject(entry)) return "is not an object";
+  // Some providers write null or "" for the members that a key does not have.
+  const given = Object.fromEntries(Object.entries(entry).filter(([, value]) => value !== null && value !== ""));
+  const { kid, use = "sig" } = given;
+  if (!SIGNING_USES.includes(use)) return `has the "use" ${shown(use)} instead of "sig" or "jwt-svid"`;
+  const key = imported(given);
+  if (key === undefined) return `is not a valid public key of the "kty" ${shown(given["kty"])}`;
+  const family = familyOf(key);
+  if (family === undefined)
+    return `is an RSA key without ${RSA_BITS.min} to ${RSA_BITS.max} bits and an exponent of at least 3`;
+  const [alg, allowedNames] = [storedName(given["alg"]), algorithmsToStore(allowed)];
+  const algorithms = ALL.filter((each) => {
+    const name = storedName(each);
+    return allowedNames.includes(name) && (alg ?? name) === name && SCHEMES[each].family === family;
   });
+  if (algorithms.length === 0)
+    return `is a key for ${family}${alg === undefined ? "" : ` with the "alg" ${shown(alg)}`}`;
+  const labels = { ...(typeof kid === "string" && { kid }), ...(typeof alg === "string" && { alg }) };
+  return { jwk: { ...key.export({ format: "jwk" }), ...labels } as Jwk, key, algorithms };
+}
+
+/** The provider chooses these names, and they reach logs and terminals. */
+function shown(name: unknown): string {
+  return typeof name === "string" && /^[\w+-]{1,32}$/.test(name) ? `"${name}"` : "(unknown)";
 }
 
 /** @throws ConcordError `CONCORD_INVALID_ARGUMENT` if one of the keys is private, or none is usable. */
@@ -65,9 +82,14 @@ export function keysToStore(jwks: readonly unknown[], allowed = ALL): Jwk[] {
     );
   const keys = verifyingKeys(jwks, allowed);
   if (keys.length > 0) return keys.map(({ jwk }) => jwk);
+  const flaws = jwks.slice(0, FLAWS_MAX).flatMap((entry, at) => {
+    const flaw = keyOrFlaw(entry, allowed);
+    return typeof flaw === "string" ? `/keys/${at} ${flaw}` : [];
+  });
   throw new ConcordError(
     "CONCORD_INVALID_ARGUMENT",
-    `No key can verify signatures with any of ${allowed.join(", ")}. RSA keys need ${RSA_BITS.min} to ${RSA_BITS.max} bits`,
+    `No key can verify signatures with any of ${allowed.join(", ")}: ${flaws.join("; ") || "the key set is empty"}. ` +
+      "Provide the keys with which the issuer signs tokens",
   );
 }
 

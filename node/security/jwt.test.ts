@@ -96,6 +96,24 @@ test("subjects come from the chosen claim, and an email address only if it is ve
   expect(verified(token, { subjectClaim: "constructor" })).toHaveProperty("violation");
 });
 
+test("takes the keys of JWTs from a SPIFFE trust bundle, and not those of certificates", () => {
+  const bundle = [jwkOf(curve("P-256").publicKey, { use: "x509-svid" }), jwkOf(rsa.publicKey, { use: "jwt-svid" })];
+  expect(keysToStore(bundle)).toEqual([jwkOf(rsa.publicKey)]);
+});
+
+test.each([
+  [[], "the key set is empty"],
+  [[jwkOf(rsa.publicKey, { use: "x509-svid" })], '/keys/0 has the "use" "x509-svid"'],
+  [[jwkOf(rsa.publicKey, { use: "\x1b[2J" })], '"use" (unknown)'],
+  [[jwkOf(rsa.publicKey, { alg: "RSA-OAEP" })], 'with the "alg" "RSA-OAEP"'],
+  [
+    [jwkOf(rsa.publicKey, { e: "AQ" }), { kty: "AKP" }],
+    'at least 3; /keys/1 is not a valid public key of the "kty" "AKP"',
+  ],
+])("says why key set %# has no usable key", (keys, reason) => {
+  expect(() => keysToStore(keys)).toThrow(reason);
+});
+
 test("stores only public keys that can verify signatures", () => {
   const useless = [
     jwkOf(generateKeyPairSync("rsa", { modulusLength: 1024 }).publicKey),
