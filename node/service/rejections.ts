@@ -59,7 +59,9 @@ const MESSAGE_OF_REASON: Readonly<Partial<Record<RejectionReason, string>>> = {
     "unless --max-txn-ops is higher. Split it",
   nestedTooDeep: "The transaction is nested too deeply. Split it, or combine its conditions",
   ttlProvided: "The put has both keepTtl and a TTL; use only one",
-  notCounter: "Cannot add to a value that is not a 64-bit decimal integer such as 42 or -7; put one, or delete the key",
+  notCounter:
+    "Cannot add to a value that is not a 64-bit decimal integer such as 42 or -7; put one, or delete the key. " +
+    "It cannot have quotes, a plus sign, leading zeros, spaces or a line end, which echo adds",
   counterOverflow: "The sum would not fit in a signed 64-bit integer; add a smaller amount, or reset the counter",
   unknownVersion:
     "The request needs a newer machine version than the cluster runs; upgrade all members, then run `concord raise-version`",
