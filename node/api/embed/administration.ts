@@ -1,3 +1,5 @@
+import { ConcordError } from "../../../common/errors.ts";
+import { quotedText } from "../../contract/text.ts";
 import { MEMBER } from "../../machine/access/objects.ts";
 import { checkedOptions, objectOf, textOf, unexpected, checkedInteger } from "../../client/store/checks.ts";
 import { type BackendOptions, REQUEST_OPTIONS, type RequestOptions } from "../../client/store/backend.ts";
@@ -5,7 +7,8 @@ import { lenientOptions } from "../../client/store/lenient.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 import { responseOf } from "../../service/rejections.ts";
 
-/** Changes the membership, the machine version and alarms, like the admin API. */
+/** Changes the membership, the machine version and alarms, like the admin API. `promote`, `remove` and
+ * `transfer` take the ID or the name of a member. */
 export interface Administration extends Pick<
   NodeApi,
   "addLearner" | "promote" | "remove" | "transfer" | "grant" | "raiseVersion"
@@ -22,6 +25,17 @@ const requestOptions = (options: RequestOptions): BackendOptions =>
 
 /** Validates the embedding program's arguments before they reach the replica loop. */
 export function administration(node: NodeApi): Administration {
+  const idOf = (argument: string, member: string): string => {
+    const given = textOf(argument, member);
+    const { members } = node.info();
+    const found = members.find(({ id }) => id === given) ?? members.find(({ name }) => name !== "" && name === given);
+    // The leader may know an ID that this member has not heard of yet.
+    if (found !== undefined || /^[\da-f]{1,16}$/i.test(given)) return found?.id ?? given;
+    throw new ConcordError(
+      "CONCORD_MEMBER_NOT_FOUND",
+      `No member has the ID or name ${quotedText(given)}. store.status() lists the members`,
+    );
+  };
   return {
     addLearner: async (request, options = {}) => {
       const { name, peerUrls } = objectOf("The member", request, "{ name, peerUrls }");
@@ -30,9 +44,9 @@ export function administration(node: NodeApi): Administration {
       const urls = Array.from(peerUrls as readonly string[], (url) => textOf("A peer URL", url));
       return node.addLearner({ name: textOf("name", name), peerUrls: urls }, requestOptions(options));
     },
-    promote: async (id, options = {}) => node.promote(textOf("id", id), requestOptions(options)),
-    remove: async (id, options = {}) => node.remove(textOf("id", id), requestOptions(options)),
-    transfer: async (to, options = {}) => node.transfer(textOf("to", to), requestOptions(options)),
+    promote: async (id, options = {}) => node.promote(idOf("id", id), requestOptions(options)),
+    remove: async (id, options = {}) => node.remove(idOf("id", id), requestOptions(options)),
+    transfer: async (to, options = {}) => node.transfer(to === "" ? to : idOf("to", to), requestOptions(options)),
     raiseVersion: async (options = {}) => node.raiseVersion(requestOptions(options)),
     disarm: async (memberId = "") => {
       const command = {

@@ -253,6 +253,16 @@ test("a key with a TTL expires as a delete unless it is touched", async () => {
   await expect(store.put("k", "v", { ttlMs: 0.5 })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
 });
 
+test("a follower administers members by their names, and rejects unknown ones", async () => {
+  const [, follower, other] = await startCluster();
+  for (const call of ["promote", "remove", "transfer"] as const)
+    await expect(follower.admin[call]("n4")).rejects.toMatchObject({ code: "CONCORD_MEMBER_NOT_FOUND" });
+  const { memberName, memberId } = other.status();
+  const members = await follower.admin.remove(memberName);
+  expect(members).toHaveLength(2);
+  expect(members.map(({ id }) => id)).not.toContain(memberId);
+});
+
 test("everything that follows a store reports its failure", async () => {
   const [leader, , store] = await startCluster();
   const statuses: unknown[] = [];
