@@ -8,7 +8,7 @@ const NO_LEADER = `The cluster has no leader. ${OVERVIEW}`;
 
 /** Members use etcd's wording for these errors, which is meant for programs. */
 const PLAIN: Partial<Record<ErrorCode, string>> = {
-  CONCORD_UNREACHABLE: "The member is not responding. Check your network connection and that the member is running.",
+  CONCORD_UNREACHABLE: "The console cannot connect to the member. Check the network and that the member is running.",
   CONCORD_STOPPED: `The connection to the member was closed. ${LATER}`,
   CONCORD_TIMEOUT: `The member did not respond in time. ${LATER}`,
   CONCORD_OUTCOME_UNKNOWN: "The member's response did not arrive.",

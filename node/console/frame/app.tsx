@@ -1,5 +1,6 @@
 import type { VNode } from "preact";
 import { about, me, mustSignIn, startFailure } from "../cluster/account.ts";
+import { isSocketBlocked } from "../cluster/browser-socket.ts";
 import { Dialog } from "../../../common/console/parts/dialog.tsx";
 import { Notices } from "../../../common/console/parts/notices.tsx";
 import { Note } from "../../../common/console/parts/state.tsx";
@@ -36,7 +37,7 @@ function Frame(): VNode {
       <TopBar />
       <SideBar />
       <main id="main" tabIndex={-1}>
-        <LostConnection />
+        {isSocketBlocked.value ? <BlockedSocket /> : <LostConnection />}
         <CurrentPage />
         <Notices />
       </main>
@@ -48,5 +49,17 @@ function Frame(): VNode {
         </Dialog>
       )}
     </div>
+  );
+}
+
+function BlockedSocket(): VNode {
+  return (
+    <Note tone="bad">
+      <span>
+        <b>The member responds, but the console cannot open a WebSocket to it.</b> Configure the proxy at{" "}
+        {location.host} to forward WebSocket upgrades. If it rewrites the Host header, also add {location.origin} to{" "}
+        <code>--console-origins</code>.
+      </span>
+    </Note>
   );
 }

@@ -34,6 +34,19 @@ test("works behind a proxy that uses basic authentication", async () => {
   expect(challenges.join()).not.toContain("Bearer");
 });
 
+test("names the cause while a proxy forwards no WebSockets, and recovers when it does", async () => {
+  await cluster.client.put("behind-proxy", "visible");
+  const proxy = proxyBelow("", cluster);
+  const [forward] = proxy.listeners("upgrade") as (() => void)[];
+  const port = await listening(proxy.removeAllListeners("upgrade").on("upgrade", (_, socket) => socket.destroy()));
+  const page = await (await openProfile()).context.newPage();
+  await page.goto(`http://127.0.0.1:${port}/console/#/keys/behind-proxy`);
+  await sees(main(page), /cannot open a WebSocket/);
+  proxy.removeAllListeners("upgrade").on("upgrade", forward!);
+  await sees(main(page), /visible/);
+  expect(await main(page).innerText()).not.toContain("WebSocket");
+});
+
 test("works behind a proxy with a path prefix, and through concord console", async () => {
   const proxied = `http://127.0.0.1:${await listening(proxyBelow("/tools/kv", cluster))}/tools/kv`;
   const endpoints = cluster.members.urls.join();
