@@ -4,12 +4,13 @@ import {
   type Broker,
   type Connection,
   ConnectionPool,
-  metadataV12,
+  type metadataV12,
   parseBroker,
   ProtocolError,
   ResponseError,
 } from "@platformatic/kafka";
 import { ConcordError } from "../../common/errors.ts";
+import { negotiate, type Requests } from "./kafka-versions.ts";
 
 /** An operation gives up after this time. Kafka replaces a silent leader after 9 seconds by default. */
 export const OPERATION_MS = 10_000;
@@ -30,6 +31,8 @@ export interface KafkaAccess {
 
 export type Metadata = metadataV12.MetadataResponse;
 export type Leader = Metadata["brokers"][number] & { readonly epoch: number };
+
+export const addressOf = ({ host, port }: Broker): string => `${host}:${port}`;
 
 /**
  * Returns a broker's response even if it has errors. The client throws if any partition has one, but the results of the
@@ -68,6 +71,8 @@ export class KafkaClient {
   readonly bootstrap: readonly Broker[];
   /** A broker handles one request of a connection at a time, so writes have connections of their own. */
   readonly #pools: Readonly<Record<"read" | "write", ConnectionPool>>;
+  /** A broker can restart with other versions, so each connection has its own. */
+  readonly #requests = new WeakMap<Connection, Requests>();
   readonly #leaders = new Map<number, Leader>();
   #brokers: readonly Broker[] = [];
   #topicId: string | undefined;
@@ -85,12 +90,15 @@ export class KafkaClient {
     this.#pools = { read: pool(), write: pool() };
   }
 
-  connect(broker: Broker, purpose: "read" | "write" = "read"): Promise<Connection> {
-    return this.#pools[purpose].get(broker);
+  async connect(broker: Broker, purpose: "read" | "write" = "read"): Promise<Requests> {
+    const connection = await this.#pools[purpose].get(broker);
+    const requests = this.#requests.get(connection) ?? (await negotiate(connection, addressOf(broker)));
+    this.#requests.set(connection, requests);
+    return requests;
   }
 
   async metadata(broker: Broker, { withPermissions = false } = {}): Promise<Metadata> {
-    return responseOf(metadataV12.api.async(await this.connect(broker), [this.topic], false, withPermissions));
+    return responseOf((await this.connect(broker)).Metadata([this.topic], false, withPermissions));
   }
 
   /** Adopts the leaders in a response, unless a newer one is known. An isolated broker reports outdated leaders. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { fetchV13, listOffsetsV7, ListOffsetTimestamps, type RecordsBatch } from "@platformatic/kafka";
+import { ListOffsetTimestamps, type RecordsBatch } from "@platformatic/kafka";
 import { ConcordError } from "../../common/errors.ts";
 import { invariant } from "../../common/assert.ts";
 import type { Journal, JournalEntry } from "./journal.ts";
@@ -106,7 +106,7 @@ export class KafkaJournal implements Journal {
         const topics = [{ topicId: this.#topicId, partitions }];
         const connection = await this.#client.connect(leader);
         // The request does not wait for records, and uses neither transactions nor a fetch session.
-        const { responses } = await fetchV13.api.async(connection, 0, 0, FETCH_BYTES, 0, 0, -1, topics, [], "");
+        const { responses } = await connection.Fetch(0, 0, FETCH_BYTES, 0, 0, -1, topics, [], "");
         return responses[0]?.partitions[0]?.records ?? [];
       });
     } catch (error) {
@@ -126,7 +126,7 @@ export class KafkaJournal implements Journal {
       const leader = this.#client.leaderOf(partitionIndex);
       const partitions = [{ partitionIndex, currentLeaderEpoch: leader.epoch, timestamp }];
       const connection = await this.#client.connect(leader);
-      const { topics } = await listOffsetsV7.api.async(connection, -1, 0, [{ name: this.#client.topic, partitions }]);
+      const { topics } = await connection.ListOffsets(-1, 0, [{ name: this.#client.topic, partitions }]);
       return Number(topics[0]?.partitions[0]?.offset);
     };
     return this.#client.retry(`read partition ${partitionIndex} of`, attempt, deadline);

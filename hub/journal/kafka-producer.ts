@@ -1,5 +1,5 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
-import { initProducerIdV4, type MessageRecord, NumericMap, produceV9, ProtocolError } from "@platformatic/kafka";
+import { type MessageRecord, NumericMap, type produceV9, ProtocolError } from "@platformatic/kafka";
 import { ConcordError } from "../../common/errors.ts";
 import { BROKER_MS, type KafkaClient, kafkaCodeOf, type Leader, OPERATION_MS, responseOf } from "./kafka-client.ts";
 
@@ -89,7 +89,7 @@ export class KafkaProducer {
   async #replaceProducerId(used: bigint, partition: number): Promise<void> {
     const connection = await this.#client.connect(this.#client.leaderOf(partition));
     if (this.#producerId !== used) return;
-    const { producerId } = await initProducerIdV4.api.async(connection, null, BROKER_MS, -1n, -1);
+    const { producerId } = await connection.InitProducerId(null, BROKER_MS, -1n, -1);
     if (this.#producerId === used) this.#producerId = producerId;
   }
 
@@ -119,7 +119,7 @@ export class KafkaProducer {
           return write.record;
         });
         const options = { producerId, sequences };
-        const request = produceV9.api.async(connection, ALL_IN_SYNC_REPLICAS, BROKER_MS, records, options);
+        const request = connection.Produce(ALL_IN_SYNC_REPLICAS, BROKER_MS, records, options);
         settle(attempts, (await responseOf(request)) as produceV9.ProduceResponse);
       }
     } catch (error) {

@@ -1,21 +1,23 @@
-import {
-  type Broker,
-  ConfigResourceTypes,
-  type Connection,
-  createPartitionsV3,
-  createTopicsV7,
-  describeConfigsV4,
-  ProtocolError,
-  protocolErrors,
-} from "@platformatic/kafka";
+import { type Broker, ConfigResourceTypes, ProtocolError, protocolErrors } from "@platformatic/kafka";
 import { ConcordError, invalidConfiguration } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
-import { BROKER_MS, causesOf, type KafkaClient, kafkaCodeOf, type Metadata, reasonOf } from "./kafka-client.ts";
+import {
+  addressOf,
+  BROKER_MS,
+  causesOf,
+  type KafkaClient,
+  kafkaCodeOf,
+  type Metadata,
+  reasonOf,
+} from "./kafka-client.ts";
+import type { Requests } from "./kafka-versions.ts";
 
 const DAY_MS = 86_400_000;
 const REPLICAS = 3;
 /** The bits of the ACL operations that the hub needs on its topic. */
 const PERMISSIONS = { Read: 1 << 3, Write: 1 << 4, DescribeConfigs: 1 << 10 };
+/** A compatible service that does not report permissions sends this instead. */
+const UNKNOWN_PERMISSIONS = -(2 ** 31);
 
 export interface TopicOptions {
   readonly partitions: number;
@@ -54,8 +56,6 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
 const CLOSED = /closed|EPIPE|ECONNRESET/;
 const IF_CLOSED = "Check that it is Kafka 3.5 or newer, and whether it needs --kafka-tls, --kafka-sasl or --kafka-cert";
 
-const addressOf = ({ host, port }: Broker): string => `${host}:${port}`;
-
 /** Returns the metadata of the first broker that responds. Only a timeout is tried again, so that mistakes show quickly. */
 function reach(client: KafkaClient, brokers: readonly Broker[], otherwise: string): Promise<Metadata> {
   return client.retry(`be reached at ${brokers.map(addressOf).join(", ")} for`, async () => {
@@ -63,6 +63,8 @@ function reach(client: KafkaClient, brokers: readonly Broker[], otherwise: strin
       return await Promise.any(brokers.map((broker) => client.metadata(broker, { withPermissions: true })));
     } catch (cause) {
       const failures = (cause as AggregateError).errors as unknown[];
+      const incompatibility = failures.find((failure) => ConcordError.is(failure));
+      if (incompatibility !== undefined) throw incompatibility;
       const text = failures.flatMap(causesOf).join();
       const step = NEXT_STEPS.find(([pattern]) => pattern.test(text))?.[1];
       if (step === undefined && text.includes("timed out")) throw cause;
@@ -118,7 +120,7 @@ export async function prepareTopic(
       const create = (replicationFactor: number): Promise<unknown> => {
         const configs = settingsFor(replicationFactor);
         const request = { name, numPartitions: partitions, replicationFactor, assignments: [], configs };
-        return createTopicsV7.api.async(connection, [request], BROKER_MS, false);
+        return connection.CreateTopics([request], BROKER_MS, false);
       };
       // The metadata omits a broker that is down, but Kafka assigns replicas to it, so the full number is tried first.
       return change("create", "TOPIC_ALREADY_EXISTS", () =>
@@ -130,7 +132,8 @@ export async function prepareTopic(
     }
     if (topic.errorCode !== 0) throw new ProtocolError(topic.errorCode);
     const missing = Object.entries(PERMISSIONS).filter(([, bit]) => (topic.topicAuthorizedOperations & bit) === 0);
-    if (missing.length > 0) throw lacking(missing.map(([permission]) => permission).join(", "));
+    if (missing.length > 0 && topic.topicAuthorizedOperations !== UNKNOWN_PERMISSIONS)
+      throw lacking(missing.map(([permission]) => permission).join(", "));
 
     const copies = Math.min(...topic.partitions.map(({ replicaNodes }) => replicaNodes.length));
     if (copies < (replicas ?? 0))
@@ -140,7 +143,7 @@ export async function prepareTopic(
     await checkSettings(connection, name, copies);
     if (topic.partitions.length < partitions)
       return change("enlarge", "INVALID_PARTITIONS", () =>
-        createPartitionsV3.api.async(connection, [{ name, count: partitions, assignments: null }], BROKER_MS, false),
+        connection.CreatePartitions([{ name, count: partitions, assignments: null }], BROKER_MS, false),
       );
     if (copies < REPLICAS)
       logger.warn("The Kafka topic has fewer than 3 replicas, so one failed broker can stop the hub or lose messages", {
@@ -153,9 +156,9 @@ export async function prepareTopic(
   });
 }
 
-async function checkSettings(connection: Connection, topic: string, replicas: number): Promise<void> {
+async function checkSettings(connection: Requests, topic: string, replicas: number): Promise<void> {
   const resource = { resourceType: ConfigResourceTypes.TOPIC, resourceName: topic, configurationKeys: null };
-  const { results } = await describeConfigsV4.api.async(connection, [resource], false, false);
+  const { results } = await connection.DescribeConfigs([resource], false, false);
   const actual = new Map(results[0]?.configs.map(({ name, value }) => [name, value]));
   const wrong = settingsFor(replicas).filter(
     ({ name, value, accepts }) => accepts?.(actual.get(name) ?? value) === false,

@@ -14,6 +14,7 @@ import { RUNS_SLOW } from "../../support/depth.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../../support/kafka.ts";
+import { limitVersions } from "../../support/kafka-relay.ts";
 
 const HAS_KAFKA = hasKafka();
 const [P0, P1, P10] = ["history-0", "history-1", "history-10"];
@@ -46,11 +47,12 @@ function onDisk(): Promise<Subject> {
 
 /** Starting a broker takes seconds, so all tests of `npm test` that need one are in this file and share it. */
 let kafka: KafkaCluster;
+let relayPort: number | undefined;
 let proxy: FaultProxy;
 
 beforeAll(async () => {
   if (!HAS_KAFKA) return;
-  proxy = await FaultProxy.open(() => kafka.brokers[0]!.port);
+  proxy = await FaultProxy.open(() => relayPort ?? kafka.brokers[0]!.port);
   const proxyPort = Number(new URL(proxy.url).port);
   kafka = await KafkaCluster.start({ advertise: (port, _, listener) => (listener === "client" ? proxyPort : port) });
 });
@@ -233,6 +235,44 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isAvailable, restarts }) => {
     const stored = (await take(journal, P0, 0, 3)).flatMap(({ entry }) => [...recordsOf(entry)]);
     expect(stored.map(String)).toEqual(["fast", "next", "last"]);
     expect(failures).toHaveLength(1);
+  });
+});
+
+describe.runIf(HAS_KAFKA)("a broker with older versions of the protocol", () => {
+  const [PRODUCE, FETCH, OFFSETS, METADATA, CREATE, PRODUCER_ID, CONFIGS, ENLARGE] = [0, 1, 2, 3, 19, 22, 32, 37];
+  async function limit(newest: Record<number, number>): Promise<void> {
+    const relay = await limitVersions(kafka.brokers[0]!.port, newest);
+    relayPort = relay.port;
+    onTestFinished(() => {
+      relayPort = undefined;
+      relay[Symbol.dispose]();
+    });
+  }
+
+  test.each([0, 1, 2])("works with the oldest usable versions plus %i", async (more) => {
+    const oldest = { [PRODUCE]: 7, [OFFSETS]: 4, [CREATE]: 4, [PRODUCER_ID]: 1, [CONFIGS]: 2, [ENLARGE]: 1 };
+    await limit(Object.fromEntries(Object.entries(oldest).map(([key, version]) => [key, version + more])));
+    const topic = randomUUID();
+    await openKafka({ topic });
+    const journal = await openKafka({ topic, partitions: 2 });
+    for (const at of [0, 1]) await journal.append(P1, Buffer.from(`entry ${at}`), at);
+    const read = await journal.read(P1, 1, new AbortController().signal).next();
+    expect([read.value, await journal.end(P1)]).toEqual([{ at: 1, entry: Buffer.from("entry 1") }, 2]);
+  });
+
+  test("is rejected at the start, with every request that is too old", async () => {
+    await limit({ [METADATA]: 8, [FETCH]: 11, [PRODUCE]: 7 });
+    await expect(openKafka()).rejects.toThrow(
+      /not compatible .* Metadata 0 to 8, and the hub needs version 12; it supports Fetch 4 to 11, .* 13\. Upgrade/,
+    );
+  });
+
+  test("needs no request for creating a topic that exists", async () => {
+    const topic = randomUUID();
+    await openKafka({ topic });
+    await limit({ [CREATE]: 3 });
+    await openKafka({ topic });
+    await expect(openKafka()).rejects.toThrow("it supports CreateTopics 2 to 3");
   });
 });
 
