@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { isOfThisMachine } from "../node/config/values.ts";
 import { ConcordError, invalidConfiguration } from "../common/errors.ts";
+import { variable } from "../common/text/file-text.ts";
 import type { Logger } from "../common/observability/log.ts";
 import { TlsSource } from "../node/security/tls.ts";
 import { openDataDirectory } from "../node/storage/data-directory.ts";
@@ -31,6 +32,7 @@ export interface HubSettings extends StoreSettings, KafkaFlags {
   readonly configFile?: string;
   readonly connectors?: readonly string[];
   readonly allowAddresses?: readonly string[];
+  readonly proxy?: string;
   readonly history?: string;
   readonly flushAfter: number;
   readonly keepHistory?: number;
@@ -73,7 +75,7 @@ export async function startHub(
   logger: Logger,
   config: HubConfig = {},
 ): Promise<RunningHub> {
-  const { dataDir, auth, prefix, personRate, userRate, totalRate, publicUrl, allowAddresses } = settings;
+  const { dataDir, auth, prefix, personRate, userRate, totalRate, publicUrl, allowAddresses, proxy } = settings;
   const personIssuer = personIssuerOf(settings, env);
   const isShared = settings.endpoints !== undefined;
   if (isShared && settings.advertiseUrl === undefined && ["0.0.0.0", "::"].includes(settings.listen.host))
@@ -108,9 +110,10 @@ export async function startHub(
     ),
   );
   const isOnLoopback = openAddress(settings) === undefined;
+  const network = { allowAddresses, isOnLoopback, proxy, noProxy: variable(env, "NO_PROXY", "no_proxy") };
   const delivery = closedBy(
     parts,
-    await Delivery.open({ engine, store, prefix, connectors, publicUrl, allowAddresses, isOnLoopback, logger, space }),
+    await Delivery.open({ engine, store, prefix, connectors, publicUrl, ...network, logger, space }),
   );
   const auditDir = settings.auditSink === "stdout" ? undefined : await auditDirOf(settings, parts);
   const access = closedBy(

@@ -69,6 +69,7 @@ export function addServerOptions(command: Command): void {
     option("--config-file <path>", "YAML file with accounts and endpoints, reloaded on SIGHUP", TEXT),
     repeatable("--connectors <path,...>", "JavaScript files with additional connectors", PATHS),
     repeatable("--allow-addresses <range,...>", "private addresses, ranges and host names that the hub may call", LIST),
+    option("--proxy <url>", "HTTP proxy for calls to channels and endpoints, except the hosts in NO_PROXY", TEXT),
     option("--data-dir <path>", "directory for the store, history, audit log and key", TEXT, DATA_DIR_DEFAULT),
     option("--history <path>", "another directory for the history, or s3://<bucket>/<prefix>", TEXT),
     option("--flush-after <duration>", "idle time before a person's changes are written to Parquet", DURATION, "5m"),

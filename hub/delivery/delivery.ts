@@ -27,6 +27,7 @@ import { Downloads } from "./receive/downloads.ts";
 import { type EndpointHealth, Endpoints } from "./webhooks/endpoints.ts";
 import { listFailed, noteFailure, pruneFailed } from "./send/failed-messages.ts";
 import { HttpClient } from "./http/http-client.ts";
+import type { ProxyOptions } from "./http/proxy.ts";
 import { Inbox } from "./receive/inbox.ts";
 import { Paces } from "./queue/pace.ts";
 import type { Health } from "./queue/queue.ts";
@@ -43,7 +44,7 @@ import { Webhooks } from "./webhooks/webhooks.ts";
 const PRUNE_MS = 3_600_000;
 const SURVEY_RETRY_CHECKPOINTS = 30;
 
-export interface DeliveryOptions {
+export interface DeliveryOptions extends ProxyOptions {
   readonly engine: Engine;
   /** The engine's store. */
   readonly store: KeyValueStore;

@@ -20,6 +20,8 @@ export interface Timeouts {
 
 const TIMEOUTS: Timeouts = { silenceMs: 300_000, retryMs: 180_000 };
 const CONNECT_MS = 10_000;
+/** Node.js abandons an address for the next one after this time. Its default is too short for a slow link. */
+const ADDRESS_MS = 2000;
 /** A service may correct the region and the addressing style, once each. */
 const CORRECTIONS_MAX = 2;
 
@@ -49,9 +51,10 @@ export class Bucket {
     this.#timeouts = timeouts;
     this.#settings = settings;
     this.#credentials = credentialsOf(env);
+    const pool = { keepAlive: true, autoSelectFamilyAttemptTimeout: ADDRESS_MS };
     this.#agents = {
-      httpAgent: new HttpAgent({ keepAlive: true }),
-      httpsAgent: new HttpsAgent({ keepAlive: true, proxyEnv: env, ca }),
+      httpAgent: new HttpAgent(pool),
+      httpsAgent: new HttpsAgent({ ...pool, proxyEnv: env, ca }),
     };
   }
 

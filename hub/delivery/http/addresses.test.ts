@@ -1,12 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { AddressGuard, PrivateAddressError } from "./addresses.ts";
+import { AddressGuard } from "./addresses.ts";
 
 // These tests open no connection.
 
 const guardOf = (allowAddresses: string[] = [], isOnLoopback = false) =>
   new AddressGuard({ allowAddresses, isOnLoopback });
-const resolve = (guard: AddressGuard, all: boolean) =>
-  new Promise((done) => guard.lookup("localhost", { family: 4, all }, (error, found) => done(error ?? found)));
 
 describe("the address guard", () => {
   it.each([
@@ -42,9 +40,17 @@ describe("the address guard", () => {
   });
 
   it("checks the addresses that a name resolves to, unless the name is listed", async () => {
-    expect(await resolve(guardOf(), true)).toBeInstanceOf(PrivateAddressError);
-    expect(await resolve(guardOf(["other.internal"]), true)).toBeInstanceOf(PrivateAddressError);
-    expect(await resolve(guardOf(["Localhost"]), true)).toContainEqual({ address: "127.0.0.1", family: 4 });
-    expect(await resolve(guardOf(["127.0.0.1"]), false)).toBe("127.0.0.1");
+    for (const allowed of [[], ["other.internal"], ["*.localhost"]])
+      await expect(guardOf(allowed).resolve("localhost")).rejects.toThrow("has a private address");
+    expect(await guardOf(["Localhost"]).resolve("localhost")).toContain("127.0.0.1");
+    expect(await guardOf(["127.0.0.1"]).resolve("localhost")).toEqual(["127.0.0.1"]);
+  });
+
+  it.each([
+    ["a.b.shop.test", true],
+    ["shop.test", false],
+    ["myshop.test", false],
+  ])("lets *.shop.test cover %s: %s", (host, expected) => {
+    expect(guardOf(["*.shop.test"]).allowsName(host)).toBe(expected);
   });
 });

@@ -1,19 +1,21 @@
-import { lookup } from "node:dns";
-import { BlockList, isIP, type LookupFunction } from "node:net";
+import { lookup } from "node:dns/promises";
+import { BlockList, isIP } from "node:net";
 import { invalidArgument } from "../../../common/errors.ts";
 
 export interface AddressOptions {
-  /** Private addresses, CIDR ranges and host names that the hub may call. */
+  /** Private addresses, CIDR ranges and host names that the hub may call. `*.example.com` is any subdomain. */
   readonly allowAddresses?: readonly string[] | undefined;
   /** A hub that listens only on loopback may call loopback addresses. */
   readonly isOnLoopback: boolean;
 }
 
-/** A connection was not attempted, because its host has only private addresses that are not allowed. */
-export class PrivateAddressError extends Error {}
+export const PRIVATE_ADVICE = "has a private address. To allow it, add it to --allow-addresses";
+
+/** A host was not called. The message continues a sentence that starts with the host, and holds no secret. */
+export class UnreachableError extends Error {}
 
 const familyOf = (address: string): "ipv4" | "ipv6" => (isIP(address) === 4 ? "ipv4" : "ipv6");
-const hostOf = (text: string): string => text.toLowerCase().replace(/^\[(.*)\]$|\.$/, "$1");
+export const hostOf = (text: string): string => text.toLowerCase().replace(/^\[(.*)\]$|\.$/, "$1");
 
 function listOf(ranges: readonly string[]): BlockList {
   const list = new BlockList();
@@ -38,6 +40,16 @@ const throughNat64 = (range: string): string => `64:ff9b::${range.replace(/\d+$/
 /** Teredo and 6to4 addresses are included because they can wrap any IPv4 address. */
 const PRIVATE = listOf([...PRIVATE_IPV4, ...PRIVATE_IPV4.map(throughNat64), "2001::/32", "2002::/16"]);
 const GLOBAL_IPV6 = listOf(["2000::/3", "64:ff9b::/96"]);
+const LOOPBACK_RANGES = ["127.0.0.0/8", "::1"];
+const LOOPBACK = listOf(LOOPBACK_RANGES);
+
+export function isLoopback(hostname: string): boolean {
+  const host = hostOf(hostname);
+  return host === "localhost" || (isIP(host) !== 0 && LOOPBACK.check(host, familyOf(host)));
+}
+
+export const addressesOf = async (host: string): Promise<string[]> =>
+  (await lookup(host, { all: true })).map(({ address }) => address);
 
 /** Keeps a URL in a setting or in a channel's response from reaching the hub's own network. */
 export class AddressGuard {
@@ -46,35 +58,34 @@ export class AddressGuard {
 
   constructor({ allowAddresses = [], isOnLoopback }: AddressOptions) {
     const entries = allowAddresses.map((entry) => hostOf(entry.trim())).filter((entry) => entry !== "");
-    this.#names = entries.filter((entry) => /^[\w.-]*[a-z][\w.-]*$/.test(entry));
+    this.#names = entries.filter((entry) => /^(\*\.)?[\w.-]*[a-z][\w.-]*$/.test(entry));
     const ranges = entries.filter((entry) => !this.#names.includes(entry));
-    this.#ranges = listOf(isOnLoopback ? [...ranges, "127.0.0.0/8", "::1"] : ranges);
+    this.#ranges = listOf(isOnLoopback ? [...ranges, ...LOOPBACK_RANGES] : ranges);
   }
 
-  /** Checks a host as far as that is possible without DNS. `lookup` checks the addresses of a name. */
+  /** Checks a host as far as that is possible without DNS. `resolve` checks the addresses of a name. */
   allows(hostname: string): boolean {
     const host = hostOf(hostname);
-    if (host === "localhost") return this.#names.includes(host) || this.allows("127.0.0.1") || this.allows("::1");
+    if (host === "localhost") return this.allowsName(host) || this.allows("127.0.0.1") || this.allows("::1");
     if (isIP(host) === 0) return true;
     const family = familyOf(host);
     if (this.#ranges.check(host, family)) return true;
     return !PRIVATE.check(host, family) && (family === "ipv4" || GLOBAL_IPV6.check(host, family));
   }
 
+  /** Returns whether a host may be called whatever its addresses are. */
+  allowsName(host: string): boolean {
+    return this.#names.some((name) => (name.startsWith("*.") ? host.endsWith(name.slice(1)) : host === name));
+  }
+
   /**
-   * Resolves a host name to its allowed addresses. The socket connects to exactly the addresses that were checked, so a
-   * DNS record that changes cannot bypass the check.
+   * Returns the allowed addresses of a host. The hub connects to exactly the addresses that were checked, so a DNS
+   * record that changes cannot bypass the check.
    */
-  readonly lookup: LookupFunction = (hostname, options, callback) => {
-    lookup(hostname, { ...options, all: true }, (error, found) => {
-      if (error !== null) {
-        callback(error, []);
-        return;
-      }
-      const allowed = this.#names.includes(hostOf(hostname)) ? found : found.filter((one) => this.allows(one.address));
-      if (allowed[0] === undefined) callback(new PrivateAddressError(), []);
-      else if (options.all === true) callback(null, allowed);
-      else callback(null, allowed[0].address, allowed[0].family);
-    });
-  };
+  async resolve(host: string): Promise<string[]> {
+    const found = await addressesOf(host);
+    const allowed = this.allowsName(host) ? found : found.filter((address) => this.allows(address));
+    if (allowed.length === 0) throw new UnreachableError(PRIVATE_ADVICE);
+    return allowed;
+  }
 }

@@ -1,5 +1,4 @@
 import { randomUUID } from "node:crypto";
-import { unescape } from "node:querystring";
 import type { Readable } from "node:stream";
 import type { Agent, Dispatcher } from "undici";
 import { invalidArgument } from "../../../common/errors.ts";
@@ -8,7 +7,9 @@ import type { Claim } from "../../cluster/ownership.ts";
 import type { Exchange, HttpRequest, HttpResponse } from "../../connectors/connector.ts";
 import type { Download } from "../../history/internal.ts";
 import { ignore } from "../../../common/concurrency.ts";
-import { AddressGuard, type AddressOptions, PrivateAddressError } from "./addresses.ts";
+import { AddressGuard, type AddressOptions, PRIVATE_ADVICE, UnreachableError } from "./addresses.ts";
+import { codeOf, Connections } from "./connections.ts";
+import { basicCredentialsOf, type Proxy, proxyOf, type ProxyOptions } from "./proxy.ts";
 
 export const TIMEOUT_MS = 30_000;
 /** A poll can return 100 updates, each with two texts of 4,096 characters that JSON escapes into 6 bytes each. */
@@ -16,7 +17,6 @@ export const RESPONSE_BYTES = 16 * 1024 ** 2;
 const STREAM_BUFFER_BYTES = 256 * 1024;
 export const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const USER_AGENT = `concord/${VERSION}`;
-const PRIVATE_ADVICE = "has a private address. To allow it, add it to --allow-addresses";
 const decoder = new TextDecoder();
 
 export interface CallContext {
@@ -43,10 +43,12 @@ export interface OpenResponse extends Pick<HttpResponse, "status" | "headers"> {
  */
 export class HttpClient {
   readonly #guard: AddressGuard;
+  readonly #proxy: Proxy | undefined;
   #agent: Promise<Agent> | undefined;
 
-  constructor(options: AddressOptions) {
+  constructor(options: AddressOptions & ProxyOptions) {
     this.#guard = new AddressGuard(options);
+    this.#proxy = proxyOf(options);
   }
 
   async run<Result>(exchange: Exchange<Result>, context: CallContext): Promise<Result> {
@@ -60,7 +62,7 @@ export class HttpClient {
    * makes progress. A very long body is truncated.
    */
   async request(request: HttpRequest, context: CallContext): Promise<HttpResponse> {
-    const agent = await (this.#agent ??= agentOf(this.#guard));
+    const agent = await (this.#agent ??= agentOf(this.#guard, this.#proxy));
     const call = new Call(request, context, false);
     await call.start(agent);
     const text = decoder.decode(await call.content());
@@ -69,7 +71,7 @@ export class HttpClient {
 
   /** Streams the response. The timeout applies to each chunk. */
   async open(request: HttpRequest, context: CallContext): Promise<OpenResponse> {
-    const agent = await (this.#agent ??= agentOf(this.#guard));
+    const agent = await (this.#agent ??= agentOf(this.#guard, this.#proxy));
     const call = new Call(request, context, true);
     await call.start(agent);
     return { status: call.status, headers: call.headers, body: call.stream(), discard: () => call.discard() };
@@ -90,16 +92,18 @@ export class HttpClient {
 }
 
 /** Creates the connection pool. Undici is loaded only for the first request, so that a hub starts sooner. */
-async function agentOf(guard: AddressGuard): Promise<Agent> {
+async function agentOf(guard: AddressGuard, proxy: Proxy | undefined): Promise<Agent> {
   const undici = await import("undici");
-  const connect = undici.buildConnector({ lookup: guard.lookup, allowH2: false });
+  const connections = new Connections(guard, proxy, undici.buildConnector({ allowH2: false }));
   return new undici.Agent({
     // Each `Call` has its own deadline.
     headersTimeout: 0,
     bodyTimeout: 0,
-    connect(target, done) {
-      if (guard.allows(target.hostname)) connect(target, done);
-      else queueMicrotask(() => done(new PrivateAddressError(), null));
+    connect({ protocol, host }, done) {
+      connections.open(new URL(`${protocol}//${host}`)).then(
+        (socket) => done(null, socket),
+        (error: unknown) => done(error as Error, null),
+      );
     },
   });
 }
@@ -140,11 +144,11 @@ class Call implements Dispatcher.DispatchHandler {
   /** Resolves when the status and the headers have arrived. */
   async start(agent: Agent): Promise<void> {
     const { method, json, form, headers: given = {} } = this.#request;
-    const { origin, pathname, search, username, password } = this.#url;
+    const { origin, pathname, search } = this.#url;
     const headers: Record<string, string> = { "user-agent": USER_AGENT };
     try {
-      if (username !== "" || password !== "")
-        headers["authorization"] = `Basic ${Buffer.from(unescape(`${username}:${password}`)).toString("base64")}`;
+      const credentials = basicCredentialsOf(this.#url);
+      if (credentials !== undefined) headers["authorization"] = credentials;
       if (json !== undefined) headers["content-type"] = "application/json";
       for (const [name, value] of Object.entries(given)) headers[name.toLowerCase()] = value;
       if (this.#context.account?.origin === origin) Object.assign(headers, this.#context.account.headers);
@@ -218,8 +222,8 @@ class Call implements Dispatcher.DispatchHandler {
 
   /** Drops the original error, because its message or properties can contain the path or a header. */
   onResponseError(_: unknown, error: NodeJS.ErrnoException): void {
-    const cause = error.code === "UND_ERR_SOCKET" ? "the connection was closed" : (error.code ?? error.name);
-    if (error instanceof PrivateAddressError) this.#fail(PRIVATE_ADVICE);
+    const cause = error.code === "UND_ERR_SOCKET" ? "the connection was closed" : codeOf(error);
+    if (error instanceof UnreachableError) this.#fail(error.message);
     else this.#fail(`did not respond (${cause}). Check the URL, and that the server is running`);
   }
 
