@@ -1,6 +1,6 @@
 import * as schema from "../delivery/schema.ts";
 import { checkedName } from "../history/model/input.ts";
-import { Message, pageOf, PageOptions } from "../history/model/schema.ts";
+import { Diagnosis, Message, pageOf, PageOptions } from "../history/model/schema.ts";
 import { addMessages, addsMessages, namesIn } from "./batches.ts";
 import { json, type Route, route } from "./route.ts";
 
@@ -64,6 +64,16 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     summary: "Returns an account with its state, and without its secrets",
     response: json(schema.AccountInfo),
     handle: ({ delivery, names }) => delivery.accounts.get(names.name),
+  }),
+  route({
+    id: "checkAccount",
+    method: "POST",
+    path: `${ACCOUNT}/check`,
+    permission: "admin",
+    priority: "read",
+    summary: "Asks an account's channel about its token, permissions and webhook. It changes nothing",
+    response: json(Diagnosis),
+    handle: ({ delivery, names }) => delivery.diagnoses.of(names.name),
   }),
   route({
     id: "listAccounts",

@@ -19,7 +19,7 @@ const registerHub: Registration = (program, io, setStatus) => {
   const hub = program.enablePositionalOptions().command("hub").description(HUB_DESCRIPTION);
   addServerOptions(hub);
   registerMessages(hub, io, setStatus);
-  registerRegistries(hub, io);
+  registerRegistries(hub, io, setStatus);
   registerCommands(hub, io);
   registerBackups(hub, io);
   registerMigrate(hub, io);

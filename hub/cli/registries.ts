@@ -4,6 +4,7 @@ import type { StreamingIo } from "../../node/cli/program.ts";
 import { usageError } from "../../common/errors.ts";
 import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { Page } from "../history/model/schema.ts";
+import { registerAccountTest } from "./account-test/command.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatSaved, formatTable, oneLine } from "./format.ts";
 import { readSecret } from "../setting-files.ts";
@@ -34,7 +35,7 @@ const KINDS = [
 ] as const;
 
 /** Adds the commands `account` and `endpoint`, each with `add`, `list` and `remove`. */
-export function registerRegistries(hub: Command, io: StreamingIo): void {
+export function registerRegistries(hub: Command, io: StreamingIo, setStatus: (status: number) => void): void {
   for (const { kind, description, argument, columns, example } of KINDS) {
     const parent = hub.command(kind).description(description);
     const pathOf = (name: string): string => {
@@ -66,6 +67,7 @@ export function registerRegistries(hub: Command, io: StreamingIo): void {
         print(io, flags.output, { items }, () => formatTable(columns, items));
       }),
     );
+    if (kind === "account") registerAccountTest(parent, io, setStatus);
     clientCommand(parent, "remove <name>", `remove an ${kind}, and discard its queue`).action(
       async (name: string, flags: ClientFlags) => {
         await withHub(flags, (at) => at.send({ method: "DELETE", path: pathOf(name), effect: "write" }));

@@ -1,5 +1,5 @@
 import type { TSchema } from "typebox";
-import type { Failure, Message, MessageFile, Quote } from "../history/model/schema.ts";
+import type { Failure, Finding, Message, MessageFile, Quote } from "../history/model/schema.ts";
 
 // A connector translates between the hub's messages and one channel. It does no I/O: its generators yield HTTP
 // requests and receive the responses. The hub adds timeouts, pacing, retries and storage.
@@ -72,6 +72,8 @@ export interface Outgoing extends Message {
   readonly part: number;
   /** The message `replyTo`, if it still exists. */
   readonly original: Message | undefined;
+  /** The `channelId` of the message `replyTo`, if that message has been deleted. An erasure removes this too. */
+  readonly deletedChannelId?: string | undefined;
   /** Identifies the message in receipts and echoes, in under 100 ASCII characters. Attach it to the last part only. */
   readonly reference: string;
 }
@@ -275,6 +277,8 @@ export interface Connector<Settings = Record<string, unknown>> {
   isInternational?(given: string): boolean;
   /** Returns whether an address is a group chat. An erasure searches those, and chats whose messages have a `sender`. */
   isGroup?(address: string): boolean;
+  /** Returns the person's own address if this one names a separate chat of theirs. Their erasure erases that chat. */
+  ownerOf?(address: string): string | undefined;
   /** Throws an error that names the limit if the channel would reject the message. */
   validate?(draft: Draft, account: Account<Settings>): void;
   send(message: Outgoing, account: Account<Settings>): Exchange<Sent | Retry | Rejected>;
@@ -291,4 +295,6 @@ export interface Connector<Settings = Record<string, unknown>> {
   download?(channelId: string, account: Account<Settings>): Exchange<Located | Missing | Retry | Rejected>;
   /** Runs when the account is saved or the hub starts, and then daily. It renews tokens and subscriptions. */
   check?(account: Account<Settings>): Exchange<Checked<Settings> | Retry>;
+  /** Asks the channel about the setup of the account, for `concord hub account test`. It must change nothing. */
+  diagnose?(account: Account<Settings>): Exchange<Finding[]>;
 }

@@ -22,6 +22,7 @@ import { Names } from "./accounts/names.ts";
 import type { Changed } from "./queue/backlog.ts";
 import { Backlogs } from "./queue/backlogs.ts";
 import { type Context, OTHER_HUBS_MS, rowFor, TIMES, type Times } from "./context.ts";
+import { Diagnoses } from "./accounts/diagnosis.ts";
 import { Directory } from "./accounts/directory.ts";
 import { Downloads } from "./receive/downloads.ts";
 import { type EndpointHealth, Endpoints } from "./webhooks/endpoints.ts";
@@ -67,6 +68,7 @@ export class Delivery {
   readonly endpoints: Endpoints;
   readonly webhooks: Webhooks;
   readonly names: Names;
+  readonly diagnoses: Diagnoses;
   /** The reason why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
   readonly #context: Context;
@@ -96,6 +98,7 @@ export class Delivery {
     this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));
     this.#inbox = new Inbox(context, this.#sender);
     this.#downloads = new Downloads(context);
+    this.diagnoses = new Diagnoses(context);
     this.names = new Names(context.engine, context.accounts, context.directory);
     const shared = (this.#shared = new SharedHistories(context));
     const survey = (this.#survey = new Survey(context, (item) => this.#found(item), this.#stopping.signal));

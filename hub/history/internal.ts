@@ -11,6 +11,7 @@ export { checked, checkedBatch, checkedFields, checkedName, checkSize, MEDIA_TYP
 export { deletedMessage, type MessageInput, newMessage } from "./model/messages.ts";
 export { attachmentsOf, isLive, messageOf, partsOf, type Row } from "./model/row.ts";
 export {
+  type Diagnosis,
   type Failure,
   type FileInfo,
   Message,

@@ -35,6 +35,7 @@ describe("validation", () => {
     { text: "😀".repeat(4096) },
     { text: `<b>${"a".repeat(4095)}&amp;</b>`, native: { parse_mode: "HTML" } },
     { text: `[${"a".repeat(4096)}](https://example.com)`, native: { parse_mode: "MarkdownV2" } },
+    { text: "\\.".repeat(4096), native: { parse_mode: "MarkdownV2" } },
     { text: " ", files: [{ id: "f", bytes: 50 * MB }] },
     { text: "a", choices: choices(100, "ö".repeat(32)) },
     ...["❤️", "❤", "❤️‍🔥", "🤷‍♂️", ""].map((reaction) => ({ reaction })),
@@ -46,6 +47,11 @@ describe("validation", () => {
     [{ text: "a".repeat(4097) }, "4097 characters, but Telegram allows at most 4096"],
     [{ text: `<b>${"a".repeat(4097)}</b>`, native: { parse_mode: "HTML" } }, "at most 4096"],
     [{ text: "a", native: { text: "a".repeat(4097) } }, "at most 4096"],
+    [{ text: "_".repeat(4097), native: { parse_mode: "html" } }, "at most 4096"],
+    [{ text: "\\!".repeat(4097), native: { parse_mode: "MarkdownV2" } }, "at most 4096"],
+    [{ text: `<a href="${"a".repeat(32_768)}">a</a>`, native: { parse_mode: "HTML" } }, "at most 32768"],
+    [{ files: [{ id: "f" }], native: { caption: "a".repeat(1025) } }, "native.caption has 1025"],
+    [{ address: "4711@Shop1", text: "a" }, "businessChats"],
     [{ text: " \n\u200b\u2800\0" }, "empty or invisible"],
     [{ choices: choices(1) }, "empty or invisible"],
     [{ text: "a", choices: choices(101) }, "at most 100"],
@@ -88,6 +94,10 @@ describe("sending", () => {
     [{ name: "a.mp4" }, "sendVideo"],
     [{ name: "a.mov" }, "sendDocument"],
     [{ name: "a.m4a" }, "sendAudio"],
+    [{ type: "audio/m4a" }, "sendAudio"],
+    [{ type: "audio/mp3" }, "sendAudio"],
+    [{ type: "image/pjpeg" }, "sendPhoto"],
+    [{ type: "Audio/Ogg; codecs=opus" }, "sendVoice"],
     [{ name: "a.opus" }, "sendVoice"],
     [{ name: "a.wav" }, "sendDocument"],
   ])("the file %j goes to %s", (file, method) => {
@@ -95,17 +105,13 @@ describe("sending", () => {
   });
 
   test.each([
-    [error(429, "Too Many Requests", { retry_after: 14 }), { cause: "conversation", afterMs: 14_000 }],
-    [error(502, "Bad Gateway"), { cause: "channel" }],
-    [error(401, "Unauthorized"), { cause: "attention" }],
-    [error(404, "Not Found"), { cause: "attention" }],
-    [{ welcome: "to a proxy" }, { cause: "attention" }],
-    [error(403, "Forbidden: user is deactivated"), { result: "rejected", reason: "unreachable", code: "403" }],
-    [error(400, "Bad Request: chat not found"), { result: "rejected", reason: "unreachable" }],
-    [error(400, "Bad Request: can't parse entities"), { result: "rejected", reason: "content" }],
-    [error(406, "Not Acceptable"), { result: "rejected", reason: "channel" }],
-  ])("the response %j gives %j", (body, result) => {
-    expect(send({ text: "a" }, body).result).toMatchObject(result);
+    ["a.ogg", "VOICE_MESSAGES_FORBIDDEN"],
+    ["a.ogg", "user restricted receiving of voice note messages"],
+    ["a.png", "photo has unsupported extension. Use one of .jpg, .jpeg, .gif, .png, .tif or .bmp"],
+    ["a.mp4", "VIDEO_CONTENT_TYPE_INVALID"],
+  ])("%s is sent as a document after %s", (name, description) => {
+    const { methods, result } = send({ files: [{ id: "f", name }] }, error(400, `Bad Request: ${description}`));
+    expect([methods[1], result.result]).toEqual(["sendDocument", "sent"]);
   });
 
   test("each fallback is tried once", () => {
@@ -120,22 +126,340 @@ describe("sending", () => {
     expect(send({ ...reply, reaction: "👍" })).toMatchObject({ requests: [], result: { result: "rejected" } });
   });
 
-  test("a reply in a channel's direct messages names their topic", () => {
-    const original = { native: { message: { direct_messages_topic: { topic_id: 5 } } } };
-    expect(send({ text: "a", original }).requests[0]?.json).toMatchObject({ direct_messages_topic_id: 5 });
-  });
-
   test("groups and channels have a lower send rate", () => {
     const paceOf = (address: string) => telegram.limitsFor?.(outgoing({ address })).perSecondInConversation;
     expect(["4711", "-4", "@news"].map(paceOf)).toEqual([undefined, 1 / 3, 1 / 3]);
   });
 });
 
+describe("errors", () => {
+  const bad = (description: string) => error(400, `Bad Request: ${description}`);
+
+  test.each([
+    [error(429, "Too Many Requests", { retry_after: 14 }), { cause: "conversation", afterMs: 14_000 }],
+    [error(429, "Too Many Requests", { retry_after: 60 }), { cause: "account", afterMs: 60_000 }],
+    [error(502, "Bad Gateway"), { cause: "channel" }],
+    [error(500, "Internal Server Error: restart"), { cause: "channel" }],
+    [error(401, "Unauthorized"), { cause: "attention" }],
+    [error(401, "Unauthorized: invalid api-id/api-hash"), { cause: "attention" }],
+    [error(400, "Logged out"), { cause: "attention" }],
+    [bad("the bot has already been closed"), { cause: "attention" }],
+    [bad("FROZEN_METHOD_INVALID"), { cause: "attention" }],
+    [error(421, "Misdirected Request: unallowed token specified"), { cause: "attention" }],
+    [error(404, "Not Found"), { cause: "attention" }],
+    [{ welcome: "to a proxy" }, { cause: "attention" }],
+  ])("a message waits after %j", (body, result) => {
+    expect(send({ text: "a" }, body).result).toMatchObject({ result: "retry", ...result });
+  });
+
+  test("a group's limit of a minute stops only that group", () => {
+    const { result } = send({ address: "-4", text: "a" }, error(429, "", { retry_after: 60 }));
+    expect(result).toMatchObject({ cause: "conversation" });
+  });
+
+  test.each([
+    ...[
+      ...["bot was blocked by the user", "user is deactivated", "bot can't initiate conversation with a user"],
+      ...["bot was kicked from the group chat", "the group chat was deleted", "the bot can't send messages to the bot"],
+    ].map((description) => [error(403, `Forbidden: ${description}`), "unreachable"] as const),
+    ...[
+      ...["chat not found", "not enough rights to send text messages to the chat", "have no write access to the chat"],
+      ...["need administrator rights in the channel chat", "CHAT_WRITE_FORBIDDEN", "CHAT_SEND_PLAIN_FORBIDDEN"],
+      ...["CHAT_RESTRICTED", "CHANNEL_PRIVATE", "USER_BANNED_IN_CHANNEL", "TOPIC_CLOSED", "BUSINESS_PEER_INVALID"],
+    ].map((description) => [bad(description), "unreachable"] as const),
+    ...[
+      ...["message is too long", "message thread not found", "failed to get HTTP URL content", "BUTTON_DATA_INVALID"],
+      ...["wrong file identifier/HTTP URL specified", "file must be non-empty", "REACTION_INVALID"],
+      "can't parse entities: Unsupported start tag FROZEN_ logged out chat not found",
+    ].map((description) => [bad(description), "content"] as const),
+    [error(413, ""), "content"] as const,
+    [bad("BUSINESS_PEER_USAGE_MISSING"), "window_closed"] as const,
+  ])("%j fails one message as %s", (body, reason) => {
+    const [code, detail] = [String(body.error_code), expect.stringContaining(body.description) as string];
+    expect(send({ text: "a" }, body).result).toEqual({ result: "rejected", reason, code, detail });
+  });
+
+  test.each([
+    [bad("PEER_FLOOD"), "content"],
+    [error(403, "Forbidden"), "unreachable"],
+    [error(406, "Not Acceptable"), "channel"],
+  ])("%j may concern the whole bot", (body, reason) => {
+    expect(send({ text: "a" }, body).result).toMatchObject({ result: "rejected", reason, isUnknown: true });
+  });
+
+  test.each([
+    [bad("wrong file_id or the file is temporarily unavailable"), { result: "retry", cause: "conversation" }],
+    [bad("logged out"), { result: "retry", cause: "attention" }],
+    [bad("invalid file_id"), { result: "rejected" }],
+    [bad("file is too big"), { result: "rejected" }],
+  ])("a download that gets %j gives %j", (body, result) => {
+    expect(run(telegram.download?.("f", bot), body).result).toMatchObject(result);
+  });
+});
+
+/** Sends every part of a message, and returns the method and the parameters of each request. */
+function requestsOf(fields: object, ...bodies: Record<string, unknown>[]): Record<string, unknown>[] {
+  const all: HttpRequest[] = [];
+  for (let part = 0, more = true; more; part++) {
+    const { requests, result } = send({ ...fields, part }, ...bodies.splice(0));
+    all.push(...requests);
+    more = result.result === "sent" && result.more === true;
+  }
+  return all.map(({ url, json }) => ({ method: url.split("/").at(-1), ...(json as object) }));
+}
+
+const photo = { url: "https://files.example/a.png" };
+
+describe("parts", () => {
+  const [chat_id, long, entities] = ["4711", "a".repeat(1025), [{ type: "bold", offset: 0, length: 1 }]];
+  const asPhoto = { method: "sendPhoto", chat_id, photo: photo.url };
+  const asText = { method: "sendMessage", chat_id };
+
+  test("a caption of emoji that Telegram finds too long follows its file", () => {
+    const text = "😀".repeat(513);
+    expect(requestsOf({ files: [photo, photo], text })).toHaveLength(2);
+    expect(requestsOf({ files: [photo], text }, error(400, "Bad Request: message caption is too long"))).toEqual([
+      { ...asPhoto, caption: text },
+      asPhoto,
+      { ...asText, text },
+    ]);
+  });
+
+  test("a text of emoji that Telegram finds too long arrives in halves, with the buttons below", () => {
+    const [text, tooLong] = ["👍🏽".repeat(1025), error(400, "Bad Request: message is too long")];
+    const [, ...halves] = requestsOf({ text, choices: [{ id: "a", text: "A" }] }, tooLong);
+    expect(halves.map((each) => [each["text"], "reply_markup" in each])).toEqual([
+      ["👍🏽".repeat(512), false],
+      ["👍🏽".repeat(513), true],
+    ]);
+    expect(send({ text, native: { parse_mode: "HTML" } }, tooLong).result).toMatchObject({ reason: "content" });
+  });
+
+  test.each([
+    [
+      { files: [photo, photo], text: long, native: { has_spoiler: true, caption_entities: entities } },
+      [...[1, 2].map(() => ({ ...asPhoto, has_spoiler: true })), { ...asText, text: long, entities }],
+    ],
+    [{ files: [photo], text: "a", native: { entities } }, [{ ...asPhoto, caption: "a", caption_entities: entities }]],
+    [{ files: [photo], text: "a", native: { text: "b" } }, [{ ...asPhoto, caption: "b" }]],
+    [
+      { files: [photo], text: long, native: { caption: "b", parse_mode: "HTML" } },
+      [
+        { ...asPhoto, caption: "b", parse_mode: "HTML" },
+        { ...asText, text: long, parse_mode: "HTML" },
+      ],
+    ],
+    [
+      { location: { latitude: 1, longitude: 2 }, text: "a", native: { live_period: 60, message_effect_id: "5" } },
+      [
+        { method: "sendLocation", chat_id, latitude: 1, longitude: 2, live_period: 60 },
+        { ...asText, text: "a", message_effect_id: "5" },
+      ],
+    ],
+    [
+      {
+        files: [photo, photo],
+        original: { address: "4711", channelId: "7" },
+        native: { reply_parameters: { quote: "b" } },
+      },
+      [{ ...asPhoto, reply_parameters: { message_id: 7, allow_sending_without_reply: true, quote: "b" } }, asPhoto],
+    ],
+  ])("each field of `native` goes to the request that takes it, case %#", (message, requests) => {
+    expect(requestsOf(message)).toEqual(requests);
+  });
+});
+
+const chat = { id: 4711 };
+const receive = (json: unknown, settings = {}) =>
+  telegram.receive(
+    { json, headers: {}, body: new Uint8Array() },
+    { ...bot, settings: { ...bot.settings, ...settings } },
+  );
+const eventOf = (fields: object, type = "message", settings = {}) =>
+  receive({ update_id: 1, [type]: { message_id: 17, chat, date: 1_700_000_000, ...fields } }, settings).events[0];
+
+describe("who sees an answer", () => {
+  const [group, from] = [{ id: -1002, type: "supergroup" }, { id: 7 }];
+  const whisper = { chat: group, message_id: 0, ephemeral_message_id: 5 };
+  const command = eventOf({ ...whisper, from, text: "/balance" });
+  const pressIn = (message: object) => receive({ callback_query: { id: "6", from, data: "a", message } }).events[0];
+  const answer = (original: unknown, fields = {}) => ({
+    address: "-1002",
+    replyTo: "m",
+    text: "a",
+    original,
+    ...fields,
+  });
+  const toMember = { receiver_user_id: 7, ephemeral_message_parameters: { receiver_user_id: 7 } };
+
+  test("every part of an answer to an ephemeral message goes to its author alone", () => {
+    const part = { ...toMember, reply_parameters: { ephemeral_message_id: 5 } };
+    expect(requestsOf(answer(command, { files: [photo, photo] }))).toMatchObject([part, part]);
+  });
+
+  test.each([
+    ["version 0.2.0 stored it", answer({ ...command, channelId: undefined })],
+    ["an erasure has removed its `native`", answer({ ...command, native: undefined })],
+    ["it was edited", answer(eventOf({ ...whisper, from, text: "b" }, "edited_message"))],
+    ["it is a press", answer(pressIn({ ...whisper, from: { id: 1 }, receiver_user: from }))],
+    ["the bot sent it", answer({ direction: "out", sender: "agent", native: { receiver_user_id: 7 } })],
+    ["`native` names the receiver", answer(undefined, { files: [photo, photo], native: { receiver_user_id: 7 } })],
+  ])("an answer is ephemeral when %s", (_, message) => {
+    const requests = requestsOf(message);
+    expect(requests).not.toEqual([]);
+    for (const request of requests) expect(request).toMatchObject(toMember);
+  });
+
+  test("a late answer is tried without its quote, but never in public", () => {
+    const late = error(400, "Bad Request: message to be replied not found");
+    const [, second, ...rest] = requestsOf(answer(command), late, late);
+    expect([second, rest]).toEqual([{ method: "sendMessage", chat_id: "-1002", text: "a", ...toMember }, []]);
+  });
+
+  test("nothing is posted if the original may be ephemeral and its member is unknown", () => {
+    const { result } = send(answer(command), ok({ message_id: 0, ephemeral_message_id: 8 }));
+    const refused = [
+      answer({ ...result, direction: "out" }),
+      answer(undefined, { deletedChannelId: "ephemeral/5" }),
+      answer(undefined),
+      answer(command, { reaction: "👍" }),
+    ];
+    for (const message of refused) expect(send(message)).toMatchObject({ requests: [], result: { reason: "content" } });
+    expect(send(answer(undefined, { deletedChannelId: "17" })).methods).toEqual(["sendMessage"]);
+    expect(run(telegram.typing?.("-1002", command as never, bot)).requests).toEqual([]);
+  });
+
+  test("a reused ephemeral id is a new message", () => {
+    expect(command).toMatchObject({ channelId: "ephemeral/5", key: "update/1/1700000000" });
+  });
+
+  const direct = { chat: group, from, text: "a", direct_messages_topic: { topic_id: 5 } };
+  test.each([
+    eventOf(direct),
+    eventOf(direct, "edited_message"),
+    pressIn(direct),
+    { native: { direct_messages_topic_id: 5 } },
+  ])("an answer in a channel's direct messages names their topic, case %#", (original) => {
+    expect(requestsOf(answer(original))).toMatchObject([{ direct_messages_topic_id: 5 }]);
+  });
+
+  test("an answer to a guest message does not go to the bot's own chat with that id", () => {
+    const original = eventOf({ from, text: "@bot help", guest_query_id: "g" }, "guest_message");
+    const result = { input_message_content: { message_text: "a", parse_mode: "HTML" } };
+    expect(requestsOf({ text: "a", original, native: { parse_mode: "HTML" } })).toMatchObject([
+      { method: "answerGuestQuery", guest_query_id: "g", result },
+    ]);
+    expect(send({ files: [photo], original })).toMatchObject({ requests: [], result: { reason: "content" } });
+  });
+});
+
+describe("business chats", () => {
+  const [settings, address] = [{ businessChats: true }, "4711@Shop_1"];
+  const written = { business_connection_id: "Shop_1", from: chat, text: "a" };
+
+  test("they are notices unless the account asks for them", () => {
+    expect(eventOf(written, "business_message")).toMatchObject({ kind: "notice", address: "4711" });
+  });
+
+  test.each([
+    ["business_message", {}, { kind: "message", text: "a", sender: "4711", channelId: "17", native: undefined }],
+    ["business_message", { from: { id: 9 } }, { kind: "echo" }],
+    ["business_message", { pinned_message: {} }, { kind: "notice" }],
+    ["edited_business_message", {}, { kind: "edit", byAccount: false }],
+    ["edited_business_message", { from: { id: 9 } }, { kind: "edit", byAccount: true }],
+    ["deleted_business_messages", { message_ids: [3, 4] }, { kind: "delete", channelId: "3" }],
+    ["callback_query", { id: "6", data: "a", message: written }, { kind: "message", choice: "a" }],
+  ])("%s with %j has an address of its own", (type, fields, event) => {
+    expect(eventOf({ ...written, ...fields }, type, settings)).toMatchObject({ ...event, address });
+  });
+
+  test("requests name the connection", () => {
+    const named = { chat_id: "4711", business_connection_id: "Shop_1" };
+    expect(telegram.address?.(` ${address}`)).toBe(address);
+    expect(requestsOf({ address, files: [photo, photo] })).toMatchObject([named, named]);
+    expect(run(telegram.typing?.(address, undefined, bot)).requests).toMatchObject([{ json: named }]);
+  });
+
+  test.each([{ reaction: "👍" }, { text: "a", native: { business_connection_id: "other" } }])(
+    "%j would reach another chat",
+    (draft) => {
+      const account = { ...bot, settings: { ...bot.settings, ...settings } };
+      expect(() => telegram.validate?.({ address, ...draft }, account)).toThrow(/business chat|another chat/);
+    },
+  );
+});
+
 describe("receiving", () => {
-  const chat = { id: 4711 };
-  const receive = (json: unknown) => telegram.receive({ json, headers: {}, body: new Uint8Array() }, bot);
-  const eventOf = (fields: object, type = "message") =>
-    receive({ update_id: 1, [type]: { message_id: 17, chat, date: 1_700_000_000, ...fields } }).events[0];
+  test("a rich message has its words, files and map", () => {
+    const paragraph = (text: unknown) => ({ type: "paragraph", text });
+    const blocks = [
+      paragraph(["Please ", { type: "bold", text: [{ type: "url", text: "cancel" }] }, { alternative_text: "🙏" }]),
+      { type: "divider" },
+      { type: "list", items: [{ label: "1.", has_checkbox: true, is_checked: true, blocks: [paragraph("Tea")] }] },
+      { type: "table", cells: [[{ text: "a" }, {}, { text: { expression: "x^2" } }]], caption: ["Pri", "ces"] },
+      {
+        type: "details",
+        summary: "More",
+        blocks: [{ type: "photo", photo: [{ file_id: "p" }], caption: { text: "Box", credit: "Ann" } }],
+      },
+      { type: "voice_note", voice_note: { file_id: "v" } },
+      { type: "map", location: { latitude: 1, longitude: 2 } },
+      { type: "buttons", buttons: [{ text: "Pay" }] },
+    ];
+    expect(eventOf({ rich_message: { blocks } })).toMatchObject({
+      text: "Please cancel🙏\n1. [x] Tea\na\t\tx^2\nPrices\nMore\nBox\nAnn\nPay",
+      files: [{ channelId: "p" }, { channelId: "v", type: "audio/ogg" }],
+      location: { latitude: 1, longitude: 2 },
+      native: { update_id: 1 },
+    });
+  });
+
+  test.each([
+    [{ poll: { question: "Lunch?", options: [{ text: "Yes" }, { text: "No" }] } }, { text: "Lunch?\nYes\nNo" }],
+    [{ checklist: { title: "Order", tasks: [{ text: "Tea" }] } }, { text: "Order\nTea" }],
+    [
+      { photo: [{ file_id: "p" }], live_photo: { file_id: "v", photo: [{ file_id: "p" }] } },
+      { files: [{ channelId: "p" }, { channelId: "v", type: "video/mp4" }] },
+    ],
+    [
+      { paid_media: { paid_media: [{ type: "preview" }, { video: { file_id: "v" } }] } },
+      { files: [{ channelId: "v" }] },
+    ],
+    [
+      { text: "Oi", from: { id: 4711, username: "ann", language_code: "pt-br" } },
+      { senderUsername: "ann", senderLanguage: "pt-br", native: undefined },
+    ],
+    [{ community_chat_added: {} }, { kind: "notice" }],
+    [{ community_chat_removed: {} }, { kind: "notice" }],
+    [{ community_chat_joined: {} }, { kind: "notice" }],
+  ])("reads %j", (fields, event) => {
+    expect(eventOf(fields)).toMatchObject(event);
+  });
+
+  const [bob, byBob] = [
+    { id: 2, first_name: "Bob" },
+    { sender: "2", senderName: "Bob" },
+  ];
+  test.each([
+    [{ reply_to_message: { message_id: 2, from: bob, caption: "At six" } }, { text: "At six", ...byBob }],
+    [
+      { reply_to_message: { message_id: 2, from: bob, text: "At six" }, quote: { text: "six", is_manual: true } },
+      { text: "six", partial: true, ...byBob },
+    ],
+    [
+      { external_reply: { origin: { sender_user: bob } }, quote: { text: "At six" } },
+      { text: "At six", ...byBob },
+    ],
+    [{ reply_to_message: { message_id: 2, from: bob, forum_topic_created: {} } }, undefined],
+  ])("finds the quote in %j", (fields, quote) => {
+    expect(eventOf({ text: "Really?", ...fields })).toHaveProperty("quote", quote);
+  });
+
+  test("a quoted file that the bot may not have received stays in `native`", () => {
+    const reply = { text: "What is this?", reply_to_message: { message_id: 2, photo: [{ file_id: "p" }] } };
+    expect(eventOf({ ...reply, chat: { id: -4, type: "group" } })).toMatchObject({ native: { message: reply } });
+    expect(eventOf({ ...reply, chat: { id: 4711, type: "private" } })).toMatchObject({ native: undefined });
+  });
 
   test("a malformed update does not hide the others", () => {
     const good = { update_id: 5, message: { message_id: 1, chat, text: "a" } };

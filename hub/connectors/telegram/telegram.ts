@@ -1,10 +1,15 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import type { Connector, Exchange, Polled, Retry } from "../connector.ts";
 import { fieldsOf, numberOf, textOf } from "../content.ts";
-import { type Bot, call, descriptionOf, failureOf, isOk, problemOf, resultOf, Settings, urlOf } from "./api.ts";
-import { receiveUpdates, UPDATE_TYPES } from "./receive.ts";
-import { send, topicOf } from "./send.ts";
-import { address, validate } from "./validate.ts";
+import { address, chatFieldsOf, isGroup, ownerOf, topicOf } from "./address.ts";
+import { type Bot, call, descriptionOf, isOk, resultOf, Settings, urlOf } from "./api.ts";
+import { diagnose, hostOf } from "./diagnosis.ts";
+import { isEphemeral } from "./ephemeral.ts";
+import { failureOf, problemOf } from "./errors.ts";
+import { receiveUpdates } from "./receive.ts";
+import { send } from "./send.ts";
+import { UPDATE_TYPES } from "./updates.ts";
+import { validate } from "./validate.ts";
 
 const POLL_SECONDS = 25;
 
@@ -19,13 +24,14 @@ export const telegram: Connector<Bot["settings"]> = {
   name: "telegram",
   settings: Settings,
   limits: { perSecond: 30, perSecondInConversation: 1, burstInConversation: 1 },
-  // Groups and channels have negative ids or names.
-  limitsFor: (message) => (/^[-@]/.test(message.address) ? { perSecondInConversation: 20 / 60 } : {}),
+  limitsFor: (message) => (isGroup(message.address) ? { perSecondInConversation: 20 / 60 } : {}),
   // A token begins with the id of its bot.
   idOf: ({ token }) => token.split(":")[0] ?? token,
   address,
-  isGroup: (chat) => /^[-@]/.test(chat),
+  isGroup,
+  ownerOf,
   validate,
+  diagnose,
   send,
 
   verify({ headers }, { hookSecret }) {
@@ -53,7 +59,10 @@ export const telegram: Connector<Bot["settings"]> = {
   },
 
   *typing(chat, last, bot) {
-    yield call(bot, "sendChatAction", { chat_id: chat, message_thread_id: topicOf(last?.thread), action: "typing" });
+    // The whole group would see that the bot is answering somebody.
+    if (isEphemeral(last)) return;
+    const fields = { ...chatFieldsOf(chat), message_thread_id: topicOf(last?.thread), action: "typing" };
+    yield call(bot, "sendChatAction", fields);
   },
 
   *download(fileId, bot) {
@@ -94,10 +103,8 @@ function* removeOwnWebhook(bot: Bot, after: string): Exchange<Polled | Retry> {
   const url = textOf(resultOf(yield call(bot, "getWebhookInfo"))["url"]);
   if (url !== undefined && url === bot.settings.lastWebhook && isOk(yield call(bot, "deleteWebhook")))
     return { result: "polled", events: [], after };
-  // The path of a webhook often contains a secret, so only its host is shown.
-  const host = URL.parse(url ?? "")?.host ?? "another program";
   return conflict(
-    `Telegram sends this bot's updates to a webhook at ${host}, so the hub cannot poll. ` +
+    `Telegram sends this bot's updates to a webhook at ${hostOf(url)}, so the hub cannot poll. ` +
       "If that webhook is no longer needed, remove it with the Bot API's deleteWebhook",
   );
 }

@@ -1,7 +1,11 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import type { Draft } from "../connector.ts";
 import { characters, checkLimit, fieldsOf, MB, textOf } from "../content.ts";
+import { chatFieldsOf } from "./address.ts";
 import type { Bot } from "./api.ts";
+
+export const TEXT_LENGTH = 4096;
+export const CAPTION_LENGTH = 1024;
 
 /** The emoji of `ReactionTypeEmoji`. Telegram writes them without U+FE0F, which keyboards add to some. */
 const REACTIONS = new Set(
@@ -17,26 +21,38 @@ export const isBlank = (text: string): boolean =>
   !/[^\s\p{Cc}\u180e\u200b-\u200f\u202a-\u202e\u2800\ufffc]/u.test(text);
 
 /**
- * Removes all that may be markup. Telegram's length limit applies after formatting is parsed, so the result never
- * counts too much.
+ * Returns the length to which Telegram applies its limits: code points, after formatting is parsed. Whatever may be
+ * markup is left out, so the result never counts too much.
  */
-const withoutMarkup = (text: string): string =>
-  text.replace(/<[^<>]*>|\]\([^()]*\)|[[\]\\*_~`|>!]/g, "").replace(/&#?\w+;/g, "&");
-
-export function address(given: string): string {
-  const chat = given.trim().toLowerCase();
-  if (/^(-?[1-9]\d{0,18}|@[a-z]\w{2,31})$/.test(chat)) return chat;
-  throw invalidArgument(
-    "it is not a Telegram chat. Use the `address` of a received message, such as 4711, or @name for a channel. " +
-      "A bot cannot write to a phone number",
-  );
+function lengthOf(text: string, parseMode: unknown): number {
+  const mode = textOf(parseMode)?.toLowerCase();
+  if (mode === "html") return characters(text.replace(/<[^<>]*>/g, "").replace(/&#?\w+;/g, "&"));
+  if (mode === undefined) return characters(text);
+  return characters(text.replace(/\\([!-~])|\]\([^()]*\)|[[\]\\*_~`|>!]/g, "$1"));
 }
 
-export function validate(draft: Draft, { settings }: Bot): void {
+function checkText(what: string, text: string, parseMode: unknown, limit: number): void {
+  checkLimit("Telegram", what, lengthOf(text, parseMode), limit);
+  checkLimit("Telegram", `${what} with its markup`, Buffer.byteLength(text), 32_768, "bytes");
+}
+
+function checkBusinessChat({ address, reaction, native }: Draft, { settings }: Bot): void {
+  const { business_connection_id: connection } = chatFieldsOf(address);
+  if (connection === undefined) return;
+  if (settings.businessChats !== true)
+    throw invalidArgument("to is a business chat, but the account has none. Save it with businessChats set to true");
+  if (reaction !== undefined) throw invalidArgument("A bot cannot react in a business chat. Send the emoji as text");
+  const { business_connection_id: given = connection } = fieldsOf(native);
+  if (given !== connection)
+    throw invalidArgument("native.business_connection_id would send the message to another chat. Use `to`");
+}
+
+export function validate(draft: Draft, bot: Bot): void {
   const { files = [], choices = [], reaction, thread } = draft;
   const native = fieldsOf(draft.native);
   if (draft.template !== undefined) throw invalidArgument("Telegram has no templates. Send `text` instead");
   if ("chat_id" in native) throw invalidArgument("native.chat_id would send the message to another person. Use `to`");
+  checkBusinessChat(draft, bot);
   if (thread !== undefined && !/^[1-9]\d{0,9}$/.test(thread))
     throw invalidArgument("thread is not the number of a Telegram topic. Use the `thread` of a received message");
   if (reaction !== undefined) {
@@ -46,7 +62,9 @@ export function validate(draft: Draft, { settings }: Bot): void {
     );
   }
   const text = textOf(native["text"]) ?? draft.text ?? "";
-  checkLimit("Telegram", "text", characters(native["parse_mode"] ? withoutMarkup(text) : text), 4096);
+  checkText("text", text, native["parse_mode"], TEXT_LENGTH);
+  if (files.length > 0)
+    checkText("native.caption", textOf(native["caption"]) ?? "", native["parse_mode"], CAPTION_LENGTH);
   if (isBlank(text) && files.length === 0 && draft.location === undefined)
     throw invalidArgument(
       "text is empty or invisible, but Telegram needs at least 1 character. Add text, a file or a location",
@@ -57,7 +75,7 @@ export function validate(draft: Draft, { settings }: Bot): void {
     if (isBlank(label)) throw invalidArgument(`choices[${at}].text is invisible. Give the button a label`);
   }
   for (const [at, { url, bytes }] of files.entries()) {
-    const limit = url !== undefined ? 20 : settings.localServer ? 2000 : 50;
+    const limit = url !== undefined ? 20 : bot.settings.localServer ? 2000 : 50;
     if (url !== undefined && !/^https?:$/.test(URL.parse(url)?.protocol ?? ""))
       throw invalidArgument(
         `files[${at}].url is not an HTTP or HTTPS URL, so Telegram cannot fetch it. Upload the file`,

@@ -211,7 +211,8 @@ async function outgoingFor(person: Person, task: Task): Promise<Outgoing | undef
   const reference = referenceTo(person.existingKey, task.pseudonym, task.position);
   const quoted = message.replyTo === undefined ? undefined : await findRow(person, message.replyTo);
   const original = quoted !== undefined && isLive(quoted) ? messageOf(quoted) : undefined;
-  return { ...message, address: message.address ?? "", part: partsOf(message).length, original, reference };
+  const deleted = quoted !== undefined && original === undefined && { deletedChannelId: messageOf(quoted).channelId };
+  return { ...message, address: message.address ?? "", part: partsOf(message).length, original, ...deleted, reference };
 }
 
 const problemOfUnknown = ({ code = "none", detail = "no description" }: Failure): string =>

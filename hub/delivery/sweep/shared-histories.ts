@@ -30,8 +30,9 @@ interface Searched {
 }
 
 /**
- * Lists the histories that hold other people's data, which are the group chats of channels and the notices of accounts,
- * and removes an erased person from them. The list names no member, so it needs no erasure itself.
+ * Lists the histories that hold other people's data, which are the group chats of channels, the notices of accounts and
+ * people's separate chats, and removes an erased person from them. The list names no member, so it needs no erasure
+ * itself.
  */
 export class SharedHistories {
   readonly #context: Context;
@@ -64,17 +65,23 @@ export class SharedHistories {
     return account === undefined || personAt(account, "") === channelOf(wanted.name);
   }
 
-  /** Removes a person from the histories of their channel and from their events. Counts the changed messages. */
+  /** Removes a person from the histories of their channel and from their events. Counts the changes. */
   async search(wanted: Wanted): Promise<number> {
     const { engine, store } = this.#context;
     const keys: PersonKey[] = [];
     const partitions = new Set<number>();
+    const mentions = new Mentions(engine, wanted);
     let total = 0;
     await mapInParallel(await store.list({ prefix: this.#prefix }), async (row) => {
       const pseudonym = row.text();
       try {
         const key = await engine.keyOf(pseudonym);
         if (key === undefined || this.#prefix + key.id !== row.key || !this.#mayName(key.name, wanted)) return;
+        if (mentions.isAddress(this.#ownerOf(key.name))) {
+          await engine.erase(key.name);
+          total += 1;
+          return;
+        }
         keys.push(key);
         const { changed, isInJournal } = await this.#searchOne(pseudonym, wanted);
         total += changed;
@@ -84,7 +91,6 @@ export class SharedHistories {
         if (!isDamaged(error)) throw error;
       }
     });
-    const mentions = new Mentions(engine, wanted);
     await editFailed(this.#context, keys, (message) => mentions.removedFrom(message));
     await mapInParallel([...partitions], (partition) => engine.flushPartition(partition));
     return total;
@@ -95,7 +101,17 @@ export class SharedHistories {
     // A reply can quote a message from another chat.
     if ((quote?.sender ?? address) !== address) return true;
     if (person.startsWith(ACCOUNT) || (direction === "in" && sender !== address)) return true;
-    return this.#context.accounts.find(account)?.connector.isGroup?.(address) === true;
+    const connector = this.#context.accounts.find(account)?.connector;
+    return connector?.isGroup?.(address) === true || connector?.ownerOf?.(address) !== undefined;
+  }
+
+  /** Returns the address of the person whose separate chat a history is. Its account may have been removed. */
+  #ownerOf(holder: string): string | undefined {
+    const { accounts } = this.#context;
+    const channel = channelOf(holder);
+    const name = channel.slice(0, -1);
+    const connector = accounts.connectors.find((each) => each.name === name) ?? accounts.find(name)?.connector;
+    return connector?.ownerOf?.(holder.slice(channel.length));
   }
 
   #mayName(holder: string, wanted: Wanted): boolean {

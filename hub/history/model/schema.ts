@@ -108,6 +108,19 @@ export const OrderItem = Type.Object({
 });
 export type OrderItem = Static<typeof OrderItem>;
 
+/** What a channel says about one part of an account's setup. */
+export const Finding = Type.Object({
+  step: Type.Enum(["token", "permissions", "webhook"], { description: "What was checked." }),
+  result: Type.Enum(["ok", "warning", "failed", "skipped"], { description: "`skipped` if the channel does not tell." }),
+  detail: text("What was found, and the next step. It has no secrets."),
+});
+export type Finding = Static<typeof Finding>;
+
+export const Diagnosis = Type.Object({
+  findings: Type.Array(Finding, { description: "Empty if the account's type has no such checks." }),
+});
+export type Diagnosis = Static<typeof Diagnosis>;
+
 export const FAILURE_REASONS = [
   "window_closed",
   "unreachable",

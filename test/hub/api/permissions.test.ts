@@ -16,7 +16,7 @@ const REQUIRED: Record<string, string[]> = {
     "listEndpoints",
     "listFailed",
   ]),
-  operate: ["flush", "backup", "putAccount", "deleteAccount", "putEndpoint", "deleteEndpoint", "retry"],
+  operate: ["flush", "backup", "putAccount", "checkAccount", "deleteAccount", "putEndpoint", "deleteEndpoint", "retry"],
   nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi"],
   verifyToken: ["verifyHook"],
 };

@@ -1,6 +1,7 @@
 import { afterAll, describe, expect, test } from "vitest";
-import { receiveUpdates, UPDATE_TYPES } from "../../../hub/connectors/telegram/receive.ts";
+import { receiveUpdates } from "../../../hub/connectors/telegram/receive.ts";
 import { telegram } from "../../../hub/connectors/telegram/telegram.ts";
+import { UPDATE_TYPES } from "../../../hub/connectors/telegram/updates.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { allMessages, deliveriesOf, expectStored, responsesOf } from "./expected.ts";
 import { HAS_SAMPLES } from "../../support/hub/samples.ts";
@@ -52,6 +53,8 @@ describe.skipIf(!HAS_SAMPLES)("recorded payloads", () => {
     while (step.done !== true) step = respond();
     if (retry_after !== undefined) expect(step.value).toMatchObject({ result, afterMs: Number(retry_after) * 1000 });
     else if (result === "account_problem") expect(step.value).toMatchObject({ cause: "attention" });
+    // The server gives this description for an interrupted download too.
+    else if (text.includes("temporarily unavailable")) expect(step.value).toMatchObject({ result: "retry" });
     else expect(step.value).toMatchObject({ result: "rejected" });
   });
 });
@@ -71,6 +74,8 @@ describe.skipIf(!HAS_SAMPLES)("the specification", () => {
     expect(["update_id", ...UPDATE_TYPES].sort()).toEqual(
       fieldsOf("Update")
         .map(({ name }) => name)
+        // Bot API 10.2 and 10.3 have added these.
+        .concat("subscription", "stopped_message_generation")
         .sort(),
     );
   });

@@ -319,3 +319,35 @@ test("an edit is an event, and changes the one message", async () => {
   const edited = new Date((message.date + 5) * 1000).toISOString();
   expect(await messages(1, "4720")).toMatchObject([{ text: "3 tickets", edited }]);
 });
+
+test("an answer is not posted if its ephemeral original is deleted while it waits", async () => {
+  const { name, mock, rest, messages } = await newBot();
+  mock.say("-1077", { message_id: 0, ephemeral_message_id: 5, text: "/balance" });
+  mock.say("-1077", "When do you close?");
+  const questions = await messages(2, "-1077");
+  const release = mock.hold();
+  const answers = [];
+  for (const [text, question] of [["First"], ["Secret", questions[0]], ["At six", questions[1]]] as const)
+    answers.push(await rest.accept({ account: name, to: "-1077", text, replyTo: question?.id }));
+  for (const { person, id } of questions) await polling.engine.delete(person, id);
+  release();
+  await eventually(() => mock.texts("-1077")).toEqual(["First", "At six"]);
+  expect(await rest.get(answers[1]!)).toMatchObject({ status: "failed", error: { reason: "content" } });
+});
+
+test("a business chat has its own history, which is erased with its customer", async () => {
+  const { name, mock, rest, send, messages, shown } = await newBot();
+  await rest.put(name, { ...mock.account, businessChats: true });
+  mock.say("4799", "To the bot");
+  mock.emit({ business_message: mock.message("4799", { business_connection_id: "Shop1", text: "To the shop" }) });
+  const [question] = await messages(1, "4799@Shop1");
+  await send({ to: question?.address, text: "Hello", replyTo: question?.id });
+  expect(shown("4799")).toMatchObject([{ business_connection_id: "Shop1", reply_parameters: { message_id: 2 } }]);
+  expect(await messages(1, "4799")).toMatchObject([{ text: "To the bot" }]);
+  mock.emit({ business_message: mock.message("47990", { business_connection_id: "Shop1", text: "Someone else" }) });
+  await messages(1, "47990@Shop1");
+  await send({ to: "4799@Shop2", text: "Never answered" });
+  await polling.engine.erase("telegram:4799");
+  const { items } = await polling.engine.people({ limit: 1000 });
+  expect(items.map((person) => person.name).filter((each) => each.includes(":4799"))).toEqual(["telegram:47990@Shop1"]);
+});

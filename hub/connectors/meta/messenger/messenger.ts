@@ -3,6 +3,7 @@ import { invalidArgument } from "../../../../common/errors.ts";
 import { CLOSED } from "../../../history/model/schema.ts";
 import type { Checked, Connector, Exchange, Outgoing, Rejected, Retry, Sent } from "../../connector.ts";
 import { describeFile, type Fields, fieldsOf, isFields, merged, present } from "../../content.ts";
+import { diagnose } from "../diagnosis.ts";
 import { isInvalidToken, MESSENGER_ERRORS, problemOf } from "../errors.ts";
 import { textAt } from "../fields.ts";
 import {
@@ -105,6 +106,10 @@ function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (sett
     validate: (draft) => void messengerParts(draft, platform),
     send: (message, { settings }) => send(message, { platform, id: idOf(settings), settings }),
     receive: (hook) => readDelivery(hook, (entry) => readMessengerEntry(entry, platform)),
+    diagnose(account) {
+      const [id, permission] = [idOf(account.settings), platform === "Messenger" ? "pages_messaging" : undefined];
+      return diagnose(account, { id, subscriptionId: id, permission, errors: MESSENGER_ERRORS });
+    },
     *typing(address, _last, { settings }) {
       for (const action of ["mark_seen", "typing_on"])
         yield* post({ platform, id: idOf(settings), settings }, { recipient: { id: address }, sender_action: action });

@@ -1,6 +1,7 @@
 import { Type } from "typebox";
 import { CLOSED } from "../../../history/model/schema.ts";
 import type { Connector } from "../../connector.ts";
+import { diagnose } from "../diagnosis.ts";
 import { isInvalidToken, WHATSAPP_ERRORS } from "../errors.ts";
 import {
   graph,
@@ -49,6 +50,16 @@ export const whatsapp: Connector<Settings> = {
   },
 
   download: (channelId, { settings }) => locateMedia(channelId, settings),
+
+  diagnose(account) {
+    const { phoneNumberId: id, businessAccountId: subscriptionId } = account.settings;
+    return diagnose(account, {
+      id,
+      subscriptionId,
+      permission: "whatsapp_business_messaging",
+      errors: WHATSAPP_ERRORS,
+    });
+  },
 
   *check({ settings }) {
     const { businessAccountId, phoneNumberId } = settings;

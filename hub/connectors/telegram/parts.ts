@@ -1,0 +1,91 @@
+import type { MessageFile } from "../../history/model/schema.ts";
+import type { Draft } from "../connector.ts";
+import { characters, type Fields, fieldsOf, present, textOf } from "../content.ts";
+import { words } from "./updates.ts";
+import { CAPTION_LENGTH, isBlank, TEXT_LENGTH } from "./validate.ts";
+
+/** The method for a file depends on its type. */
+type Content = { readonly fields: Fields } & ({ readonly method: string } | { readonly file: MessageFile });
+
+/** One message on Telegram, with its share of `native`. */
+export type Part = Content & { readonly native: Fields };
+
+const oneOf = (names: string): RegExp => new RegExp(`^(${words(names).join("|")})$`);
+
+// These fields of `native` belong to certain parts. All others go to the last part, which has the text.
+const FOR_ALL = oneOf(`disable_notification protect_content allow_paid_broadcast \\w+_(connection|thread|topic)_id
+  ephemeral_message_parameters receiver_user_id callback_query_id`);
+const FOR_FIRST = oneOf("reply_parameters reply_to_message_id allow_sending_without_reply");
+const FOR_FILES = oneOf("has_spoiler supports_streaming disable_content_type_detection");
+const FOR_LAST_FILE = oneOf(`caption caption_entities show_caption_above_media duration width height performer title
+  thumbnail cover start_timestamp`);
+const FOR_LOCATION = oneOf(`latitude longitude horizontal_accuracy live_period heading proximity_alert_radius title
+  address (foursquare|google_place)_(id|type)`);
+
+/**
+ * Splits a message into its requests. The text comes last, so that the buttons are below it. If it fits, it is the
+ * caption of the last file.
+ *
+ * TDLib measures a text in code points, but some clients report limits in UTF-16 units, of which most emoji have two.
+ *
+ * @param countsUnits - whether Telegram has rejected the text as too long. The earlier parts stay the same.
+ */
+export function partsOf(message: Draft, countsUnits = false): Part[] {
+  const { files = [], location } = message;
+  const { text: given, ...native } = fieldsOf(message.native);
+  const text = textOf(given) ?? message.text ?? "";
+  const length = countsUnits ? text.length : characters(text);
+  const isCaption = files.length > 0 && location === undefined && length <= CAPTION_LENGTH;
+  const displayed = isBlank(text) ? undefined : text;
+  const parts = files.map((file, at): Content => ({
+    file,
+    fields: { caption: isCaption && at === files.length - 1 ? displayed : undefined },
+  }));
+  if (location !== undefined) {
+    const { latitude, longitude } = location;
+    const title = textOf(location.name?.trim()) ?? textOf(location.address?.trim());
+    const venue = title && { title, address: textOf(location.address?.trim()) ?? `${latitude}, ${longitude}` };
+    parts.push({ method: venue ? "sendVenue" : "sendLocation", fields: { latitude, longitude, ...fieldsOf(venue) } });
+  }
+  const isPlain = (native["parse_mode"] ?? native["entities"] ?? native["caption_entities"]) === undefined;
+  if (parts.length === 0 || (displayed && !isCaption))
+    for (const each of countsUnits && isPlain ? halvesOf(text) : [text])
+      parts.push({ method: "sendMessage", fields: { text: each } });
+  return withNative(parts, withEntities(native, isCaption));
+}
+
+/** Halves a text that is within the limit in code points but not in UTF-16 units, between two whole characters. */
+function halvesOf(text: string): string[] {
+  if (text.length <= TEXT_LENGTH) return [text];
+  const middle = Math.floor(text.length / 2);
+  const { index = 0 } = new Intl.Segmenter().segment(text).containing(middle) ?? {};
+  return index === 0 ? [text] : [text.slice(0, index), text.slice(index)];
+}
+
+/** The caller cannot know whether the text becomes a caption, so either name of its entities is right. */
+function withEntities(native: Fields, isCaption: boolean): Fields {
+  if (native["caption"] !== undefined) return native;
+  const { entities, caption_entities, ...rest } = native;
+  const own = isCaption
+    ? { caption_entities: caption_entities ?? entities }
+    : { entities: entities ?? caption_entities };
+  return { ...rest, ...present(own) };
+}
+
+function withNative(parts: readonly Content[], native: Fields): Part[] {
+  const files = parts.filter((part) => "file" in part);
+  const places = parts.filter(({ fields }) => "latitude" in fields);
+  const [lastFile, last] = [files.slice(-1), parts.slice(-1)];
+  const ownersOf = (name: string): readonly Content[] => {
+    if (FOR_ALL.test(name)) return parts;
+    if (FOR_FIRST.test(name)) return parts.slice(0, 1);
+    if (FOR_LOCATION.test(name) && places.length > 0) return places;
+    if (FOR_FILES.test(name) && files.length > 0) return files;
+    if (FOR_LAST_FILE.test(name) && files.length > 0) return lastFile;
+    return name === "parse_mode" && native["caption"] !== undefined ? [...lastFile, ...last] : last;
+  };
+  return parts.map((part) => ({
+    ...part,
+    native: Object.fromEntries(Object.entries(native).filter(([name]) => ownersOf(name).includes(part))),
+  }));
+}
