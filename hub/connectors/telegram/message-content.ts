@@ -1,5 +1,5 @@
 import type { IncomingFile, MessageReceived } from "../connector.ts";
-import { describeFile, type Fields, fieldsOf, idOf, listOf, numberOf, present, textOf } from "../content.ts";
+import { describeFile, type Fields, fieldsOf, idOf, isFields, listOf, numberOf, present, textOf } from "../content.ts";
 import { blocksIn, plainText } from "./rich.ts";
 
 // Reads what a person wrote or attached from a `Message` of the Bot API.
@@ -17,7 +17,9 @@ const FILE_TYPES = {
   sticker: "image/webp",
 };
 
-export function contentOf(message: Fields): Pick<MessageReceived, "text" | "files" | "location" | "album"> {
+type Content = Pick<MessageReceived, "text" | "files" | "location" | "contacts" | "album" | "forwarded">;
+
+export function contentOf(message: Fields): Content {
   const blocks = blocksIn(message["rich_message"]);
   const files = [message, ...listOf(fieldsOf(message["paid_media"])["paid_media"]).map(fieldsOf), ...blocks];
   const found = files.flatMap(filesOf);
@@ -25,8 +27,15 @@ export function contentOf(message: Fields): Pick<MessageReceived, "text" | "file
     text: textOf(message["text"]) ?? textOf(message["caption"]) ?? textOf(wordsOf(message)),
     files: found.length > 0 ? found : undefined,
     location: [message, ...blocks].map(locationOf).find((location) => location !== undefined),
+    contacts: contactsOf(fieldsOf(message["contact"])),
     album: idOf(message["media_group_id"]),
+    forwarded: isFields(message["forward_origin"]) || undefined,
   };
+}
+
+function contactsOf(contact: Fields): Content["contacts"] {
+  const phone = textOf(contact["phone_number"]);
+  return phone === undefined ? undefined : [{ ...present({ name: nameOf(contact) }), phones: [phone] }];
 }
 
 /** Returns the words of a message that has no `text`: a rich message, a poll or a checklist. */
@@ -65,7 +74,7 @@ function fileOf(value: unknown, usualType: string | undefined): IncomingFile | u
   return present({ channelId, name, type, bytes: numberOf(file["file_size"]) });
 }
 
-/** Returns the display name of a user or a chat. */
+/** Returns the display name of a user, a contact or a chat. */
 export const nameOf = (author: Fields): string | undefined =>
   textOf(["title", "first_name", "last_name"].flatMap((name) => textOf(author[name]) ?? []).join(" "));
 

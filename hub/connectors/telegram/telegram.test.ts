@@ -429,6 +429,11 @@ describe("receiving", () => {
       { text: "Oi", from: { id: 4711, username: "ann", language_code: "pt-br" } },
       { senderUsername: "ann", senderLanguage: "pt-br", native: undefined },
     ],
+    [
+      { contact: { phone_number: "+15555550103", first_name: "Bob", last_name: "Lee" } },
+      { contacts: [{ name: "Bob Lee", phones: ["+15555550103"] }], forwarded: undefined },
+    ],
+    [{ text: "Sale", forward_origin: { type: "hidden_user" } }, { forwarded: true }],
     [{ community_chat_added: {} }, { kind: "notice" }],
     [{ community_chat_removed: {} }, { kind: "notice" }],
     [{ community_chat_joined: {} }, { kind: "notice" }],
