@@ -7,8 +7,7 @@ import { lenientOptions } from "../../client/store/lenient.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 import { responseOf } from "../../service/rejections.ts";
 
-/** Changes the membership, the machine version and alarms, like the admin API. `promote`, `remove` and
- * `transfer` take the ID or the name of a member. */
+/** Changes the membership, the machine version and alarms. A member is given by its ID or its name. */
 export interface Administration extends Pick<
   NodeApi,
   "addLearner" | "promote" | "remove" | "transfer" | "grant" | "raiseVersion"
@@ -20,6 +19,8 @@ export interface Administration extends Pick<
   disarm(memberId?: string): Promise<void>;
 }
 
+const HEX_ID = /^[\da-f]{1,16}$/i;
+
 const requestOptions = (options: RequestOptions): BackendOptions =>
   checkedOptions(lenientOptions("admin", options, REQUEST_OPTIONS));
 
@@ -30,7 +31,7 @@ export function administration(node: NodeApi): Administration {
     const { members } = node.info();
     const found = members.find(({ id }) => id === given) ?? members.find(({ name }) => name !== "" && name === given);
     // The leader may know an ID that this member has not heard of yet.
-    if (found !== undefined || /^[\da-f]{1,16}$/i.test(given)) return found?.id ?? given;
+    if (found !== undefined || HEX_ID.test(given)) return found?.id ?? given;
     throw new ConcordError(
       "CONCORD_MEMBER_NOT_FOUND",
       `No member has the ID or name ${quotedText(given)}. store.status() lists the members`,
@@ -53,14 +54,15 @@ export function administration(node: NodeApi): Administration {
         type: "alarm",
         action: "clear",
         alarm: "noSpace",
-        member: textOf("memberId", memberId),
+        member: memberId === "" ? memberId : idOf("memberId", memberId),
       } as const;
       responseOf(await node.propose(command, { actor: MEMBER }), "ok");
     },
     grant: async (request) => {
       const { clusterId, clusterUid, size } = objectOf("The grant", request);
+      if (!HEX_ID.test(textOf("clusterId", clusterId))) throw unexpected("clusterId", clusterId, "16 hex digits");
       return node.grant({
-        clusterId: textOf("clusterId", clusterId),
+        clusterId,
         clusterUid: textOf("clusterUid", clusterUid),
         size: checkedInteger("size", size, 1),
       });

@@ -255,8 +255,9 @@ test("a key with a TTL expires as a delete unless it is touched", async () => {
 
 test("a follower administers members by their names, and rejects unknown ones", async () => {
   const [, follower, other] = await startCluster();
-  for (const call of ["promote", "remove", "transfer"] as const)
+  for (const call of ["promote", "remove", "transfer", "disarm"] as const)
     await expect(follower.admin[call]("n4")).rejects.toMatchObject({ code: "CONCORD_MEMBER_NOT_FOUND" });
+  await expect(follower.admin.grant({ clusterId: "shop", clusterUid: "", size: 1 })).rejects.toThrow("16 hex digits");
   const { memberName, memberId } = other.status();
   const members = await follower.admin.remove(memberName);
   expect(members).toHaveLength(2);
