@@ -14,7 +14,7 @@ import { RUNS_SLOW } from "../../support/depth.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../../support/kafka.ts";
-import { limitVersions } from "../../support/kafka-relay.ts";
+import { limitVersions } from "./kafka-relay.ts";
 
 const HAS_KAFKA = hasKafka();
 const [P0, P1, P10] = ["history-0", "history-1", "history-10"];
