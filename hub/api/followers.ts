@@ -172,9 +172,9 @@ class Follower {
     if (this.#admission.person === undefined) await stepTurn(this.#usage.caller);
     if (next.done === true || !this.#mayGoOn()) return false;
     const json = JSON.stringify(next.value);
-    if (this.#admission.person !== undefined) dropContent(next.value);
     // Only the stream of one person can be resumed.
     const id = this.#admission.person === undefined ? "" : `id: ${next.value.data.changed}\n`;
+    if (this.#admission.person !== undefined) dropData(next.value);
     if (this.#webSocket === undefined) this.socket.write(`${id}data: ${json}\n\n`);
     else this.#webSocket.send(json);
     this.#observation.rows += 1;
@@ -189,9 +189,9 @@ class Follower {
   }
 }
 
-/** Frees the parsed content of an event that was sent, which its paused generator would keep until the next one. */
-export function dropContent({ data }: HistoryEvent): void {
-  if ("content" in data) Reflect.deleteProperty(data, "content");
+/** Frees the message of an event that was sent, which its paused generator would keep until the next one. */
+export function dropData(event: HistoryEvent): void {
+  Reflect.set(event, "data", undefined);
 }
 
 /** Returns the error that ends a stream once its token has expired. */

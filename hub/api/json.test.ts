@@ -56,6 +56,34 @@ test("accepts no text that is not JSON", () => {
   );
 });
 
+test("reads a large body like JSON.parse, in steps, wherever it is divided", () => {
+  const pieces = fc.constantFrom(..."{}[]:, .1e".split(""), '"a"', '"__proto__":', '"7":', "null");
+  const json = fc.jsonValue().map((value) => JSON.stringify(value));
+  const texts = fc.oneof(
+    json,
+    fc
+      .tuple(json, fc.nat(), pieces)
+      .map(([text, at, piece]) => text.slice(0, at % text.length) + piece + text.slice(at % text.length)),
+  );
+  fc.assert(
+    fc.property(texts, fc.nat(20), (inner, early) => {
+      // The first cut comes after 16,384 tokens.
+      const text = `{"__proto__":[${"0,".repeat(16_380 - early)}${inner}],"b":1}`;
+      const outcome = (parse: (text: string) => unknown) => {
+        try {
+          return JSON.stringify(parse(text));
+        } catch {
+          return "rejected";
+        }
+      };
+      if (outcome(() => read(inner)) !== "rejected" || outcome(JSON.parse) === "rejected")
+        expect(outcome(read) === outcome(JSON.parse)).toBe(true);
+    }),
+  );
+  const large = `[${"{},".repeat(100_000)}`;
+  expect(() => read(`${large}1 2]`)).toThrow(`at position ${large.length + 2}.`);
+});
+
 test("limits the fields of an object and the nesting of a message, in a batch too", () => {
   const fields = (count: number) => `{${Array.from({ length: count }, (_, at) => `"k${at}":0`).join()}}`;
   expect(Object.keys(read(fields(65_536)) as object)).toHaveLength(65_536);

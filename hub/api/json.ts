@@ -3,6 +3,7 @@ import { invalidArgument } from "../../common/errors.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import type { Steps } from "../history/model/turns.ts";
 import { checkFields, checkParts, isBatch, STEP_TOKENS, tooDeep } from "./shares/decoding.ts";
+import { type Cut, parse, parseInPieces } from "./shares/json-pieces.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 /** A double has at most this many significant decimal digits. */
@@ -11,6 +12,8 @@ const DOUBLE_DIGITS = 17;
 const EXACT_LENGTH = 15;
 /** The messages of a batch are inside an object and a list. */
 const BATCH_LEVELS = 2;
+/** Parsing this many tokens takes a few milliseconds. */
+const PIECE_TOKENS = 8 * STEP_TOKENS;
 const NUMBER = /-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const TOKEN = /["{}[\]\d-]/g;
 const STRUCTURE = /["{}[\]]/g;
@@ -27,55 +30,59 @@ export function decodeUtf8(bytes: Uint8Array, what: string): string {
 /** Parses a request body. Unlike `JSON.parse`, it rejects a repeated field and a number that would be rounded. */
 export function* readJson(body: Uint8Array): Steps<unknown> {
   const text = decodeUtf8(body, "The body");
-  const levels = yield* scan(text);
-  const value = parse(text);
+  const { levels, cuts } = yield* scan(text);
+  const value = yield* parseInPieces(text, cuts);
   if (levels > LIMITS.jsonDepth && !isBatch(value)) throw tooDeep();
   return value;
 }
 
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    const cause = (error as Error).message.replace(/, (\.\.\.)?".*| in JSON/s, "");
-    throw invalidArgument(`The body is not valid JSON: ${printable(cause)}. Correct its syntax`);
-  }
-}
-
-/** Checks all but the syntax without building values, and returns how deeply they are nested. */
-function* scan(text: string): Steps<number> {
+/** Checks all but the syntax without building values, and finds their depth and where the text can be divided. */
+function* scan(text: string): Steps<{ readonly levels: number; readonly cuts: readonly Cut[] }> {
   /** The names in each object that is open. A list has none. */
   const open: (Set<string> | undefined)[] = [];
+  const path: (string | undefined)[] = [];
+  const cuts: Cut[] = [];
   const hasEscapes = text.includes("\\");
-  let [levels, parts] = [0, 0];
+  let [levels, parts, cutTokens] = [0, 0, PIECE_TOKENS];
   for (let [at, tokens] = [0, 1]; ; tokens++) {
     if (tokens % STEP_TOKENS === 0) yield;
     TOKEN.lastIndex = at;
-    if (!TOKEN.test(text)) return levels;
+    if (!TOKEN.test(text)) return { levels, cuts };
     const from = (at = TOKEN.lastIndex) - 1;
     const first = text[from];
     if (first === "}" || first === "]") open.pop();
     else if (first === "{" || first === "[") {
       levels = Math.max(levels, open.push(undefined));
       if (levels > LIMITS.jsonDepth + BATCH_LEVELS) throw tooDeep();
+      path[open.length - 1] = first === "{" ? "" : undefined;
       checkParts(++parts);
+      continue;
     } else if (first === '"') {
       COLON.lastIndex = at = stringEnd(text, at);
       const isName = COLON.test(text) && open.length > 0;
       const string = isName || hasEscapes ? stringAt(text, from, at, isName) : "";
-      if (!isName) continue;
-      const names = (open[open.length - 1] ??= new Set());
-      if (names.has(string)) throw invalidArgument(`The body has the field "${printable(string)}" twice. Send it once`);
-      checkFields(names.add(string).size);
-      checkParts(++parts);
+      if (isName) {
+        addName((open[open.length - 1] ??= new Set()), string);
+        if (path[open.length - 1] !== undefined) path[open.length - 1] = string;
+        checkParts(++parts);
+        continue;
+      }
     } else {
       NUMBER.lastIndex = from;
       if (!NUMBER.test(text)) continue;
       const number = text.slice(from, (at = NUMBER.lastIndex));
-      if (number.length <= EXACT_LENGTH && !/e/i.test(number)) continue;
-      checkExact(number);
+      if (number.length > EXACT_LENGTH || /e/i.test(number)) checkExact(number);
     }
+    // A value has just ended.
+    if (tokens < cutTokens || open.length === 0) continue;
+    cuts.push({ at, path: path.slice(0, open.length) });
+    cutTokens = tokens + PIECE_TOKENS;
   }
+}
+
+function addName(names: Set<string>, name: string): void {
+  if (names.has(name)) throw invalidArgument(`The body has the field "${printable(name)}" twice. Send it once`);
+  checkFields(names.add(name).size);
 }
 
 /** Returns the position after the closing quote, or the end of the text. */

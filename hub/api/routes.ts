@@ -22,7 +22,7 @@ const P = "/v1/people/{person}";
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
 const FOUND_HEADER = { "Concord-Found": "`false` if there is no such person, or if the address fits several." };
 /** The OpenAPI document is built when it is first requested. */
-let description: object | undefined;
+let description: Buffer | undefined;
 
 /** Every operation of the HTTP API. The router and the OpenAPI document are both derived from this table. */
 export const ROUTES: readonly Route[] = [
@@ -347,7 +347,9 @@ export const ROUTES: readonly Route[] = [
     },
   }),
   ...PROBE_ROUTES,
-  publicRoute("openapi", "/openapi.json", "Returns this description", () => (description ??= openApiDocument(ROUTES))),
+  publicRoute("openapi", "/openapi.json", "Returns this description", ({ exchange }) =>
+    exchange.send((description ??= Buffer.from(JSON.stringify(openApiDocument(ROUTES)))), JSON_TYPE),
+  ),
 ];
 
 function reportFound(exchange: CommonExchange, { others = [] }: Admission, found: boolean): void {

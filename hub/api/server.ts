@@ -33,6 +33,10 @@ export const HEADERS_MS = 60_000;
 const CLIENT_LEFT = 499;
 /** With this much for each, a connection pauses at 64 pipelined requests. */
 const PIPELINED_BYTES = 1024;
+/** One read holds fewer requests than this, so only several deep pipelines together can reach it. */
+const EXCESS_REQUESTS_MAX = 2200;
+/** The requests that were parsed on paused connections in this iteration of the event loop. */
+let excessRequests = 0;
 
 /** Responses contain what users wrote, so a browser must neither store nor run them. */
 const COMMON_HEADERS = new Map([
@@ -55,6 +59,8 @@ function messageClassesOf(app: Express, hasPeers: boolean): ServerOptions {
      * for each stream of Server-Sent Events too. Any other request is an ordinary one, even if it offers to upgrade.
      */
     get upgrade(): boolean {
+      // This is also the only way to stop the parser, which would go on with the pipelined requests that it has read.
+      if (this.socket.destroyed) return true;
       return this.method === "GET" && (STREAM_URL.test(this.url ?? "") || (hasPeers && isPeerRequest(this)));
     }
 
@@ -103,12 +109,14 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   };
   server.on("request", serve).on("checkContinue", serve);
   server.on("clientError", ({ code }: NodeJS.ErrnoException, socket: Socket) => {
-    if (!socket.writable || hasResponse(socket) || code?.startsWith("HPE_") !== true) socket.destroy();
+    // A client that has left in the middle of a request needs no response, and thousands can leave at once.
+    const isInvalid = code?.startsWith("HPE_") === true && code !== "HPE_INVALID_EOF_STATE";
+    if (!socket.writable || hasResponse(socket) || !isInvalid) socket.destroy();
     else socket.end(rejectionText(unreadable(code)), () => socket.destroy());
   });
   server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
     // A stream cannot begin while the response to a pipelined request is using the connection.
-    if (hasResponse(socket.on("error", ignore))) return void socket.destroy();
+    if (hasResponse(socket.on("error", ignore)) || socket.destroyed) return void socket.destroy();
     if (peers !== undefined && isPeerRequest(request)) {
       connections.assign(socket, "hubs");
       peers.accept(socket);
@@ -149,6 +157,12 @@ const hasResponse = (socket: Socket): boolean => "_httpMessage" in socket && soc
  * output, or a client could start any number of them.
  */
 function slowPipeline(response: ServerResponse): void {
+  const { socket } = response.req;
+  // What has been read is parsed even after the pause. A client must repeat the requests of a closed pipeline.
+  if (socket.isPaused()) {
+    if (excessRequests === 0) setImmediate(() => (excessRequests = 0));
+    if (++excessRequests > EXCESS_REQUESTS_MAX) socket.destroy();
+  }
   const pending = response as ServerResponse & { _onPendingData(bytes: number): void };
   pending._onPendingData(PIPELINED_BYTES);
   response.once("socket", () => pending._onPendingData(-PIPELINED_BYTES));

@@ -189,8 +189,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "the journal is not encrypted",
     file: "hub/history/partition/person.ts",
-    find: 'encrypt(cipher, "journal", JSON.stringify(record))',
-    replace: "Buffer.from(JSON.stringify(record))",
+    find: 'encrypt(cipher, "journal", json)',
+    replace: "Buffer.from(json)",
     foundBy: rule("in the store, the journal, the files"),
   },
   {

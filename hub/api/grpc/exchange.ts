@@ -7,7 +7,7 @@ import type { FileInfo } from "../../history/model/schema.ts";
 import { inTurns } from "../../history/model/turns.ts";
 import type { Admission } from "../access/access.ts";
 import { checkHeaders, demandOf, handle, rowsOf } from "../dispatch.ts";
-import { dropContent, expiryOf, TICKS } from "../followers.ts";
+import { dropData, expiryOf, TICKS } from "../followers.ts";
 import { splitRows } from "../json.ts";
 import type { Observation } from "../observability/events.ts";
 import type { Overload } from "../overload.ts";
@@ -69,7 +69,7 @@ class GrpcExchange implements CommonExchange {
   readonly #stream: Stream;
   readonly #context: GrpcContext;
   #first: Json = {};
-  /** What the handler has sent, which only SQL does. */
+  /** The result of a SQL query, whose handler sends it instead of returning it. */
   #result: { readonly json: string } | { readonly arrow: unknown } | undefined;
 
   constructor(stream: Stream, observation: Observation, context: GrpcContext) {
@@ -183,7 +183,7 @@ class GrpcExchange implements CommonExchange {
     for (let next = await events.next(); next.done !== true; next = await events.next()) {
       checkExpiry();
       const event = next.value;
-      await this.#write(event, admission.person === undefined ? undefined : () => dropContent(event));
+      await this.#write(event, admission.person === undefined ? undefined : () => dropData(event));
       this.observation.rows += 1;
     }
     // Cancelling is how a client ends a subscription, so it is not a failure.

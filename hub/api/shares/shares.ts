@@ -1,12 +1,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError } from "../../../common/errors.ts";
+import { Lanes } from "../../history/model/lanes.ts";
 import { LIMITS } from "../../history/model/limits.ts";
 import { fitted, MEMORY_BYTES } from "../../history/model/memory.ts";
 import { ANONYMOUS, type Hold, Pool } from "../../history/model/pool.ts";
 import { callerTurn, stepTurn } from "../../history/model/turns.ts";
 import { overloaded } from "../overload.ts";
+import { isPerson } from "./caller-key.ts";
 import { CONNECTION_BYTES, Connections } from "./connections.ts";
-import { Lanes } from "./lanes.ts";
 import { Space } from "./space.ts";
 
 // What each caller may use of the hub's memory and slots, over HTTP and gRPC together: see adr/0020.
@@ -25,6 +26,8 @@ const UNREAD_CHECK_MS = 50;
 export const MEMORY_DIVISORS = { running: 128, transfers: 8 } as const;
 /** What a page counts for before its size is known. */
 export const PAGE_BYTES = 512 * KIB;
+/** Any request can load a file or parse a large message, so a person's further requests wait for these. */
+export const PERSON_REQUESTS = 4;
 const PAGES = ["list", "conversations", "people", "listFailedMessages"];
 /** The memory that is set aside for the buffers of each long operation. */
 export const TRANSFER_BYTES: Readonly<Record<string, number>> = {
@@ -105,7 +108,12 @@ export class Usage {
     const { running, unread } = this.shares;
     const isBehind = (): boolean => unread.heldBy(this.caller) >= unread.capacity;
     const pageBytes = PAGES.includes(operation) ? (hasWholeTurns ? 4 : 1) * PAGE_BYTES : 0;
-    const bytes = Math.max(pageBytes, this.bodyBytes > SMALL_BYTES || isBehind() ? this.bodyBytes + SMALL_BYTES : 0);
+    const leastBytes = isPerson(this.caller) ? running.capacity / PERSON_REQUESTS : 0;
+    const bytes = Math.max(
+      leastBytes,
+      operation === "get" ? LIMITS.messageBytes : pageBytes,
+      this.bodyBytes > SMALL_BYTES || isBehind() ? this.bodyBytes + SMALL_BYTES : 0,
+    );
     if (bytes > 0) {
       const deadlineMs = performance.now() + UNREAD_WAIT_MS;
       await running.enter(this.caller, (this.#runningBytes = bytes));

@@ -3,6 +3,7 @@ import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, type FileFilter, summaryOf } from "../partition/reads.ts";
 import { messageOf, type Row } from "../model/row.ts";
+import { personTurn } from "../model/turns.ts";
 import { commitDeletion } from "../partition/writes.ts";
 
 // Removes many messages at once: a conversation, or everything that has expired.
@@ -22,7 +23,10 @@ export async function deleteMatching(
     first = await person.writing.run(async () => {
       if (person.key !== key) return Infinity;
       const { rows, last } = await blockAt(person, first, skips);
-      for (const row of rows.filter((each) => each.position >= first && each.position <= upTo && matches(each))) {
+      for (const row of rows.filter(({ position }) => position >= first && position <= upTo)) {
+        // Matching and deleting parse the message, and a block can have megabytes of them.
+        await personTurn(person.pseudonym);
+        if (!matches(row)) continue;
         commitDeletion(person, row);
         deleted += 1;
       }

@@ -5,6 +5,7 @@ import type { JournalEntry } from "../../journal/journal.ts";
 import { recordsOf } from "../../journal/writer.ts";
 import { decrypt } from "../keys/cipher.ts";
 import type { PersonKey } from "../keys/keys.ts";
+import { personTurn } from "../model/turns.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import { partsOf } from "../partition/partition.ts";
@@ -15,6 +16,8 @@ import type { Change, JournalRecord } from "../partition/tail.ts";
 const RETRY_MS = 1000;
 /** A feed that falls further behind than this reads the entries back from the journal. */
 const RECENT_BYTES = 256 * 1024;
+/** Other work may run before a record of this size is parsed. */
+const TURN_BYTES = 16 * 1024;
 
 /** A durable change to a message. */
 export interface FeedItem {
@@ -166,6 +169,7 @@ export class Feed {
         // One damaged key must not stop the events of everyone else in the partition.
         if (!isDamaged(error)) throw error;
       });
+      if (encrypted.length > TURN_BYTES) await personTurn(pseudonym);
       const change = key?.id === personId ? changeIn(key, encrypted) : undefined;
       if (change !== undefined) items.push({ pseudonym, personId, change, encrypted });
     }

@@ -1,6 +1,6 @@
 import type { Delta } from "../model/messages.ts";
 import type { Person } from "../partition/person.ts";
-import { blocksIn, rowAt } from "../partition/reads.ts";
+import { blockAt, rowAt } from "../partition/reads.ts";
 import { isLive, messageOf, type Row } from "../model/row.ts";
 import type { HistoryEvent } from "../model/schema.ts";
 import { personTurn } from "../model/turns.ts";
@@ -109,38 +109,70 @@ export class Follower {
    * changes before it is added. So once a block is read, all changes up to its last position are known.
    */
   async *#catchUp(): AsyncGenerator<HistoryEvent> {
-    const person = this.#person;
     const [after, upTo] = [this.#delivered, this.#behindUntil];
     const unseen = (this.#unseen ??= new Set());
-    let later: Pick<Row, "position" | "changed">[] = [];
+    let later: Place[] = [];
     let firstLater = Infinity;
-    for await (const block of blocksIn(person, { first: 1, last: upTo }, (file) => file.changed <= after)) {
-      if (this.#isInterrupted()) return;
-      for (const { position, changed } of block.rows) {
-        if (changed > upTo) unseen.add(position);
-        if (changed <= after || changed > upTo) continue;
-        later.push({ position, changed });
-        firstLater = Math.min(firstLater, changed);
+    for (let first = 1; first <= upTo;) {
+      const block = await this.#step(() => placesFrom(this.#person, first, upTo, after));
+      if (block === undefined) return;
+      first = block.last + 1;
+      for (const place of block.places) {
+        if (place.changed > upTo) unseen.add(place.position);
+        else {
+          later.push(place);
+          firstLater = Math.min(firstLater, place.changed);
+        }
       }
       if (firstLater > block.last) continue;
       const due = later.filter(({ changed }) => changed <= block.last).sort((a, b) => a.changed - b.changed);
       later = later.filter(({ changed }) => changed > block.last);
-      firstLater = later.reduce((first, { changed }) => Math.min(first, changed), Infinity);
-      const inBlock = new Map(block.rows.map((row) => [row.position, row]));
-      await person.settled();
-      for (const { position, changed } of due) {
-        await personTurn(person.pseudonym);
-        const row = inBlock.get(position) ?? (await rowAt(person, position));
+      firstLater = later.reduce((least, { changed }) => Math.min(least, changed), Infinity);
+      await this.#person.settled();
+      for (const place of due) {
+        const event = await this.#step(() => eventAt(this.#person, place));
         if (this.#isInterrupted()) return;
-        if (row?.changed !== changed) unseen.add(position);
+        if (event === undefined) unseen.add(place.position);
         else {
-          unseen.delete(position);
-          yield fullEvent(row);
+          unseen.delete(place.position);
+          yield event;
         }
       }
     }
     if (!this.#isInterrupted()) this.#delivered = upTo;
   }
+
+  /**
+   * Runs one read of a catch-up, unless it has been interrupted. A person's followers read one at a time and keep no
+   * rows in between, so that many of them need no more memory than one.
+   */
+  #step<Result>(read: () => Promise<Result>): Promise<Result | undefined> {
+    return this.#person.catchingUp.run(async () => {
+      if (!this.#isInterrupted()) await personTurn(this.#person.pseudonym);
+      return this.#isInterrupted() ? undefined : read();
+    });
+  }
+}
+
+type Place = Pick<Row, "position" | "changed">;
+
+/** Finds the messages from a position to the end of its block that have changed after a number. */
+async function placesFrom(
+  person: Person,
+  first: number,
+  upTo: number,
+  after: number,
+): Promise<{ readonly last: number; readonly places: Place[] }> {
+  const block = await blockAt(person, first, (file) => file.changed <= after);
+  const last = Math.min(block.last, upTo);
+  const rows = block.rows.filter(({ position, changed }) => position >= first && position <= last && changed > after);
+  return { last, places: rows.map(({ position, changed }) => ({ position, changed })) };
+}
+
+/** Returns undefined if the message has changed again. */
+async function eventAt(person: Person, { position, changed }: Place): Promise<HistoryEvent | undefined> {
+  const row = await rowAt(person, position);
+  return row?.changed === changed ? fullEvent(row) : undefined;
 }
 
 export function erasedEvent(person: string): HistoryEvent {

@@ -76,7 +76,8 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   if (metadata === null) delete message.metadata;
   else if (metadata !== undefined) message.metadata = metadata;
   for (const file of attach) message.files = withFile(message, file);
-  const differs = (field: keyof Message): boolean => JSON.stringify(message[field]) !== JSON.stringify(old[field]);
+  const differs = (field: keyof Message): boolean =>
+    message[field] !== old[field] && JSON.stringify(message[field]) !== JSON.stringify(old[field]);
   const isRewritten = (text !== undefined && differs("text")) || ("content" in patch && differs("content"));
   const isOnlyDelta = !isRewritten && !differs("metadata") && !differs("status") && !differs("files");
   if (isOnlyDelta && delta === undefined) return undefined;

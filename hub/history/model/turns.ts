@@ -1,11 +1,16 @@
-import { setImmediate, setTimeout } from "node:timers";
+import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 
 // Divides the time of the event loop. Work runs at once while the current iteration is short, and otherwise waits in
 // its lane. Lanes are served in rotation, so a long queue in one delays the others by a single step.
+//
+// A request needs many iterations, and could meet a long step in each. So a lane that has taken a long step is "heavy"
+// for a while: it is served after the others, and all heavy lanes rest after each long step.
 
 const SLICE_MS = 5;
-/** The longest pause after a step that overran its slice. It lets the requests that arrived meanwhile finish. */
-const REST_MS_MAX = 25;
+const LONG_STEP_MS = 2 * SLICE_MS;
+/** The longest rest. It lets the requests that arrived during a long step finish. */
+const REST_MS_MAX = 40;
+const HEAVY_MS = 5000;
 
 /** Work that yields wherever it may be interrupted. */
 export type Steps<Result> = Generator<undefined, Result>;
@@ -14,20 +19,49 @@ export type Steps<Result> = Generator<undefined, Result>;
 type Lanes = Map<string, Set<() => void>>;
 
 /** One caller can start work for many people, so all people together get only every second turn. */
-const CALLERS: Lanes = new Map();
-const PEOPLE: Lanes = new Map();
+class Rotation {
+  readonly callers: Lanes = new Map();
+  readonly people: Lanes = new Map();
+  #isPeopleNext = false;
+
+  get isEmpty(): boolean {
+    return this.callers.size + this.people.size === 0;
+  }
+
+  resumeNext(): void {
+    this.#isPeopleNext = this.callers.size === 0 || (this.people.size > 0 && !this.#isPeopleNext);
+    const lanes = this.#isPeopleNext ? this.people : this.callers;
+    for (const [lane, waiting] of lanes)
+      for (const resume of waiting) {
+        waiting.delete(resume);
+        lanes.delete(lane);
+        if (waiting.size > 0) lanes.set(lane, waiting);
+        beginStep(lane);
+        resume();
+        return;
+      }
+  }
+}
+
+const LIGHT = new Rotation();
+const HEAVY = new Rotation();
+/** When each heavy lane took its last long step, oldest first. */
+const LONG_STEPS = new Map<string, number>();
 let sliceStartMs: number | undefined;
+let stepLane: string | undefined;
+let stepStartMs = 0;
+let isStepTimed = false;
+let rest: NodeJS.Timeout | undefined;
 let isServing = false;
-let isPeopleNext = false;
 
 /** Returns a promise if a caller's work must let other work run first. */
-export const callerTurn = (caller: string): Promise<void> | undefined => turn(CALLERS, caller);
+export const callerTurn = (caller: string): Promise<void> | undefined => turn("callers", caller);
 
 /** Like `callerTurn`, for work that has begun. It does not wait behind the caller's new requests. */
-export const stepTurn = (caller: string): Promise<void> | undefined => turn(CALLERS, `${caller}\n`);
+export const stepTurn = (caller: string): Promise<void> | undefined => turn("callers", `${caller}\n`);
 
 /** Returns a promise if the work on a person's history must let other work run first. */
-export const personTurn = (person: string): Promise<void> | undefined => turn(PEOPLE, person);
+export const personTurn = (person: string): Promise<void> | undefined => turn("people", person);
 
 export async function inTurns<Result>(caller: string, steps: Steps<Result>): Promise<Result> {
   for (;;) {
@@ -37,13 +71,20 @@ export async function inTurns<Result>(caller: string, steps: Steps<Result>): Pro
   }
 }
 
-function turn(lanes: Lanes, lane: string): Promise<void> | undefined {
-  const waiting = lanes.get(lane);
-  if (waiting === undefined && hasTime()) return undefined;
-  if (!isServing) setImmediate(() => void serve());
-  isServing = true;
-  return new Promise((resolve) => lanes.set(lane, (waiting ?? new Set<() => void>()).add(resolve)));
+function turn(kind: "callers" | "people", lane: string): Promise<void> | undefined {
+  const nowMs = performance.now();
+  endStep(nowMs);
+  // A lane stays in its queue until that is empty, so that its work keeps its order.
+  const waiting = LIGHT[kind].get(lane) ?? HEAVY[kind].get(lane);
+  if (waiting !== undefined) return new Promise((resolve) => waiting.add(resolve));
+  const isHeavy = isHeavyAt(lane, nowMs);
+  if (!(isHeavy && rest !== undefined) && hasTime()) return void beginStep(lane);
+  const waited = new Promise<void>((resolve) => (isHeavy ? HEAVY : LIGHT)[kind].set(lane, new Set([resolve])));
+  serveSoon();
+  return waited;
 }
+
+const isHeavyAt = (lane: string, nowMs: number): boolean => nowMs - (LONG_STEPS.get(lane) ?? -Infinity) < HEAVY_MS;
 
 function hasTime(): boolean {
   if (sliceStartMs !== undefined) return performance.now() - sliceStartMs < SLICE_MS;
@@ -52,27 +93,58 @@ function hasTime(): boolean {
   return true;
 }
 
-async function serve(): Promise<void> {
-  const startMs = (sliceStartMs = performance.now());
-  // A tick comes after all promise callbacks, so the time of each step is known before the next one starts.
-  while (hasTime() && resumeNext()) await new Promise((resolve) => queueMicrotask(() => process.nextTick(resolve)));
-  sliceStartMs = undefined;
-  const overrunMs = performance.now() - startMs - 2 * SLICE_MS;
-  if (CALLERS.size + PEOPLE.size === 0) isServing = false;
-  else if (overrunMs > 0) setTimeout(() => void serve(), Math.min(REST_MS_MAX, overrunMs / 2));
-  else setImmediate(() => void serve());
+/** A tick comes after all promise callbacks, and so after everything that a step does without waiting for I/O. */
+const afterStep = (callback: () => void): void => queueMicrotask(() => process.nextTick(callback));
+
+function beginStep(lane: string): void {
+  [stepLane, stepStartMs] = [lane, performance.now()];
+  if (isStepTimed) return;
+  isStepTimed = true;
+  afterStep(() => {
+    isStepTimed = false;
+    endStep(performance.now());
+  });
 }
 
-function resumeNext(): boolean {
-  isPeopleNext = CALLERS.size === 0 || (PEOPLE.size > 0 && !isPeopleNext);
-  const lanes = isPeopleNext ? PEOPLE : CALLERS;
-  for (const [lane, waiting] of lanes)
-    for (const resume of waiting) {
-      waiting.delete(resume);
-      lanes.delete(lane);
-      if (waiting.size > 0) lanes.set(lane, waiting);
-      resume();
-      return true;
+function endStep(nowMs: number): void {
+  const lane = stepLane;
+  stepLane = undefined;
+  if (lane === undefined || nowMs - stepStartMs < LONG_STEP_MS) return;
+  LONG_STEPS.delete(lane);
+  LONG_STEPS.set(lane, nowMs);
+  for (const each of LONG_STEPS.keys()) if (!isHeavyAt(each, nowMs)) LONG_STEPS.delete(each);
+  for (const kind of ["callers", "people"] as const) {
+    const waiting = LIGHT[kind].get(lane);
+    if (waiting !== undefined && LIGHT[kind].delete(lane)) HEAVY[kind].set(lane, waiting);
+  }
+  clearTimeout(rest);
+  rest = setTimeout(
+    () => {
+      rest = undefined;
+      serveSoon();
+    },
+    Math.min(REST_MS_MAX, (nowMs - stepStartMs - SLICE_MS) / 2),
+  );
+}
+
+const isHeavyReady = (): boolean => rest === undefined && !HEAVY.isEmpty;
+
+function serveSoon(): void {
+  if (isServing || (LIGHT.isEmpty && !isHeavyReady())) return;
+  isServing = true;
+  setImmediate(() => void serve());
+}
+
+/** Gives a slice to the light lanes, and then one to the heavy lanes, which could otherwise starve. */
+async function serve(): Promise<void> {
+  for (const rotation of [LIGHT, HEAVY]) {
+    sliceStartMs = performance.now();
+    while (hasTime() && (rotation === HEAVY ? isHeavyReady() : !LIGHT.isEmpty)) {
+      rotation.resumeNext();
+      await new Promise<void>(afterStep);
     }
-  return false;
+  }
+  sliceStartMs = undefined;
+  isServing = false;
+  serveSoon();
 }

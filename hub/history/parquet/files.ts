@@ -3,7 +3,8 @@ import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, isMissing } from "../../../common/objects/location.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { PersonKey } from "../keys/keys.ts";
-import { fitted } from "../model/memory.ts";
+import { Lanes } from "../model/lanes.ts";
+import { fitted, MEMORY_BYTES } from "../model/memory.ts";
 import { footerBytes, ParquetFile, readSummary } from "./format.ts";
 import { messagesFolder, type StoredFile } from "./layout.ts";
 import { Summary } from "./summary.ts";
@@ -12,6 +13,8 @@ import { Watchdog } from "./watchdog.ts";
 const CACHE_BYTES = 64 * 1024 * 1024;
 /** The largest file must fit, or every block of it would be read again. */
 const CACHE_BYTES_MIN = 24 * 1024 * 1024;
+/** The size of a file is unknown before it is read, so this much of the memory stands for each one that is loading. */
+const MEMORY_PER_LOAD_BYTES = 64 * 1024 * 1024;
 /** Most footers are shorter, so one request is enough. */
 const FOOTER_GUESS_BYTES = 128 * 1024;
 
@@ -24,6 +27,7 @@ export class ParquetFiles {
   readonly damaged = new Set<string>();
   readonly #folder: Folder;
   readonly #watchdog: Watchdog;
+  readonly #loads = new Lanes(MEMORY_BYTES);
   readonly #summaries = new Cache<Summary>((summary) => summary.memoryBytes);
   readonly #contents = new Cache<ParquetFile>(({ summary: { size } }) => 10_000 + 2 * size.bytes + 200 * size.rows);
 
@@ -59,7 +63,8 @@ export class ParquetFiles {
           name,
           key.cipher,
         );
-      const file = await this.#checked(path, read);
+      await this.#loads.enter("", MEMORY_PER_LOAD_BYTES);
+      const file = await this.#checked(path, read).finally(() => this.#loads.leave("", MEMORY_PER_LOAD_BYTES));
       this.damaged.delete(path);
       return file;
     });

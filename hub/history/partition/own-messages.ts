@@ -2,6 +2,7 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { MessageInput } from "../model/messages.ts";
 import { attachmentsOf, isPersonsOwn, messageOf, type Row } from "../model/row.ts";
+import type { Message } from "../model/schema.ts";
 import type { Person } from "./person.ts";
 import { findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
 
@@ -16,14 +17,14 @@ export const channelDenial = (what: string, action: string): ConcordError =>
     `${what} belongs to a channel, so a person's token cannot ${action} it. Use a user's token`,
   );
 
-export function checkNotOfChannel(row: Row, action: "change" | "delete"): void {
-  if (isOfChannel(row)) throw channelDenial(`The message "${row.id}"`, action);
+export function checkNotOfChannel({ id, account }: Message, action: "change" | "delete"): void {
+  if (account !== undefined) throw channelDenial(`The message "${id}"`, action);
 }
 
-export function checkChangeable(row: Row): void {
-  checkNotOfChannel(row, "change");
+export function checkChangeable(message: Message): void {
+  checkNotOfChannel(message, "change");
   // The change would reach the histories of the members.
-  if (messageOf(row).copyTo !== undefined)
+  if (message.copyTo !== undefined)
     throw new ConcordError("CONCORD_PERMISSION_DENIED", "A person's token cannot use copyTo");
 }
 

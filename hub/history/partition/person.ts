@@ -8,7 +8,7 @@ import type { PersonKey } from "../keys/keys.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import type { Partition } from "./partition.ts";
-import { messageOf, type Row } from "../model/row.ts";
+import { type Row, rowOf } from "../model/row.ts";
 import { type Change, type JournalRecord, Tail } from "./tail.ts";
 
 /** Reads keep no more people than this in memory only to save their marks. */
@@ -45,6 +45,8 @@ export class Person {
   readonly filing = new Mutex();
   /** Held while a group's changes are copied to its members. */
   readonly copying = new Mutex();
+  /** Held while a follower reads stored messages. */
+  readonly catchingUp = new Mutex();
   /** The operations and followers that keep this object in its partition. */
   users = 0;
   /** The oldest journal entry that this person needs, and when that need began. */
@@ -163,8 +165,10 @@ export class Person {
     // The first change to a message after a flush is recorded whole, so that a replay never needs a file.
     const isBaseRecorded = (this.tail.rows.get(position)?.changed ?? 0) > this.#snapshotted;
     const isCompact = delta !== undefined && isBaseRecorded && !isJump;
-    this.#retain(isCompact ? { type: "delta", position, changed, delta, origin, timeMs, copyTo } : change);
-    const row = this.tail.apply(change);
+    const row = rowOf(message, origin, change.mark);
+    if (isCompact) this.#retain({ type: "delta", position, changed, delta, origin, timeMs, copyTo });
+    else this.#retain(change, row.json);
+    this.tail.apply(change, row);
     this.#waiting += 1;
     this.lastChangeMs = timeMs;
     this.partition.changed(this);
@@ -174,7 +178,7 @@ export class Person {
   }
 
   confirmCopies(changed: number): void {
-    this.#record({ type: "copied", changed });
+    this.#record(JSON.stringify({ type: "copied", changed } satisfies JournalRecord));
     this.tail.confirmCopies(changed);
   }
 
@@ -194,14 +198,7 @@ export class Person {
       if (row.changed > this.#snapshotted) continue;
       this.lastChangeMs = Date.now();
       const timeMs = this.tail.open.get(row.position) ?? this.lastChangeMs;
-      this.#retain({
-        type: "updated",
-        message: messageOf(row),
-        origin: row.origin,
-        mark: row.mark,
-        timeMs,
-        isRepeat: true,
-      });
+      this.#retain({ type: "updated", origin: row.origin, mark: row.mark, timeMs, isRepeat: true }, row.json);
     }
     await this.#durable;
     this.partition.marking.note(this);
@@ -222,15 +219,17 @@ export class Person {
     for (const follower of this.followers) follower.notifyErased();
   }
 
-  #retain(record: JournalRecord): void {
-    const { at, offset } = this.#record(record);
+  /** @param message - the JSON of the record's message, which is too expensive to serialize twice */
+  #retain(record: JournalRecord | Omit<Change, "message">, message?: string): void {
+    const json = JSON.stringify({ ...record, message: undefined });
+    const { at, offset } = this.#record(message === undefined ? json : `${json.slice(0, -1)},"message":${message}}`);
     this.#needsAfterFlush ??= { at, offset, timeMs: Date.now() };
     this.needs ??= this.#needsAfterFlush;
   }
 
-  #record(record: JournalRecord): Mark {
+  #record(json: string): Mark {
     const { id, cipher } = this.existingKey;
-    const receipt = this.partition.add(this.pseudonym, id, encrypt(cipher, "journal", JSON.stringify(record)));
+    const receipt = this.partition.add(this.pseudonym, id, encrypt(cipher, "journal", json));
     this.#durable = receipt.durable;
     return receipt;
   }

@@ -4,10 +4,13 @@ import type { MessageSource } from "../model/backend.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { fileAt, firstIndex, type Range, type StoredFile } from "../parquet/layout.ts";
 import { addTally, hashOfId, type Summary, type Tally, tallyConversations } from "../parquet/summary.ts";
+import { personTurn } from "../model/turns.ts";
 import type { Person } from "./person.ts";
 import { attachmentsOf, channelIdsOf, channelKey, idsOf, isLive, messageOf, type Row } from "../model/row.ts";
 
 // Reads a person's files and tail as one history. Results can include changes that are not durable yet.
+
+const STEP_CHARACTERS = 128 * 1024;
 
 /** The current rows in a range of positions, in order. */
 export interface Block extends Range {
@@ -176,10 +179,25 @@ export function sourceOf(person: Person): MessageSource {
     async *read(after) {
       for await (const block of blocksIn(person, { first: 1, last: changed }, (file) => file.changed <= after)) {
         await person.settled();
-        if (person.key !== key) throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the read");
-        const rows = block.rows.filter((row) => row.changed > after);
-        if (rows.length > 0) yield rows.map(({ json }) => json);
+        for (const lines of linesOf(block.rows.filter((row) => row.changed > after))) {
+          if (person.key !== key) throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the read");
+          yield lines;
+          await personTurn(person.pseudonym);
+        }
       }
     },
   };
+}
+
+/** Decrypts rows in batches that take a few milliseconds each. */
+function* linesOf(rows: readonly Row[]): Generator<string[]> {
+  let lines: string[] = [];
+  let characters = 0;
+  for (const { json } of rows) {
+    lines.push(json);
+    if ((characters += json.length) < STEP_CHARACTERS) continue;
+    yield lines;
+    [lines, characters] = [[], 0];
+  }
+  if (lines.length > 0) yield lines;
 }

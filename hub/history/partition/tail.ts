@@ -86,13 +86,11 @@ export class Tail {
     return this.rows.get(this.#positions.get(id) ?? 0);
   }
 
-  apply(change: Change): Row {
-    const row = rowOf(change.message, change.origin, change.mark);
+  apply(change: Change, row: Row = rowOf(change.message, change.origin, change.mark)): void {
     this.#put(row);
     for (const id of channelIdsOf(change.message))
       this.byChannelId.set(id, Math.max(row.position, this.byChannelId.get(id) ?? 0));
     this.#note(change, row);
-    return row;
   }
 
   /**

@@ -83,15 +83,18 @@ export async function appendMessages(
   const timeMs = Date.now();
   const now = new Date(timeMs).toISOString();
   person.partition.writer.keepTogether();
+  const appended = new Map<string, Message>();
   for (const [id, { input, origin, mark }] of fresh) {
     const message = newMessage(name, id, person.nextChange, now, input);
     const type = accept === undefined ? "stored" : "accepted";
     rows.set(id, person.commit({ type, message, origin, mark, timeMs, copyTo: message.copyTo }));
+    // Parsing the row would double the memory of a large batch. The fields that a send adds are shared with its queue.
+    if (accept === undefined) appended.set(id, message);
   }
   const messages: Message[] = [];
   for (const row of ids.flatMap((id) => rows.get(id) ?? [])) {
     await pause();
-    messages.push(messageOf(row));
+    messages.push(appended.get(row.id) ?? messageOf(row));
   }
   return { messages, added: fresh.size };
 }
@@ -151,17 +154,19 @@ export async function updateMessage(
 ): Promise<Message> {
   const row = await findRow(person, id);
   if (row === undefined || !isLive(row)) throw unknownMessage(id);
-  if (isByPerson === true) checkChangeable(row);
+  const old = messageOf(row);
+  if (isByPerson === true) checkChangeable(old);
   const attach = patch.attach && (await withAttachments(person, { files: patch.attach })).files;
-  const message = messageOf(commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }));
+  const message = commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }, old);
   return isMinimal === true ? withoutContent(message) : message;
 }
 
-export function commitPatch(person: Person, row: Row, patch: MessagePatch): Row {
+/** Returns the message as it is afterwards. */
+export function commitPatch(person: Person, row: Row, patch: MessagePatch, old = messageOf(row)): Message {
   const timeMs = Date.now();
-  const edit = patchedMessage(messageOf(row), patch, person.nextChange, new Date(timeMs).toISOString());
-  if (edit === undefined) return row;
-  return person.commit({
+  const edit = patchedMessage(old, patch, person.nextChange, new Date(timeMs).toISOString());
+  if (edit === undefined) return old;
+  person.commit({
     type: "updated",
     ...edit,
     origin: row.origin,
@@ -169,12 +174,13 @@ export function commitPatch(person: Person, row: Row, patch: MessagePatch): Row 
     timeMs,
     copyTo: edit.message.copyTo,
   });
+  return edit.message;
 }
 
 export async function deleteMessage(person: Person, id: string, isByPerson = false): Promise<void> {
   const row = await findRow(person, id);
   if (row === undefined) throw unknownMessage(id);
-  if (isByPerson) checkNotOfChannel(row, "delete");
+  if (isByPerson) checkNotOfChannel(messageOf(row), "delete");
   if (isLive(row)) commitDeletion(person, row);
 }
 

@@ -1,14 +1,17 @@
 const BATCH_CHARACTERS = 2 ** 20;
 
-/** Regroups the JSON of messages into batches of about 1 MiB, whatever the size of the stored files is. */
-export async function* evenBatches(batches: AsyncIterable<readonly string[]>): AsyncGenerator<string[]> {
+/** Regroups the JSON of messages into batches of about one size, whatever the size of the stored files is. */
+export async function* evenBatches(
+  batches: AsyncIterable<readonly string[]>,
+  size: number = BATCH_CHARACTERS,
+): AsyncGenerator<string[]> {
   let lines: string[] = [];
   let characters = 0;
   for await (const batch of batches) {
     for (const line of batch) {
       lines.push(line);
       characters += line.length;
-      if (characters < BATCH_CHARACTERS) continue;
+      if (characters < size) continue;
       yield lines;
       lines = [];
       characters = 0;

@@ -5,18 +5,21 @@ import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
 import type { Download, MessageSource } from "../model/backend.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message } from "../model/schema.ts";
+import { personTurn } from "../model/turns.ts";
 import { evenBatches } from "../sql/batches.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
 
 interface Entry {
   readonly name: string;
-  readonly content: Bytes;
+  readonly content: Bytes | Iterable<Uint8Array>;
   readonly compress: boolean;
 }
 
-/** A history of up to this many batches is read once, so that both message files show the same moment. */
-const KEPT_BATCHES = 8;
+/** Parsed messages can take 30 times their size, and a batch is encoded in one step. */
+const BATCH_CHARACTERS = 128 * 1024;
+/** A history of up to this size is read once, so that both message files show the same moment. */
+const KEPT_CHARACTERS = 8 * 1024 * 1024;
 
 /** Yields a ZIP archive with a person's messages and attachments. It reads only as fast as the caller does. */
 export async function* exportArchive(source: MessageSource, files: AsyncIterable<Download>): Bytes {
@@ -43,38 +46,49 @@ export async function* exportArchive(source: MessageSource, files: AsyncIterable
 }
 
 async function* entries(source: MessageSource, files: AsyncIterable<Download>): AsyncGenerator<Entry> {
-  const first: Message[][] = [];
-  let batches = 0;
+  const kept: string[] = [];
+  let characters = 0;
   async function* firstRead(): AsyncGenerator<Message[]> {
-    for await (const messages of exportedMessages(source)) {
-      if (++batches <= KEPT_BATCHES) first.push(messages);
+    for await (const { messages, lines } of exportedMessages(source)) {
+      if ((characters += lines.length) <= KEPT_CHARACTERS) kept.push(lines);
+      else kept.length = 0;
       yield messages;
     }
   }
-  yield { name: "messages.parquet", content: parquet(firstRead()), compress: false };
-  const second = batches <= KEPT_BATCHES ? first : exportedMessages(source);
-  yield { name: "messages.jsonl", content: jsonLines(second), compress: true };
-  const list: object[][] = [];
+  async function* secondRead(): Bytes {
+    if (characters <= KEPT_CHARACTERS) for (const lines of kept.splice(0)) yield Buffer.from(lines);
+    else for await (const { lines } of exportedMessages(source)) yield Buffer.from(lines);
+  }
+  yield { name: "messages.parquet", content: parquet(firstRead(), source.cacheKey), compress: false };
+  yield { name: "messages.jsonl", content: secondRead(), compress: true };
+  const list: object[] = [];
   for await (const { id, name, type, bytes, content } of files) {
     yield { name: `files/${safeName(id)}/${safeName(name)}`, content, compress: false };
-    list.push([{ id, name, type, bytes }]);
+    list.push({ id, name, type, bytes });
   }
   yield { name: "files.jsonl", content: jsonLines(list), compress: true };
 }
 
 /** Leaves out deleted messages, and those that were added after the export began. */
-async function* exportedMessages(source: MessageSource): AsyncGenerator<Message[]> {
-  for await (const lines of evenBatches(source.read(0))) {
-    const messages = lines.map((line) => JSON.parse(line) as Message);
-    yield messages.filter(({ status, position }) => status !== "deleted" && position <= source.changed);
+async function* exportedMessages(source: MessageSource): AsyncGenerator<{ messages: Message[]; lines: string }> {
+  for await (const batch of evenBatches(source.read(0), BATCH_CHARACTERS)) {
+    const exported = { messages: [] as Message[], lines: "" };
+    for (const line of batch) {
+      const message = JSON.parse(line) as Message;
+      if (message.status === "deleted" || message.position > source.changed) continue;
+      exported.messages.push(message);
+      exported.lines += `${line}\n`;
+    }
+    yield exported;
   }
 }
 
-async function* parquet(batches: AsyncIterable<Message[]>): Bytes {
+async function* parquet(batches: AsyncIterable<Message[]>, lane: string): Bytes {
   const columns = (messages: Message[]): ColumnSource[] => [...publicColumns(messages), ...contentColumns(messages)];
   const buffer = new ByteWriter();
   const writer = new ParquetWriter({ writer: buffer, schema: schemaOf(columns([])) });
   for await (const messages of batches) {
+    await personTurn(lane);
     await writer.write({ columnData: columns(messages), rowGroupSize: messages.length });
     yield buffer.getBytes().slice();
     // The writer tracks the offset in the file separately, so its buffer can be reused.
@@ -84,11 +98,11 @@ async function* parquet(batches: AsyncIterable<Message[]>): Bytes {
   yield buffer.getBytes();
 }
 
-async function* jsonLines(batches: AsyncIterable<object[]> | Iterable<object[]>): Bytes {
-  for await (const batch of batches) yield Buffer.from(batch.map((item) => `${JSON.stringify(item)}\n`).join(""));
+function* jsonLines(items: readonly object[]): Generator<Uint8Array> {
+  for (const item of items) yield Buffer.from(`${JSON.stringify(item)}\n`);
 }
 
-async function* measured(content: Bytes, file: ZipInputFile): Bytes {
+async function* measured(content: Entry["content"], file: ZipInputFile): Bytes {
   for await (const bytes of content) {
     // zlib restarts the checksum when it is given no buffer.
     if (bytes.length === 0) continue;

@@ -50,7 +50,8 @@ async function backedUp() {
 describe.runIf(RUNS_SLOW)("a restore", () => {
   test("applies later erasures when it is given the current folder, and warns otherwise", async () => {
     const { at, engine, restore, keyEntry, options } = await backedUp();
-    const key = await keyEntry("ann");
+    // LevelDB compresses the start of the entry, because it resembles that of Bob's. The rest is random.
+    const key = (await keyEntry("ann")).subarray(32, 64);
     await engine.erase("ann");
     expect((await restore([`--data-dir=${at("plain")}`])).err).toContain("erased after this backup are back");
     expect(filesWith(at("plain"), key)).not.toEqual([]);

@@ -5,12 +5,12 @@ interface Lane {
 
 /** Makes each caller's large requests wait for their earlier ones. No caller waits for another. */
 export class Lanes {
-  readonly #capacity: number;
+  readonly capacity: number;
   readonly #lanes = new Map<string, Lane>();
 
   /** @param capacity - the bytes that one caller's running requests may have together, unless there is only one */
   constructor(capacity: number) {
-    this.#capacity = capacity;
+    this.capacity = capacity;
   }
 
   enter(caller: string, bytes: number): Promise<void> {
@@ -27,7 +27,7 @@ export class Lanes {
     if (lane === undefined) return;
     lane.running -= bytes;
     for (const next of lane.waiting) {
-      if (lane.running > 0 && lane.running + next.bytes > this.#capacity) return;
+      if (lane.running > 0 && lane.running + next.bytes > this.capacity) return;
       lane.waiting.delete(next);
       lane.running += next.bytes;
       next.start();
