@@ -126,8 +126,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a follower gets changes that are not durable",
     file: "hub/history/follow/follower.ts",
-    find: "await this.#person.settled();",
-    replace: "",
+    find: "await this.#person.settled();\n    for (const notice",
+    replace: "for (const notice",
     foundBy: rule("see only what is durable"),
   },
   {
