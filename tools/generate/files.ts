@@ -22,6 +22,7 @@ import { LIMIT_GROUPS } from "./limits.ts";
 import { logEvents } from "./log-events.ts";
 import { buildManifest } from "./manifest.ts";
 import { withGenerated } from "./markdown.ts";
+import { META_ERRORS } from "./meta-errors.ts";
 import {
   CLUSTER_RULES,
   EDIT_RULES,
@@ -58,6 +59,7 @@ const DOCUMENTS: readonly (readonly [path: string, parts: Readonly<Record<string
   ["docs/reference/errors.md", { errors: errorCodes, "hub errors": hubErrorCodes, reasons: failureReasons }],
   ["docs/reference/log-events.md", { events: logEvents }],
   ["docs/operate/kubernetes.md", { settings: operatorSettings }],
+  ["docs/hub/channels/meta-errors.md", META_ERRORS],
   ["docs/hub/running.md", { settings: hubSettings }],
   ["common/README.md", { rooms: () => mapOf("common") }],
   ["node/ARCHITECTURE.md", { rooms: () => mapOf("node") }],
