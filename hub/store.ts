@@ -40,7 +40,7 @@ export interface HubStore {
   readonly rootTokenFile: string | undefined;
   /** Resolves with the reason if an embedded store has to stop. */
   readonly failed: Promise<Error>;
-  /** Measures the room in the store. `freeDiskBytes` is known only for an embedded one. */
+  /** Measures the space in the store. `freeDiskBytes` is known only for an embedded one. */
   readonly space: () => Promise<{ quotaBytes: number; usedBytes: number; freeDiskBytes?: number }>;
 }
 

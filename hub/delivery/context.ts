@@ -9,7 +9,7 @@ import type { Directory } from "./accounts/directory.ts";
 import type { HttpClient } from "./http/http-client.ts";
 import type { Timing } from "./queue/queue.ts";
 import type { Queues } from "./queue/queues.ts";
-import type { Room } from "./queue/room.ts";
+import type { Capacity } from "./queue/capacity.ts";
 
 /** The timeouts and intervals of delivery. Tests shorten them. */
 export interface Times extends Timing {
@@ -38,7 +38,7 @@ export interface Context {
   readonly prefix: string;
   readonly backlogs: Backlogs;
   readonly queues: Queues;
-  readonly room: Room;
+  readonly capacity: Capacity;
   readonly accounts: Accounts;
   readonly directory: Directory;
   readonly http: HttpClient;

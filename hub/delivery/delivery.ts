@@ -33,7 +33,7 @@ import { Inbox } from "./receive/inbox.ts";
 import { Paces } from "./queue/pace.ts";
 import type { Health } from "./queue/queue.ts";
 import { Queues } from "./queue/queues.ts";
-import { Room, type Space } from "./queue/room.ts";
+import { Capacity, type Space } from "./queue/capacity.ts";
 import type { Scope } from "./registry/registry.ts";
 import { DELIVERY_LIMITS } from "./schema.ts";
 import { Sender } from "./send/sender.ts";
@@ -155,7 +155,7 @@ export class Delivery {
       prefix,
       backlogs,
       queues,
-      room: new Room(queues, hubs, options.space),
+      capacity: new Capacity(queues, hubs, options.space),
       accounts,
       directory,
       http,
@@ -210,7 +210,7 @@ export class Delivery {
   }
 
   async #start(): Promise<void> {
-    const { engine, backlogs, directory, room, times } = this.#context;
+    const { engine, backlogs, directory, capacity, times } = this.#context;
     const { hubs } = engine;
     await backlogs.regroup();
     const aliases = { take: () => directory.forget(), release: () => Promise.resolve() };
@@ -228,10 +228,10 @@ export class Delivery {
           await Promise.all([backlogs.checkpoint(), this.#refresh()]);
         });
       }),
-      // These jobs make room, so they must also run while checkpoints fail.
+      // These jobs free space, so they must also run while checkpoints fail.
       this.#repeat(times.checkpointMs, async () => {
         await this.#logged("expiry of messages", () => this.#sender.sweep());
-        await this.#logged("measurement of the store", () => within(OTHER_HUBS_MS, room.update()));
+        await this.#logged("measurement of the store", () => within(OTHER_HUBS_MS, capacity.update()));
         await this.#logged("limit of waiting events", () => this.webhooks.sweep());
       }),
       this.#repeat(times.checkpointMs, async () => {

@@ -47,13 +47,13 @@ export class Downloads {
 
   /** Downloads the first pending file. If the message has more, its change becomes the next task. */
   async #run(name: string, task: Task, { failures }: Attempt): Promise<Outcome> {
-    const { engine, accounts, queues, room } = this.#context;
+    const { engine, accounts, queues, capacity } = this.#context;
     const row = await engine.runner.read(task.pseudonym, (person) => rowFor(person, task));
     const file = row && messageOf(row).files?.find(({ pending }) => pending);
     if (file === undefined) return SKIPPED;
     // A channel's hook cannot be rejected as a send can, so the file is given up instead.
-    if (room.isFull(queues.get(task.queue))) {
-      DELIVERIES.publish({ step: "download", target: name, result: "failed", code: "no_room", durationMs: 0 });
+    if (capacity.isFull(queues.get(task.queue))) {
+      DELIVERIES.publish({ step: "download", target: name, result: "failed", code: "no_space", durationMs: 0 });
       await this.#record(task, file, { error: "The file was not downloaded, because too many downloads were waiting" });
       return SKIPPED;
     }

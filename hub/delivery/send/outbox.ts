@@ -317,10 +317,10 @@ function checkQueue(context: Context, account: string, { key }: Person, earlier:
     throw full("in a conversation", waitingInConversation);
   if (queue.size + earlier >= context.engine.hubs.shareOf(waitingForAccount))
     throw full(`for the account "${account}"`, waitingForAccount);
-  if (context.room.isFull(queue))
+  if (context.capacity.isFull(queue))
     throw new ConcordError(
       "CONCORD_TOO_MANY_REQUESTS",
-      `${queue.size} messages wait for the account "${account}", and the hub has no room for more. Try again later`,
+      `${queue.size} messages wait for the account "${account}", and the hub has no space for more. Try again later`,
     );
 }
 

@@ -18,7 +18,7 @@ import { type Context, newestFirst, OTHER_HUBS_MS, pointerTo, retryAfter } from 
 import { type Endpoint, type Endpoints, GONE } from "./endpoints.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
 import { type Attempt, DONE, type Outcome, SKIPPED } from "../queue/queue.ts";
-import { bytesOf } from "../queue/room.ts";
+import { bytesOf } from "../queue/capacity.ts";
 import { type FailedEvent, RetryRequest, type RetryReport } from "../schema.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
@@ -68,9 +68,9 @@ export class Webhooks {
 
   /** Disables the endpoints whose events would fill the store or the memory. */
   async sweep(): Promise<void> {
-    const { engine, queues, room, logger } = this.#context;
+    const { engine, queues, capacity, logger } = this.#context;
     const bytesMax = engine.hubs.shareOf(this.#waitingBytesMax);
-    const overflowing = room.overflowing();
+    const overflowing = capacity.overflowing();
     for (const { name } of this.#endpoints.all()) {
       const { size, bytes } = queues.get(`webhook/${name}`);
       if (!this.#isActive(name) || (bytes <= bytesMax && name !== overflowing)) continue;
@@ -158,11 +158,11 @@ export class Webhooks {
 
   /** Removes the failed events that are too old or too many, and those of people who have been erased. */
   async prune(name: string): Promise<void> {
-    const { store, engine, room, logger } = this.#context;
+    const { store, engine, capacity, logger } = this.#context;
     const prefix = this.#failedPrefix(name);
     if ((await this.countFailed(name)) === 0) return;
     let from = prefix + newestFirst(Date.now() - KEEP_FAILED_MS);
-    let freeBytes = (await room.bytesForFailed()) / this.#endpoints.all().length;
+    let freeBytes = (await capacity.bytesForFailed()) / this.#endpoints.all().length;
     for await (const { key, task } of tasksBetween(store, prefix, from))
       if ((await engine.keyOf(task.pseudonym))?.id !== task.personId) await store.delete(key);
       else if ((freeBytes -= bytesOf({ size: 1, bytes: task.bytes })) < 0) {

@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from "vitest";
 import { BUILT_IN } from "../../../hub/connectors/index.ts";
 import { Delivery, type DeliveryOptions } from "../../../hub/delivery/delivery.ts";
-import type { Space } from "../../../hub/delivery/queue/room.ts";
+import type { Space } from "../../../hub/delivery/queue/capacity.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { markRestored } from "../../../hub/history/keys/restores.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";

@@ -48,7 +48,7 @@ describe.runIf(RUNS_SLOW)("the queues stay within the store", () => {
     await write(rig, 1 / 8);
   });
 
-  test("a hub starts with a full store, and delivers again when there is room", async () => {
+  test("a hub starts with a full store, and delivers again when there is space", async () => {
     const rig = await DeliveryRig.open({}, {}, {}, { quotaBytes: 2 * MIB });
     const { store } = rig.storage;
     await rig.reached("sent", await rig.send("1", "Before"));
@@ -71,12 +71,12 @@ describe.runIf(RUNS_SLOW)("the queues stay within the store", () => {
     for (const to of ["1", "2", "3"]) await rig.sendMany(400, () => ({ to }));
     await until(() => rig.send("4", "More").catch((error: unknown) => error)).toMatchObject({
       code: "CONCORD_TOO_MANY_REQUESTS",
-      message: expect.stringContaining('for the account "shop", and the hub has no room') as string,
+      message: expect.stringContaining('for the account "shop", and the hub has no space') as string,
     });
     await rig.reached("read", await rig.send("1", "Elsewhere", { account: "sandbox" }));
   });
 
-  test("downloads beyond the room end with an error, and the others keep waiting", async () => {
+  test("downloads beyond the capacity end with an error, and the others keep waiting", async () => {
     const rig = await DeliveryRig.open({ retryMs: 50, retryMaxMs: 50 });
     rig.space = { quotaBytes: MIB, usedBytes: 0 };
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());

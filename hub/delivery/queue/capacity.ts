@@ -25,10 +25,10 @@ const LEAST_BYTES = 1024 * 1024;
 const DISK_FACTOR = 3;
 
 /**
- * Divides the store and the memory among the queues. Sizes are fractions of the room that all queues of this hub have
+ * Divides the store and the memory among the queues. Sizes are fractions of the space that all queues of this hub have
  * together.
  */
-export class Room {
+export class Capacity {
   readonly #queues: Queues;
   readonly #hubs: Hubs;
   readonly #measure: (() => Promise<Space>) | undefined;
@@ -68,7 +68,7 @@ export class Room {
 
   /**
    * Returns whether an account's sends or downloads must not grow. A queue may take as much as is still free, so the
-   * longest stops first, and room is left for every other account.
+   * longest stops first, and space is left for every other account.
    */
   isFull(queue: Queue): boolean {
     return bytesOf(queue) > LEAST_BYTES / 2 && this.#sizeOf(queue) >= 1 - this.#messages;
