@@ -309,8 +309,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "the feed's positions are saved before the tasks",
     file: "hub/delivery/queue/backlog.ts",
-    find: "await this.#save();\n      await this.feed.save(position);",
-    replace: "await this.feed.save(position);\n      await this.#save();",
+    find: "await this.#save(position);",
+    replace: "await this.feed.save(position);\n      await this.#save(position);",
     foundBy: delivery("recovery", "a checkpoint that is cut short"),
   },
   {

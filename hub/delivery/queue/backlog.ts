@@ -1,3 +1,4 @@
+import type { Operation } from "../../../node/contract/operations.ts";
 import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { invariant } from "../../../common/assert.ts";
@@ -71,8 +72,7 @@ export async function* tasksBetween(
 
 /**
  * Makes the tasks of one partition durable. A task starts as a change in the journal, and most finish within a second.
- * A checkpoint saves the others as rows and then moves the feed's position, so a task is always in the journal or in a
- * row.
+ * A checkpoint saves the others as rows and moves the feed's position, so a task is always in the journal or in a row.
  */
 export class Backlog {
   readonly claim: Claim;
@@ -150,8 +150,7 @@ export class Backlog {
       // transactions of their own, which a full store accepts.
       await this.#write(writes.filter(([, value]) => value === undefined));
       await this.#write(writes.filter(([, value]) => value !== undefined));
-      await this.#save();
-      await this.feed.save(position);
+      await this.#save(position);
     });
   }
 
@@ -164,22 +163,25 @@ export class Backlog {
     }
   }
 
-  async #save(): Promise<void> {
+  /**
+   * The position shares the transaction of the last tasks. If a hub failed between the two, the next one would run a
+   * task from its row, and again from the journal.
+   */
+  async #save(position: number): Promise<void> {
     let batch: Task[] = [];
     let bytes = 0;
-    const write = async (): Promise<void> => {
+    const write = async (commit: (rows: Operation[]) => Promise<void>): Promise<void> => {
       const tasks = batch.filter((task) => this.#saving.has(task));
       [batch, bytes] = [[], 0];
-      if (tasks.length === 0) return;
-      const then = tasks.map((task) => op.put(taskKey(this.#prefix, task), encodeTask(task)));
-      await writeAsOwner(this.#store, this.claim, then);
+      await commit(tasks.map((task) => op.put(taskKey(this.#prefix, task), encodeTask(task))));
       for (const task of tasks) if (this.#saving.delete(task)) task.payload = undefined;
     };
     for (const task of this.#saving) {
-      if (batch.length === TXN_OPERATIONS || bytes + task.bytes > TXN_BYTES) await write();
+      if (batch.length === TXN_OPERATIONS || bytes + task.bytes > TXN_BYTES)
+        await write((rows) => writeAsOwner(this.#store, this.claim, rows));
       batch.push(task);
       bytes += task.bytes;
     }
-    await write();
+    await write((rows) => this.feed.save(position, rows));
   }
 }

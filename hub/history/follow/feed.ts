@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Operation } from "../../../node/contract/operations.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, isMoved, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import type { JournalEntry } from "../../journal/journal.ts";
@@ -99,9 +100,13 @@ export class Feed {
     });
   }
 
-  /** Saves the feed's position. Call this when the consumer no longer needs the entries before it. */
-  async save(position: number): Promise<void> {
-    if (position !== this.#saved) await this.#write(position, true);
+  /**
+   * Saves the feed's position. Call this when the consumer no longer needs the entries before it.
+   *
+   * @param rows - the consumer's own writes, which take effect together with the position
+   */
+  async save(position: number, rows: readonly Operation[] = []): Promise<void> {
+    if (position !== this.#saved || rows.length > 0) await this.#write(position, true, rows);
   }
 
   /** Lets a library that opens the history later trim the partition, if the consumer needs nothing in it. */
@@ -115,9 +120,10 @@ export class Feed {
     await this.#running;
   }
 
-  async #write(at: number, isOpen: boolean): Promise<void> {
+  async #write(at: number, isOpen: boolean, rows: readonly Operation[] = []): Promise<void> {
     const { services } = this.#people;
-    await writeAsOwner(services.store, this.#claim, [putFeedPosition(services, this.#claim.number, { at, isOpen })]);
+    const position = putFeedPosition(services, this.#claim.number, { at, isOpen });
+    await writeAsOwner(services.store, this.#claim, [...rows, position]);
     this.#saved = at;
   }
 

@@ -1,5 +1,6 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { FAULTS, ignore } from "../model/rig.ts";
 import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
@@ -95,8 +96,36 @@ test("the journal keeps a flushed message until its task is saved", async () => 
   expect(await rig.storage.firstJournalEntry()).toBeUndefined();
 });
 
+test("the hub after a checkpoint that was cut short sends an event once, even if the journal is slow", async () => {
+  const rig = await DeliveryRig.open(MANUAL);
+  const app = await rig.addEndpoint();
+  const repair = app.fault("hang", ALWAYS);
+  await rig.engine.append("ann", [{ text: "a" }, { text: "b" }]);
+  await until(() => app.requests.length).toBe(1);
+  rig.storage.arm("crash after", 0, /store.txn/);
+  await expect(rig.checkpoint()).rejects.toThrow("Injected fault");
+  repair();
+  const { promise: released, resolve: release } = Promise.withResolvers<undefined>();
+  using read = vi.spyOn(ConcordJournal.prototype, "read");
+  const restarted = rig.restart(async () => {
+    // The partition recovers first, so that only the feed has to wait.
+    await rig.history("ann");
+    read.mockImplementationOnce(async function* (this: ConcordJournal, ...args) {
+      await released;
+      yield* this.read(...args);
+    });
+  });
+  const texts = () => app.events("ann").map(({ data }) => data.text);
+  await until(texts).toEqual(["a", "b"]);
+  release(undefined);
+  await restarted;
+  await rig.engine.append("ann", [{ text: "c" }]);
+  await until(texts).toContain("c");
+  expect(texts()).toEqual(["a", "b", "c"]);
+});
+
 describe.each(FAULTS)("with the fault '%s'", (fault) => {
-  test.each([0, 1, 2])("a checkpoint that is cut short at write %i loses no task", async (step) => {
+  test.each([0, 1])("a checkpoint that is cut short at write %i loses no task", async (step) => {
     const rig = await DeliveryRig.open(MANUAL);
     const release = rig.channel.hold();
     const first = await rig.send("ann", "first");
@@ -106,7 +135,7 @@ describe.each(FAULTS)("with the fault '%s'", (fault) => {
     rig.channel.fault("hang");
     await rig.sendMany(2, () => ({ to: "ann" }));
     await until(() => rig.channel.requests.length).toBe(2);
-    // The checkpoint removes a row, adds two, and moves the position.
+    // The checkpoint removes a row, and then adds two and moves the position.
     rig.storage.arm(fault, step, /store.txn/);
     await expect(rig.checkpoint()).rejects.toThrow("Injected fault");
     if (!rig.storage.isCrashed) await rig.checkpoint();
