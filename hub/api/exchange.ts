@@ -217,7 +217,7 @@ const fileHeaders = (file: FileInfo): Record<string, string> => ({
   "Concord-File": encodeURIComponent(JSON.stringify(file)),
 });
 
-const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The client closed the connection");
+export const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The client closed the connection");
 export const unsupported = (message: string): ConcordError =>
   new ConcordError("CONCORD_UNSUPPORTED_MEDIA_TYPE", message);
 const tooLarge = (bytesMax: number): ConcordError =>

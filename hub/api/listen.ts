@@ -4,6 +4,7 @@ import { Server as SecureServer } from "node:tls";
 import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import type { TlsSource } from "../../node/security/tls.ts";
+import { noteConnection } from "../history/model/turns.ts";
 import type { Connections } from "./shares/connections.ts";
 
 const GRACE_MS = 10_000;
@@ -41,6 +42,7 @@ export async function listen(
   server.on("connection", (socket: Socket) => {
     sockets.add(socket.on("close", () => sockets.delete(socket)));
     connections.accept(socket);
+    noteConnection();
   });
   try {
     await once(server.listen({ host, port, backlog: BACKLOG }), "listening");

@@ -10,7 +10,7 @@ import { ignore } from "../../common/concurrency.ts";
 import { callerTurn } from "../history/model/turns.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
-import { Exchange } from "./exchange.ts";
+import { cancelled, Exchange } from "./exchange.ts";
 import { Followers } from "./followers.ts";
 import { HOOKS } from "./hook-routes.ts";
 import { listen, type Listener, type ListenOptions } from "./listen.ts";
@@ -226,6 +226,7 @@ class Router {
       if (response.socket === null && !exchange.usage.multiplex()) request.socket.destroy();
       // The caller is not known yet. Requests with one token share a lane, and so do those without one.
       await callerTurn(request.headers.authorization ?? "");
+      if (request.method === "GET" && request.socket.destroyed) throw cancelled();
       // A channel calls under the hub's public name, and sends no Origin. A page that posts always sends one.
       const isFromChannel = request.headers.origin === undefined && request.url.startsWith(HOOKS);
       if (!isFromChannel) this.#origins.check(request, response);

@@ -11,6 +11,7 @@ const TOO_LARGE = "Rejected with `CONCORD_REQUEST_TOO_LARGE`.";
 const TOO_MANY = "rejected with `CONCORD_TOO_MANY_REQUESTS`.";
 const NO_SPACE = "Messages, edits, uploads and hooks are rejected with `CONCORD_NO_SPACE`.";
 const percent = (part: number): string => `${Math.round(100 * part)}%`;
+const running = (operation: string): string => bytesText(shares.RUNNING_BYTES[operation] ?? 0);
 const transfer = (operation: string): string => bytesText(shares.TRANSFER_BYTES[operation] ?? 0);
 
 /** The limits that the callers of a hub share. */
@@ -30,9 +31,12 @@ export const SHARE_LIMIT_GROUPS: readonly LimitGroup[] = [
         beyond: `Further bodies of more than ${bytesText(shares.SMALL_BYTES)} are rejected with \`CONCORD_UNHEALTHY\`.`,
       },
       {
-        what: "Large requests of one caller that are being handled",
+        what: "Requests of one caller that are being handled",
         bound: `1/${shares.MEMORY_DIVISORS.running} of the memory`,
-        beyond: `Further ones wait. A page counts as ${bytesText(shares.PAGE_BYTES)}, or four times that with \`wholeTurns\`.`,
+        beyond:
+          `Further ones wait. A large request counts with its body, an append as at least ${running("append")}, a message that is read as ` +
+          `${running("get")}, and a page as ${running("list")}, or four times that with \`wholeTurns\`. ` +
+          `A person's tokens run ${shares.PERSON_REQUESTS} requests at once.`,
       },
       {
         what: "Responses and events that clients have not read",

@@ -25,10 +25,18 @@ const UNREAD_CHECK_MS = 50;
 /** The parts of the memory for one caller's running requests, and for all transfers. */
 export const MEMORY_DIVISORS = { running: 128, transfers: 8 } as const;
 /** What a page counts for before its size is known. */
-export const PAGE_BYTES = 512 * KIB;
+const PAGE_BYTES = 512 * KIB;
 /** Any request can load a file or parse a large message, so a person's further requests wait for these. */
 export const PERSON_REQUESTS = 4;
-const PAGES = ["list", "conversations", "people", "listFailedMessages"];
+/** The least that a running operation counts for. An append can create a person, who then has a lane of their own. */
+export const RUNNING_BYTES: Readonly<Record<string, number>> = {
+  list: PAGE_BYTES,
+  conversations: PAGE_BYTES,
+  people: PAGE_BYTES,
+  listFailedMessages: PAGE_BYTES,
+  get: LIMITS.messageBytes,
+  append: 2 * SMALL_BYTES,
+};
 /** The memory that is set aside for the buffers of each long operation. */
 export const TRANSFER_BYTES: Readonly<Record<string, number>> = {
   upload: 512 * KIB,
@@ -77,7 +85,7 @@ export class Usage {
     this.#interrupt = interrupt;
   }
 
-  /** Counts a request that shares its connection with others. Returns false if there is no room for it. */
+  /** Counts a request that shares its connection with others. Returns false if there is no capacity for it. */
   multiplex(): boolean {
     const { pool } = this.shares.connections;
     return pool.take(this.#holdIn(pool), CONNECTION_BYTES.call);
@@ -107,11 +115,9 @@ export class Usage {
   async start(operation: string, hasWholeTurns = false): Promise<void> {
     const { running, unread } = this.shares;
     const isBehind = (): boolean => unread.heldBy(this.caller) >= unread.capacity;
-    const pageBytes = PAGES.includes(operation) ? (hasWholeTurns ? 4 : 1) * PAGE_BYTES : 0;
-    const leastBytes = isPerson(this.caller) ? running.capacity / PERSON_REQUESTS : 0;
     const bytes = Math.max(
-      leastBytes,
-      operation === "get" ? LIMITS.messageBytes : pageBytes,
+      (RUNNING_BYTES[operation] ?? 0) * (hasWholeTurns ? 4 : 1),
+      isPerson(this.caller) ? running.capacity / PERSON_REQUESTS : 0,
       this.bodyBytes > SMALL_BYTES || isBehind() ? this.bodyBytes + SMALL_BYTES : 0,
     );
     if (bytes > 0) {

@@ -6,14 +6,14 @@ import { Concord } from "../../../node/index.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
 import { fitted, MEMORY_BYTES } from "../../history/model/memory.ts";
-import { Room } from "./room.ts";
+import { FreeSpace } from "./free-space.ts";
 
 const MIB = 1024 * 1024;
 /** A fifth of a disk is kept for the hub, and callers have shares in the fifth before it, up to these sizes. */
 export const DISK = { part: 0.2, keptBytes: 256 * MIB, marginBytes: 1024 * MIB } as const;
 /** The same parts of the store's quota, and the part of the memory that is the quota of an embedded store at most. */
 export const QUOTA = { kept: 0.05, margin: 0.1, ofMemory: 0.6 } as const;
-/** Until it is trimmed, a change is also in the store's log and in two checkpoints, and needs room for the next. */
+/** Until it is trimmed, a change is also in the store's log and in two checkpoints, and needs space for the next. */
 const JOURNAL_COPIES = 5;
 /** Flushes keep the journal below this size. */
 const JOURNAL_BYTES_MAX = fitted(256 * MIB);
@@ -49,9 +49,9 @@ export interface SpaceSources {
 /** Rejects writes before a disk or the store is full, so that the hub can always read, erase and start. */
 export class Space {
   readonly #sources: SpaceSources | undefined;
-  readonly #quota = new Room("The hub's store");
-  readonly #storeDisk = new Room("The disk of the data directory");
-  #historyDisk = new Room("The disk of the history");
+  readonly #quota = new FreeSpace("The hub's store");
+  readonly #storeDisk = new FreeSpace("The disk of the data directory");
+  #historyDisk = new FreeSpace("The disk of the history");
   #timer: NodeJS.Timeout | undefined;
   #measuring: Promise<void> | undefined;
   #failure: { readonly code: ErrorCode; readonly atMs: number } | undefined;
@@ -77,11 +77,11 @@ export class Space {
 
   /** @throws ConcordError `CONCORD_NO_SPACE` unless the caller may store messages of this size */
   checkMessages(caller: string, bytes: number): void {
-    for (const [room, cost] of this.#costsOf(bytes)) room.check(caller, cost);
+    for (const [space, cost] of this.#costsOf(bytes)) space.check(caller, cost);
   }
 
   countMessages(caller: string, bytes: number): void {
-    for (const [room, cost] of this.#costsOf(bytes)) this.#take(room, caller, cost);
+    for (const [space, cost] of this.#costsOf(bytes)) this.#take(space, caller, cost);
   }
 
   admitMessages(caller: string, bytes: number, count: number): void {
@@ -91,11 +91,11 @@ export class Space {
 
   /** Counts an attachment while it arrives. If it fails, its file is removed, so the caller gets the space back. */
   async *admitFile<Chunk extends Uint8Array>(caller: string, content: AsyncIterable<Chunk>): AsyncGenerator<Chunk> {
-    const room = this.#historyDisk;
+    const space = this.#historyDisk;
     let [taken, isComplete] = [0, false];
     const take = (bytes: number): void => {
-      room.check(caller, bytes);
-      this.#take(room, caller, bytes);
+      space.check(caller, bytes);
+      this.#take(space, caller, bytes);
       taken += bytes;
     };
     try {
@@ -106,7 +106,7 @@ export class Space {
       }
       isComplete = true;
     } finally {
-      if (!isComplete) room.refund(caller, taken);
+      if (!isComplete) space.refund(caller, taken);
     }
   }
 
@@ -140,7 +140,7 @@ export class Space {
     await this.#measuring;
   }
 
-  #costsOf(bytes: number): [Room, number][] {
+  #costsOf(bytes: number): [FreeSpace, number][] {
     const journal = Math.min(bytes, JOURNAL_BYTES_MAX);
     const isOneDisk = this.#historyDisk === this.#storeDisk;
     return [
@@ -150,9 +150,9 @@ export class Space {
     ];
   }
 
-  #take(room: Room, caller: string, bytes: number): void {
-    room.take(caller, bytes);
-    if (room.unmeasured > Math.min(MEASURE_BYTES, room.free / 4) && room.free < Infinity) void this.#measure();
+  #take(space: FreeSpace, caller: string, bytes: number): void {
+    space.take(caller, bytes);
+    if (space.unmeasured > Math.min(MEASURE_BYTES, space.free / 4) && space.free < Infinity) void this.#measure();
   }
 
   /** The condition never holds, so nothing is written. A store that accepts no writes rejects the request anyway. */
@@ -175,7 +175,7 @@ export class Space {
   }
 
   async #measureAll({ store, quota, storeDir, historyDir, diskOf = statfs }: SpaceSources): Promise<void> {
-    for (const room of [this.#quota, this.#storeDisk, this.#historyDisk]) room.unmeasured = 0;
+    for (const space of [this.#quota, this.#storeDisk, this.#historyDisk]) space.unmeasured = 0;
     const isEmbedded = storeDir !== undefined && store instanceof Concord;
     if (isEmbedded) await compactIfLarge(store).catch(ignore);
     const { quotaBytes, usedBytes } = await quota();
@@ -188,12 +188,12 @@ export class Space {
   }
 }
 
-function measureDisk(room: Room, { blocks, bavail, bsize, files, ffree }: Disk, neededBytes: number): void {
+function measureDisk(space: FreeSpace, { blocks, bavail, bsize, files, ffree }: Disk, neededBytes: number): void {
   // Some network file systems report no size.
   if (blocks === 0) return;
   const part = DISK.part * blocks * bsize;
   const free = Math.min(bavail * bsize, files > 0 ? ffree * OVERHEAD_BYTES.file : Infinity);
-  room.measured(free - Math.min(part, DISK.keptBytes) - neededBytes, Math.min(part, DISK.marginBytes));
+  space.measured(free - Math.min(part, DISK.keptBytes) - neededBytes, Math.min(part, DISK.marginBytes));
 }
 
 /** Trimmed entries stay in the store's memory until it compacts, and fast writers can fill it before that is due. */

@@ -1,5 +1,6 @@
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { callerTurn, personTurn } from "./turns.ts";
+import { callerTurn, noteConnection, personTurn } from "./turns.ts";
 
 function work(ms: number): void {
   for (const endMs = performance.now() + ms; performance.now() < endMs;);
@@ -35,4 +36,21 @@ test("lanes that take long steps wait for one that does not", async () => {
   await Promise.all(["a", "b", "c", "d"].map(run));
   await late;
   expect(order.indexOf("light")).toBe(5);
+});
+
+test("a lane that takes long steps does not get one for each accepted connection", async () => {
+  let steps = 0;
+  const exported = (async () => {
+    for (; steps < 8; steps++) {
+      await personTurn("exporting");
+      work(11);
+    }
+  })();
+  for (let connections = 0; connections < 24; connections++) {
+    noteConnection();
+    work(3);
+    await setImmediate();
+  }
+  expect(steps).toBeLessThan(7);
+  await exported;
 });

@@ -22,7 +22,14 @@ type Lanes = Map<string, Set<() => void>>;
 class Rotation {
   readonly callers: Lanes = new Map();
   readonly people: Lanes = new Map();
+  /** How long it waits between two slices while connections are being accepted. */
+  readonly pauseMs: number;
+  servedMs = -Infinity;
   #isPeopleNext = false;
+
+  constructor(pauseMs: number) {
+    this.pauseMs = pauseMs;
+  }
 
   get isEmpty(): boolean {
     return this.callers.size + this.people.size === 0;
@@ -43,8 +50,8 @@ class Rotation {
   }
 }
 
-const LIGHT = new Rotation();
-const HEAVY = new Rotation();
+const LIGHT = new Rotation(2 * SLICE_MS);
+const HEAVY = new Rotation(500);
 /** When each heavy lane took its last long step, oldest first. */
 const LONG_STEPS = new Map<string, number>();
 let sliceStartMs: number | undefined;
@@ -53,6 +60,15 @@ let stepStartMs = 0;
 let isStepTimed = false;
 let rest: NodeJS.Timeout | undefined;
 let isServing = false;
+let hasAccepted = false;
+
+/**
+ * Keeps the next iteration short. Node.js accepts one connection in each, so behind a thousand others a new connection
+ * would wait for a thousand steps.
+ */
+export function noteConnection(): void {
+  hasAccepted = true;
+}
 
 /** Returns a promise if a caller's work must let other work run first. */
 export const callerTurn = (caller: string): Promise<void> | undefined => turn("callers", caller);
@@ -78,7 +94,7 @@ function turn(kind: "callers" | "people", lane: string): Promise<void> | undefin
   const waiting = LIGHT[kind].get(lane) ?? HEAVY[kind].get(lane);
   if (waiting !== undefined) return new Promise((resolve) => waiting.add(resolve));
   const isHeavy = isHeavyAt(lane, nowMs);
-  if (!(isHeavy && rest !== undefined) && hasTime()) return void beginStep(lane);
+  if (!(isHeavy && (rest !== undefined || hasAccepted)) && hasTime()) return void beginStep(lane);
   const waited = new Promise<void>((resolve) => (isHeavy ? HEAVY : LIGHT)[kind].set(lane, new Set([resolve])));
   serveSoon();
   return waited;
@@ -137,11 +153,15 @@ function serveSoon(): void {
 
 /** Gives a slice to the light lanes, and then one to the heavy lanes, which could otherwise starve. */
 async function serve(): Promise<void> {
+  const isAccepting = hasAccepted;
+  hasAccepted = false;
   for (const rotation of [LIGHT, HEAVY]) {
     sliceStartMs = performance.now();
+    if (isAccepting && sliceStartMs - rotation.servedMs < rotation.pauseMs) continue;
     while (hasTime() && (rotation === HEAVY ? isHeavyReady() : !LIGHT.isEmpty)) {
       rotation.resumeNext();
       await new Promise<void>(afterStep);
+      rotation.servedMs = performance.now();
     }
   }
   sliceStartMs = undefined;

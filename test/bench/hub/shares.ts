@@ -11,6 +11,7 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
+import { get } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -54,7 +55,7 @@ async function main(): Promise<void> {
       seconds: { type: "string", default: "3" },
     },
   });
-  console.log(`${"Token".padEnd(13)}${"API".padEnd(10)}${"Load".padEnd(30)}    Wait     Step   Memory  Outcomes`);
+  console.log(`${"Token".padEnd(13)}${"API".padEnd(10)}${"Load".padEnd(30)}    Wait  Connect     Step   Memory  Outcomes`);
   for (const kind of TOKENS) {
     let hub: Hub | undefined;
     for (const [index, [token, api, name]] of CASES.entries()) {
@@ -163,6 +164,14 @@ function visit(port: number, token: string, round: number): Promise<unknown> {
   return round % 2 === 0 ? call(port, token, `POST ${path}`, { text: "Hello" }) : call(port, token, `GET ${path}`);
 }
 
+/** Asks a probe on a new connection, which waits behind those that the hub has not accepted yet. */
+const probe = (port: number): Promise<unknown> =>
+  new Promise((resolve, reject) => {
+    get({ host: "127.0.0.1", port, path: "/health", agent: false }, (response) =>
+      response.on("close", resolve).resume(),
+    ).on("error", reject);
+  });
+
 async function measure(
   { child, port, grpcPort, token, writer, other, file }: Hub,
   index: number,
@@ -182,15 +191,24 @@ async function measure(
   const target: Target = { port, grpcPort, token, writer, file };
   const worker = new Worker(new URL(import.meta.url), { workerData: { index, target } });
   await once(worker, "message");
-  let [waitMs, peak, failure] = [0, 0, ""];
+  let [waitMs, connectMs, peak, failure] = [0, 0, 0, ""];
   using _sampler = setInterval(() => (peak = Math.max(peak, residentBytes(child.pid ?? 0))), 50);
-  const visitUntil = async (endMs: number): Promise<void> => {
+  const longestOf = async (endMs: number, gapMs: number, send: (round: number) => Promise<unknown>) => {
+    let longestMs = 0;
     for (let round = 0; performance.now() < endMs; round++) {
-      await sleep(5);
+      await sleep(gapMs);
       const fromMs = performance.now();
-      await visit(port, other, round).catch((error: unknown) => (failure = (error as Error).message.slice(0, 200)));
-      waitMs = Math.max(waitMs, performance.now() - fromMs);
+      await send(round).catch((error: unknown) => (failure = (error as Error).message.slice(0, 200)));
+      longestMs = Math.max(longestMs, performance.now() - fromMs);
     }
+    return longestMs;
+  };
+  const visitUntil = async (endMs: number): Promise<void> => {
+    const [visitMs, probeMs] = await Promise.all([
+      longestOf(endMs, 5, (round) => visit(port, other, round)),
+      longestOf(endMs, 50, () => probe(port)),
+    ]);
+    [waitMs, connectMs] = [Math.max(waitMs, visitMs), Math.max(connectMs, probeMs)];
   };
   await visitUntil(performance.now() + loadMs);
   worker.postMessage("report");
@@ -203,7 +221,7 @@ async function measure(
   if (isMissed) process.exitCode = 1;
   const counts = outcomes.map(([outcome, count]) => `${count} × ${outcome}`).join(", ");
   const figure = (value: number): string => value.toFixed(0).padStart(5);
-  return `${figure(waitMs)} ms ${figure(stepMs)} ms${figure(peak / 2 ** 20)} MiB  ${isMissed ? "MISSED " : ""}${counts} ${failure}`;
+  return `${figure(waitMs)} ms ${figure(connectMs)} ms ${figure(stepMs)} ms${figure(peak / 2 ** 20)} MiB  ${isMissed ? "MISSED " : ""}${counts} ${failure}`;
 }
 
 /** Adds the private memory of the SQL processes to that of the hub, with which they share the program's code. */

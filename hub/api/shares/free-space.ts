@@ -7,7 +7,7 @@ const FULL_BYTES = 64 * 1024;
  * The free space on a disk or in the store, beyond what the hub keeps for itself. Within the last `margin` of it, a
  * caller may write only as much as they leave for the others.
  */
-export class Room {
+export class FreeSpace {
   readonly #name: string;
   /** The bytes that were admitted since the last measurement began. */
   unmeasured = 0;
