@@ -1,10 +1,17 @@
 import { setImmediate } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { callerTurn, noteConnection, personTurn } from "./turns.ts";
 
-function work(ms: number): void {
-  for (const endMs = performance.now() + ms; performance.now() < endMs;);
-}
+// The clock advances only with the work, so no result depends on the machine's load.
+let nowMs = 0;
+const work = (ms: number): void => void (nowMs += ms);
+
+beforeEach(async () => {
+  await setImmediate();
+  nowMs = Math.ceil(Math.max(nowMs, performance.now()));
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs);
+  return () => clock.mockRestore();
+});
 
 test("a short queue does not wait for a long one, nor a caller for many people", async () => {
   const order: string[] = [];
@@ -28,7 +35,7 @@ test("lanes that take long steps wait for one that does not", async () => {
     for (const round of [0, 1]) {
       await personTurn(name);
       order.push(name);
-      work(12);
+      work(round === 0 ? 50 : 11);
       // By now every lane has taken a long step, and is waiting for another.
       if (round === 1) late ??= Promise.resolve(personTurn("light")).then(() => order.push("light"));
     }
@@ -38,19 +45,22 @@ test("lanes that take long steps wait for one that does not", async () => {
   expect(order.indexOf("light")).toBe(5);
 });
 
-test("a lane that takes long steps does not get one for each accepted connection", async () => {
-  let steps = 0;
-  const exported = (async () => {
-    for (; steps < 8; steps++) {
-      await personTurn("exporting");
-      work(11);
-    }
-  })();
-  for (let connections = 0; connections < 24; connections++) {
+test("a lane that takes long steps waits while connections are being accepted", async () => {
+  const step = async (): Promise<void> => {
+    await personTurn("exporting");
+    work(50);
+  };
+  await step();
+  await step();
+  const rest = { isOver: false };
+  let hasRun = false;
+  const next = step().then(() => (hasRun = true));
+  // Timers fire in order, and this one is longer than any rest.
+  setTimeout(() => (rest.isOver = true), 50);
+  while (!rest.isOver) {
     noteConnection();
-    work(3);
     await setImmediate();
   }
-  expect(steps).toBeLessThan(7);
-  await exported;
+  expect(hasRun).toBe(false);
+  await next;
 });

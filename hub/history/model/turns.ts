@@ -3,14 +3,17 @@ import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 // Divides the time of the event loop. Work runs at once while the current iteration is short, and otherwise waits in
 // its lane. Lanes are served in rotation, so a long queue in one delays the others by a single step.
 //
-// A request needs many iterations, and could meet a long step in each. So a lane that has taken a long step is "heavy"
+// A request needs many iterations, and could meet a long step in each. So a lane that has taken long steps is "heavy"
 // for a while: it is served after the others, and all heavy lanes rest after each long step.
 
 const SLICE_MS = 5;
 const LONG_STEP_MS = 2 * SLICE_MS;
 /** The longest rest. It lets the requests that arrived during a long step finish. */
 const REST_MS_MAX = 40;
-const HEAVY_MS = 5000;
+/** A lane is heavy once its long steps add up to this. A single one can be a pause of the garbage collector. */
+const HEAVY_MS = 50;
+/** A lane's long steps are forgotten this long after the last one. */
+const FORGET_MS = 3000;
 
 /** Work that yields wherever it may be interrupted. */
 export type Steps<Result> = Generator<undefined, Result>;
@@ -51,9 +54,8 @@ class Rotation {
 }
 
 const LIGHT = new Rotation(2 * SLICE_MS);
-const HEAVY = new Rotation(500);
-/** When each heavy lane took its last long step, oldest first. */
-const LONG_STEPS = new Map<string, number>();
+const HEAVY = new Rotation(100);
+const LONG_STEPS = new Map<string, { readonly totalMs: number; readonly lastMs: number }>();
 let sliceStartMs: number | undefined;
 let stepLane: string | undefined;
 let stepStartMs = 0;
@@ -93,14 +95,17 @@ function turn(kind: "callers" | "people", lane: string): Promise<void> | undefin
   // A lane stays in its queue until that is empty, so that its work keeps its order.
   const waiting = LIGHT[kind].get(lane) ?? HEAVY[kind].get(lane);
   if (waiting !== undefined) return new Promise((resolve) => waiting.add(resolve));
-  const isHeavy = isHeavyAt(lane, nowMs);
+  const isHeavy = longStepsMs(lane, nowMs) >= HEAVY_MS;
   if (!(isHeavy && (rest !== undefined || hasAccepted)) && hasTime()) return void beginStep(lane);
   const waited = new Promise<void>((resolve) => (isHeavy ? HEAVY : LIGHT)[kind].set(lane, new Set([resolve])));
   serveSoon();
   return waited;
 }
 
-const isHeavyAt = (lane: string, nowMs: number): boolean => nowMs - (LONG_STEPS.get(lane) ?? -Infinity) < HEAVY_MS;
+function longStepsMs(lane: string, nowMs: number): number {
+  const steps = LONG_STEPS.get(lane);
+  return steps === undefined || nowMs - steps.lastMs > FORGET_MS ? 0 : steps.totalMs;
+}
 
 function hasTime(): boolean {
   if (sliceStartMs !== undefined) return performance.now() - sliceStartMs < SLICE_MS;
@@ -126,9 +131,10 @@ function endStep(nowMs: number): void {
   const lane = stepLane;
   stepLane = undefined;
   if (lane === undefined || nowMs - stepStartMs < LONG_STEP_MS) return;
-  LONG_STEPS.delete(lane);
-  LONG_STEPS.set(lane, nowMs);
-  for (const each of LONG_STEPS.keys()) if (!isHeavyAt(each, nowMs)) LONG_STEPS.delete(each);
+  const totalMs = longStepsMs(lane, nowMs) + nowMs - stepStartMs;
+  LONG_STEPS.set(lane, { totalMs, lastMs: nowMs });
+  for (const each of LONG_STEPS.keys()) if (longStepsMs(each, nowMs) === 0) LONG_STEPS.delete(each);
+  if (totalMs < HEAVY_MS) return;
   for (const kind of ["callers", "people"] as const) {
     const waiting = LIGHT[kind].get(lane);
     if (waiting !== undefined && LIGHT[kind].delete(lane)) HEAVY[kind].set(lane, waiting);

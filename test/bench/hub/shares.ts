@@ -165,12 +165,13 @@ function visit(port: number, token: string, round: number): Promise<unknown> {
 }
 
 /** Asks a probe on a new connection, which waits behind those that the hub has not accepted yet. */
-const probe = (port: number): Promise<unknown> =>
-  new Promise((resolve, reject) => {
+function probe(port: number): Promise<unknown> {
+  return new Promise((resolve, reject) => {
     get({ host: "127.0.0.1", port, path: "/health", agent: false }, (response) =>
       response.on("close", resolve).resume(),
     ).on("error", reject);
   });
+}
 
 async function measure(
   { child, port, grpcPort, token, writer, other, file }: Hub,
