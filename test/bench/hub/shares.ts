@@ -55,7 +55,9 @@ async function main(): Promise<void> {
       seconds: { type: "string", default: "3" },
     },
   });
-  console.log(`${"Token".padEnd(13)}${"API".padEnd(10)}${"Load".padEnd(30)}    Wait  Connect     Step   Memory  Outcomes`);
+  console.log(
+    `${"Token".padEnd(13)}${"API".padEnd(10)}${"Load".padEnd(30)}    Wait  Connect     Step   Memory  Outcomes`,
+  );
   for (const kind of TOKENS) {
     let hub: Hub | undefined;
     for (const [index, [token, api, name]] of CASES.entries()) {
