@@ -40,6 +40,9 @@ test("lanes that take long steps wait for one that does not", async () => {
       if (round === 1) late ??= Promise.resolve(personTurn("light")).then(() => order.push("light"));
     }
   };
+  // With the slice used up, the lanes start one at a time.
+  await callerTurn("first");
+  work(5);
   await Promise.all(["a", "b", "c", "d"].map(run));
   await late;
   expect(order.indexOf("light")).toBe(5);

@@ -96,7 +96,10 @@ function turn(kind: "callers" | "people", lane: string): Promise<void> | undefin
   const waiting = LIGHT[kind].get(lane) ?? HEAVY[kind].get(lane);
   if (waiting !== undefined) return new Promise((resolve) => waiting.add(resolve));
   const isHeavy = longStepsMs(lane, nowMs) >= HEAVY_MS;
-  if (!(isHeavy && (rest !== undefined || hasAccepted)) && hasTime()) return void beginStep(lane);
+  if (!(isHeavy && (rest !== undefined || hasAccepted)) && hasTime()) {
+    beginStep(lane);
+    return undefined;
+  }
   const waited = new Promise<void>((resolve) => (isHeavy ? HEAVY : LIGHT)[kind].set(lane, new Set([resolve])));
   serveSoon();
   return waited;
