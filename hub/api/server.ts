@@ -7,7 +7,8 @@ import { rejectionText } from "../../node/api/http/problem.ts";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { isPeerRequest } from "../cluster/peers.ts";
 import { ignore } from "../../common/concurrency.ts";
-import { callerTurn } from "../history/model/turns.ts";
+import { ANONYMOUS } from "../history/model/pool.ts";
+import { callerTurn, stepTurn } from "../history/model/turns.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
 import { cancelled, Exchange } from "./exchange.ts";
@@ -109,9 +110,9 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   };
   server.on("request", serve).on("checkContinue", serve);
   server.on("clientError", ({ code }: NodeJS.ErrnoException, socket: Socket) => {
-    // A client that has left in the middle of a request needs no response, and thousands can leave at once.
-    const isInvalid = code?.startsWith("HPE_") === true && code !== "HPE_INVALID_EOF_STATE";
-    if (!socket.writable || hasResponse(socket) || !isInvalid) socket.destroy();
+    // A client that has left in the middle of a request needs no response. Thousands can leave at once.
+    if (code === "HPE_INVALID_EOF_STATE") void Promise.resolve(stepTurn(ANONYMOUS)).then(() => socket.destroy());
+    else if (!socket.writable || hasResponse(socket) || code?.startsWith("HPE_") !== true) socket.destroy();
     else socket.end(rejectionText(unreadable(code)), () => socket.destroy());
   });
   server.on("upgrade", (request: IncomingMessage, socket: Socket) => {
