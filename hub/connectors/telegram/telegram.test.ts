@@ -533,4 +533,12 @@ describe("receiving", () => {
       request: { url: "http://tg.test/file/bot1:a/documents/a%20b.pdf" },
     });
   });
+
+  test.each([
+    [5, 5],
+    [0, undefined],
+    [undefined, undefined],
+  ])("a download with the file_size %s is checked against %s", (file_size, bytes) => {
+    expect(run(telegram.download?.("f", bot), ok({ file_path: "a", file_size })).result).toMatchObject({ bytes });
+  });
 });

@@ -72,13 +72,14 @@ export const telegram: Connector<Bot["settings"]> = {
       return { result: "rejected", reason: "content", code: "400", detail };
     }
     if (!isOk(response)) return failureOf(response);
-    const path = textOf(resultOf(response)["file_path"]);
+    const file = resultOf(response);
+    const path = textOf(file["file_path"]);
     if (path === undefined)
       return { result: "rejected", reason: "channel", detail: "Telegram returned no link to the file" };
     // A local server returns the path on its disk, in a folder that is named after the token.
     const segments = (path.split(`/${bot.settings.token}/`).at(-1) ?? "").split("/").filter(Boolean);
     const url = urlOf(bot, "file/bot", segments.map(encodeURIComponent).join("/"));
-    return { result: "located", request: { method: "GET", url } };
+    return { result: "located", request: { method: "GET", url }, bytes: numberOf(file["file_size"]) || undefined };
   },
 
   *check(bot) {

@@ -181,8 +181,9 @@ export class MockTelegram extends MockChannel {
   #getFile(file_id: string): MockResponse {
     const content = this.#files.get(file_id);
     if (content === undefined) return bad("wrong file_id or the file is temporarily unavailable");
-    if ((typeof content === "number" ? content : content.length) > 20 * MB) return bad("file is too big");
-    return ok({ file_id, file_unique_id: file_id, file_path: `documents/${file_id}` });
+    const file_size = typeof content === "number" ? content : content.length;
+    if (file_size > 20 * MB) return bad("file is too big");
+    return ok({ file_id, file_unique_id: file_id, file_size, file_path: `documents/${file_id}` });
   }
 
   #setWebhook(fields: Json): MockResponse {
