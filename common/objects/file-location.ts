@@ -10,12 +10,16 @@ const READ_BYTES = 1 << 20;
 const ABANDONED_MS = 60_000;
 /** File systems round modification times down by up to this much. */
 const TIMESTAMP_GRAIN_MS = 2_000;
-/** Each writer has its own partial file. Those of 0.1.0 lack the random part. */
-const PARTIAL_SUFFIX = /(\.[0-9a-f]{8})?\.partial$/;
+/** Matches `.NAME.RANDOM.partial`. The names of 0.2.0 lack the first dot, and those of 0.1.0 also the random part. */
+const PARTIAL = /(?<=^|\/)\.?([^/]+?)(?:\.[0-9a-f]{8})?\.partial$/;
+
+/** Each writer has its own partial file. It is hidden, so that readers of a whole folder, such as PyArrow, skip it. */
+const newPartialOf = (path: string): string =>
+  join(dirname(path), `.${basename(path)}.${randomBytes(4).toString("hex")}.partial`);
 
 /** Returns the final name of a partial file, or undefined for any other file. */
 export const targetOfPartial = (name: string): string | undefined =>
-  PARTIAL_SUFFIX.test(name) ? name.replace(PARTIAL_SUFFIX, "") : undefined;
+  PARTIAL.test(name) ? name.replace(PARTIAL, "$1") : undefined;
 
 /** A file that only its owner may read. It gets its final name once it is complete and synced. */
 export function fileLocation(path: string): BackupLocation {
@@ -43,7 +47,7 @@ function plainFile(path: string): BackupLocation {
     name: path,
     read,
     write: async (bytes, guard) => {
-      const partial = `${path}.${randomBytes(4).toString("hex")}.partial`;
+      const partial = newPartialOf(path);
       try {
         const handle = await open(partial, "wx", 0o600);
         try {

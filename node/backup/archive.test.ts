@@ -89,8 +89,8 @@ describe("retention", () => {
     expect(outdated(archive(log(1, 50)), Infinity)).toEqual([]);
   });
 
-  test("removes abandoned partial files", () => {
-    const part = `${snapshot(10).name}.partial`;
+  test.each(["$&.partial", "$&.0123abcd.partial", ".$&.0123abcd.partial"])("removes an abandoned %s", (form) => {
+    const part = snapshot(10).name.replace(/[^/]+$/, form);
     expect(leftovers([part, "other.partial", snapshot(10).name], T0 + 24 * HOUR)).toEqual([]);
     expect(leftovers([part, "other.partial", snapshot(10).name], T0 + 26 * HOUR)).toEqual([part]);
   });

@@ -208,7 +208,7 @@ test("a delete checks the key that an earlier release used, too", async () => {
 });
 
 test("a save removes the partial files of killed attempts at its name", async () => {
-  for (const name of ["b.partial", "b.0123abcd.partial", "c.partial"]) {
+  for (const name of ["b.partial", "b.0123abcd.partial", ".b.0123abcd.partial", "c.partial"]) {
     writeFileSync(join(directory, name), "");
     utimesSync(join(directory, name), 0, 0);
   }

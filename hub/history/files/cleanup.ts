@@ -1,3 +1,4 @@
+import { targetOfPartial } from "../../../common/objects/file-location.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
@@ -67,7 +68,7 @@ export class Cleanup {
         () => false,
       );
       // A second cleanup of this person may be writing the same file, so its partial file must stay too.
-      await this.#remove(messagesFolder(personId), (name) => !name.startsWith(ERASED));
+      await this.#remove(messagesFolder(personId), (name) => name !== ERASED);
       await this.#removeAttachments(personId, "");
       if (!isMarked) await mark();
     } else await this.#removeAttachments(personId, attachmentId);
@@ -92,8 +93,9 @@ export class Cleanup {
     await this.#remove(attachmentsFolder(personId), (name) => name.startsWith(start));
   }
 
+  /** A partial file is matched by its final name. */
   async #remove(folder: string, matches: (name: string) => boolean): Promise<void> {
-    const names = (await this.#folder.list(folder)).filter(matches);
+    const names = (await this.#folder.list(folder)).filter((name) => matches(targetOfPartial(name) ?? name));
     await mapInParallel(names, (name) => this.#folder.location(folder + name).remove());
   }
 }

@@ -286,7 +286,7 @@ describe("attachments", () => {
 
     const end = new AbortController();
     const hanging = first.upload("ann", failing(once(end.signal, "abort")), { name: "a" }).catch(quiet);
-    await expect.poll(names).toEqual([expect.stringMatching(/\.partial$/)]);
+    await expect.poll(names).toEqual([expect.stringMatching(/^\..*\.partial$/)]);
     await first.close();
     const second = await open({ store });
     await expect.poll(names).toEqual([]);
@@ -326,9 +326,12 @@ describe("erasure", () => {
   });
 
   test("the marker that a concurrent cleanup is still writing is left alone", async () => {
-    await writeFile((await twoFiles()).replace("1-2-2.parquet", "erased.0a1b2c3d.partial"), "");
+    const file = await twoFiles();
+    const markers = [".erased.0a1b2c3d.partial", "erased.0a1b2c3d.partial"];
+    for (const name of [...markers, ".3-3-3.parquet.0a1b2c3d.partial"])
+      await writeFile(file.replace("1-2-2.parquet", name), "");
     await (await open()).erase("ann");
-    expect(await names()).toEqual(["erased", "erased.0a1b2c3d.partial"]);
+    expect(await names()).toEqual([...markers, "erased"].sort());
   });
 
   test("if the files cannot be removed, the caller gets an error, and they are removed at the next start", async () => {
