@@ -16,6 +16,8 @@ const PARENT_CHECK_MS = 250;
 /** A young generation of V8's default size, 64 MiB, is no faster and takes about 100 MB more memory: see adr/0005. */
 const YOUNG_GENERATION_BYTES = 16 << 20;
 const YOUNG_GENERATION_CHECK_MS = 100;
+/** The time for each address of a name but the last. Three attempts fit into the shortest connect timeout. */
+const ADDRESS_MS = 1000;
 
 if (process.env.npm_lifecycle_event === "npx" && /^\W?concord\W?$/.test(process.env.npm_lifecycle_script)) endWithNpx();
 if (Number(process.versions.node.split(".")[0]) < NODE_MAJOR) await handOver();
@@ -26,6 +28,9 @@ async function run() {
   // libuv reads this when it first needs a thread. With the default of 4, DNS lookups could delay a disk sync.
   process.env.UV_THREADPOOL_SIZE ??= "16";
   limitYoungGeneration();
+  // Node.js abandons an address after 250 ms, which is less than the round trip of a slow link.
+  if (!hasNodeFlag("network-family-autoselection-attempt-timeout"))
+    builtin("node:net").setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_MS);
   builtin("node:module").enableCompileCache();
   const { existsSync } = builtin("node:fs");
   const program = programFor(process.argv.slice(2));
@@ -42,9 +47,13 @@ async function run() {
   process.exitCode = await main(process.argv.slice(2), process.env);
 }
 
+function hasNodeFlag(name) {
+  return [...process.execArgv, process.env.NODE_OPTIONS].join(" ").replaceAll("_", "-").includes(`--${name}`);
+}
+
 /** V8 reads `--max-semi-space-size` only at startup, but it reads the growth factor whenever the generation grows. */
 function limitYoungGeneration() {
-  if (/--max[-_]semi[-_]space[-_]size/.test([...process.execArgv, process.env.NODE_OPTIONS].join(" "))) return;
+  if (hasNodeFlag("max-semi-space-size")) return;
   let growthFactor = 2;
   setInterval(() => {
     const v8 = builtin("node:v8");
