@@ -350,4 +350,7 @@ test("a business chat has its own history, which is erased with its customer", a
   await polling.engine.erase("telegram:4799");
   const { items } = await polling.engine.people({ limit: 1000 });
   expect(items.map((person) => person.name).filter((each) => each.includes(":4799"))).toEqual(["telegram:47990@Shop1"]);
+  // This customer has never written to the bot itself.
+  expect(await polling.engine.erase("telegram:47990")).toMatchObject({ found: true });
+  expect((await polling.engine.list("telegram:47990@Shop1", {})).items).toEqual([]);
 });
