@@ -114,7 +114,7 @@ describe("an endpoint", () => {
 
   it("gets a failed event again with the same id, before the person's next one", async () => {
     const app = await startApp();
-    const statuses = [500, 302, 410, 429];
+    const statuses = [500, 302, 404, 429];
     app.respond = () => statuses.shift() ?? 200;
     for (const text of ["1", "2"]) await append("bea", text);
     await until(() => app.texts("bea")).toEqual(["1", "2"]);

@@ -176,6 +176,7 @@ describe("delivery", () => {
     expect(account).toEqual({ name: "own", ...settings, state: "active", waiting: 0 });
     expect(await client.ok("GetAccount", { name: "own" })).toEqual(await rest("/v1/accounts/own"));
     expect(await client.ok("ListAccounts")).toEqual(await rest("/v1/accounts"));
+    expect(await client.ok("CheckAccount", { name: "own" })).not.toHaveProperty("findings.0");
     await client.ok("DeleteAccount", { name: "own" });
     expect((await client.call("GetAccount", { name: "own" })).status).toBe(status.NOT_FOUND);
     await client.ok("Send", { account: "sandbox", to: "unreachable", text: "a" });

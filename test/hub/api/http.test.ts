@@ -88,6 +88,7 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("get", { id: "m" });
   await call("download", { id: file.id });
   await call("putAccount", {}, { json: { type: "sandbox" } });
+  await call("checkAccount");
   await call("putEndpoint", {}, { json: { url: `${hub.url}/nowhere`, types: ["message.deleted"] } });
   await call("send", {}, { json: { account: "described", to: "ann", text: "a", choices: [{ id: "a", text: "A" }] } });
   await call("send", {}, { json: { messages: [{ account: "described", to: "unreachable", text: "a" }] } });
