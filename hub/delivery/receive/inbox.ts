@@ -1,5 +1,4 @@
 import type { KeyObject } from "node:crypto";
-import { setImmediate as nextIteration } from "node:timers/promises";
 import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import { gathered } from "../../cluster/hubs.ts";
@@ -113,9 +112,10 @@ export class Inbox {
         `The signature is missing or wrong. Check that the account "${name}" has the channel's current secret`,
       );
     for (let next: Received["more"] = () => connector.receive(hook, account); next !== undefined;) {
+      await personTurn(account.name);
       const part = translated(next, hook);
       await this.#distribute(account, hook, part);
-      if ((next = part.more) !== undefined) await nextIteration();
+      next = part.more;
     }
   }
 
@@ -168,7 +168,7 @@ export class Inbox {
 
   async #apply(account: ActiveAccount, events: readonly ChannelEvent[], sends: Sends): Promise<void> {
     for (let at = 0; at < events.length;) {
-      if (at > 0) await nextIteration();
+      if (at > 0) await personTurn(account.name);
       const slice = events.slice(at, at + SLICE_EVENTS);
       // An event can introduce an address that a later one uses, so aliases are saved in between.
       const count = slice.findIndex(({ kind }) => kind === "moved") + 1 || slice.length;

@@ -96,7 +96,10 @@ export async function listPeople(
   const { cursor = "", limit = DEFAULT_LIMIT } = options;
   if (!/^([0-9a-f]{32})?$/.test(cursor)) throw unknownCursor();
   const pseudonyms = await keys.pseudonyms(cursor, limit + 1);
-  const found = await mapInParallel(pseudonyms.slice(0, limit), describe);
+  const found = await mapInParallel(pseudonyms.slice(0, limit), async (pseudonym) => {
+    await personTurn("people");
+    return describe(pseudonym);
+  });
   const last = pseudonyms.length > limit ? pseudonyms[limit - 1] : undefined;
   return { items: found.flat(), ...(last === undefined ? {} : { cursor: last }) };
 }

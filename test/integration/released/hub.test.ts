@@ -25,6 +25,9 @@ const isCorrected = (change: string) =>
     change,
   );
 
+/** The report of an import has one more note, which counts the messages without text. */
+const hasNewNote = (change: string) => /"import".*export\.zip.*: response\.out\.0\.notes\.length is 3, was 2$/.test(change);
+
 function exposesMoreHeaders(change: string) {
   const [, today, recorded] = /access-control-expose-headers is "(.*)", was "(.*)"$/.exec(change) ?? [];
   return recorded?.split(", ").every((name) => today!.split(", ").includes(name)) === true;
@@ -122,7 +125,7 @@ describe.each(Release.all().filter((each) => existsSync(each.path("hub"))))("the
     const exchanges = release.exchanges<HubRequest, unknown>("hub/requests.jsonl");
     expect(exchanges.length).toBeGreaterThan(80);
     const changes = await changesIn(exchanges, (request) => client.askWithPlaceholders(request));
-    expect(changes.filter((change) => !isCorrected(change) && !exposesMoreHeaders(change))).toEqual([]);
+    expect(changes.filter((change) => ![isCorrected, exposesMoreHeaders, hasNewNote].some((is) => is(change)))).toEqual([]);
     expect(missing(names.metrics, metricNames((await bodyOf("/metrics")) as readonly string[]))).toEqual([]);
   });
 
