@@ -179,10 +179,19 @@ export class Flusher {
   }
 }
 
+const bytesOf = ({ tail }: Person): number => tail.rows.values().reduce((sum, { json }) => sum + json.length, 0);
+
+/** Every waiting write asks after every flush, so the largest tail is measured once for each state of the partition. */
+const LARGEST_TAILS = new WeakMap<Partition, { readonly state: string; readonly bytes: number }>();
+
 /** Returns whether a single other person has filled the partition, while this one has written little. */
 function isBystander(person: Person): boolean {
-  const { retaining, journalBytes, pressure } = person.partition;
+  const { partition } = person;
+  const { retaining, journalBytes, pressure } = partition;
   if (pressure >= BYSTANDER.pressureMax || retaining.size > BYSTANDER.peopleMax) return false;
-  const bytesOf = ({ tail }: Person): number => [...tail.rows.values()].reduce((sum, { json }) => sum + json.length, 0);
-  return bytesOf(person) < journalBytes / 64 && [...retaining].some((other) => bytesOf(other) > journalBytes / 4);
+  const state = `${journalBytes} ${retaining.size}`;
+  let largest = LARGEST_TAILS.get(partition);
+  if (largest?.state !== state)
+    LARGEST_TAILS.set(partition, (largest = { state, bytes: Math.max(...[...retaining].map(bytesOf)) }));
+  return largest.bytes > journalBytes / 4 && bytesOf(person) < journalBytes / 64;
 }
