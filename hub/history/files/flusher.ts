@@ -18,6 +18,8 @@ const PARALLEL_FLUSHES = 8;
 const RETRY_MS = 1000;
 /** At this pressure, writers wait for flushes. */
 export const PRESSURE_MAX = 2;
+/** People with this much waiting are held earlier, so that one caller's bulk writes leave the rest for others. */
+const BUSY = { bytes: 4096, pressureMax: 0.75 * PRESSURE_MAX } as const;
 /** Up to these limits, the writes of other people pass while one person waits for a flush. */
 const BYSTANDER = { pressureMax: 4 * PRESSURE_MAX, peopleMax: 1000 } as const;
 /** Writers that do not wait for each sync wait when this much of a partition is not durable. */
@@ -57,10 +59,11 @@ export class Flusher {
   async admit(partition: Partition, person?: Person): Promise<void> {
     const { writer } = partition;
     if (writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES) await writer.durable.catch(ignore);
-    while (partition.isRunning && partition.pressure >= PRESSURE_MAX) {
+    while (partition.isRunning && partition.pressure >= BUSY.pressureMax) {
       this.#relieve(partition);
       const [oldest] = partition.retaining;
       const cause = oldest && this.#failures.get(oldest);
+      if (partition.pressure < PRESSURE_MAX && (cause !== undefined || person === undefined || !isBusy(person))) return;
       if (cause !== undefined)
         throw new ConcordError(
           "CONCORD_UNHEALTHY",
@@ -180,6 +183,11 @@ export class Flusher {
 }
 
 const bytesOf = ({ tail }: Person): number => tail.rows.values().reduce((sum, { json }) => sum + json.length, 0);
+
+function isBusy({ tail }: Person): boolean {
+  let bytes = 0;
+  return tail.rows.values().some(({ json }) => (bytes += json.length) >= BUSY.bytes);
+}
 
 /** Every waiting write asks after every flush, so the largest tail is measured once for each state of the partition. */
 const LARGEST_TAILS = new WeakMap<Partition, { readonly state: string; readonly bytes: number }>();
