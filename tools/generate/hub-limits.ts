@@ -82,8 +82,8 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Changes that wait for a flush, at each hub",
         bound: `${bytesText(PRESSURE_MAX * JOURNAL_BYTES)}, or the changes of ${countText(PRESSURE_MAX * WAITING_PEOPLE)} people`,
         beyond:
-          "Each partition has an equal share. Further writes wait for a flush. While flushes fail, they are rejected with " +
-          "`CONCORD_UNHEALTHY`.",
+          "Each partition has an equal share. Further writes wait for a flush, and those of people with several waiting " +
+          "changes wait a little earlier. While flushes fail, they are rejected with `CONCORD_UNHEALTHY`.",
         metrics: ["concord_hub_journal_bytes", "concord_hub_waiting_people"],
       },
       {

@@ -26,7 +26,8 @@ const isCorrected = (change: string) =>
   );
 
 /** The report of an import has one more note, which counts the messages without text. */
-const hasNewNote = (change: string) => /"import".*export\.zip.*: response\.out\.0\.notes\.length is 3, was 2$/.test(change);
+const hasNewNote = (change: string) =>
+  /"import".*export\.zip.*: response\.out\.0\.notes\.length is 3, was 2$/.test(change);
 
 function exposesMoreHeaders(change: string) {
   const [, today, recorded] = /access-control-expose-headers is "(.*)", was "(.*)"$/.exec(change) ?? [];
@@ -125,7 +126,9 @@ describe.each(Release.all().filter((each) => existsSync(each.path("hub"))))("the
     const exchanges = release.exchanges<HubRequest, unknown>("hub/requests.jsonl");
     expect(exchanges.length).toBeGreaterThan(80);
     const changes = await changesIn(exchanges, (request) => client.askWithPlaceholders(request));
-    expect(changes.filter((change) => ![isCorrected, exposesMoreHeaders, hasNewNote].some((is) => is(change)))).toEqual([]);
+    expect(changes.filter((change) => ![isCorrected, exposesMoreHeaders, hasNewNote].some((is) => is(change)))).toEqual(
+      [],
+    );
     expect(missing(names.metrics, metricNames((await bodyOf("/metrics")) as readonly string[]))).toEqual([]);
   });
 
