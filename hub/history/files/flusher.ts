@@ -182,11 +182,12 @@ export class Flusher {
   }
 }
 
-const bytesOf = ({ tail }: Person): number => tail.rows.values().reduce((sum, { json }) => sum + json.length, 0);
+const bytesOf = ({ tail }: Person): number => [...tail.rows.values()].reduce((sum, { json }) => sum + json.length, 0);
 
 function isBusy({ tail }: Person): boolean {
   let bytes = 0;
-  return tail.rows.values().some(({ json }) => (bytes += json.length) >= BUSY.bytes);
+  for (const { json } of tail.rows.values()) if ((bytes += json.length) >= BUSY.bytes) return true;
+  return false;
 }
 
 /** Every waiting write asks after every flush, so the largest tail is measured once for each state of the partition. */
