@@ -9,14 +9,14 @@ test("when flushes fall behind, busy people wait before the others do", async ()
   const names = Array.from({ length: 8 }, (_, at) => `busy${at}`);
   for (const name of names) await engine.append(name, [{ text: "a".repeat(5000) }]);
   const busy = await engine.runner.use(engine.pseudonymOf("busy0"), (person) => Promise.resolve(person));
-  const flushing = Promise.withResolvers<void>();
+  const flushing = Promise.withResolvers<undefined>();
   void busy.filing.run(() => flushing.promise);
   vi.spyOn(busy.partition, "pressure", "get").mockReturnValue(1.75);
 
   const order: string[] = [];
   const write = (name: string) => engine.append(name, [{ text: "b" }]).then(() => order.push(name));
   const held = write("busy0");
-  await write("quiet").finally(flushing.resolve);
+  await write("quiet").finally(() => flushing.resolve(undefined));
   await held;
   expect(order).toEqual(["quiet", "busy0"]);
 });
