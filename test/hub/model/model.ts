@@ -84,7 +84,11 @@ export class Model {
   }
 
   erase(person: string): void {
-    this.of(person).files.clear();
+    // A member's description of a group's attachment names the group, so it is removed too.
+    const erased = this.of(person);
+    for (const { files } of this.#people.values())
+      for (const [id, { owner }] of files) if (owner === erased) files.delete(id);
+    erased.files.clear();
     this.#people.set(person, new PersonModel(this.of(person).nextChange - 1));
     // The name leaves the messages of groups and the members' copies, each by a change that is not copied.
     for (const history of this.#people.values())
