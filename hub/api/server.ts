@@ -60,7 +60,7 @@ function messageClassesOf(app: Express, hasPeers: boolean): ServerOptions {
      * for each stream of Server-Sent Events too. Any other request is an ordinary one, even if it offers to upgrade.
      */
     get upgrade(): boolean {
-      // This is also the only way to stop the parser, which would go on with the pipelined requests that it has read.
+      // This is also the only way to stop the parser, which would continue with the pipelined requests it has read.
       if (this.socket.destroyed) return true;
       return this.method === "GET" && (STREAM_URL.test(this.url ?? "") || (hasPeers && isPeerRequest(this)));
     }
@@ -159,7 +159,7 @@ const hasResponse = (socket: Socket): boolean => "_httpMessage" in socket && soc
  */
 function slowPipeline(response: ServerResponse): void {
   const { socket } = response.req;
-  // What has been read is parsed even after the pause. A client must repeat the requests of a closed pipeline.
+  // Node.js parses the bytes that it has read even after the pause. A client must repeat a closed pipeline's requests.
   if (socket.isPaused()) {
     if (excessRequests === 0) setImmediate(() => (excessRequests = 0));
     if (++excessRequests > EXCESS_REQUESTS_MAX) socket.destroy();

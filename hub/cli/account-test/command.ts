@@ -51,8 +51,8 @@ export function registerAccountTest(parent: Command, io: StreamingIo, setStatus:
       const options = { account, to, template, timeoutMs, signal: io.interrupted(), report, prompt };
       await withHub(flags, (hub) => new Trial(hub, options).run());
       const failed = steps.filter(({ result }) => result === "failed").map(({ step }) => step);
-      const verdict = failed.length === 0 ? "passed the test" : `failed these steps: ${failed.join(", ")}`;
-      const text = `The account "${oneLine(account)}" ${verdict}\n`;
+      const summary = failed.length === 0 ? "passed the test" : `failed these steps: ${failed.join(", ")}`;
+      const text = `The account "${oneLine(account)}" ${summary}\n`;
       print(io, flags.output, { account, to, passed: failed.length === 0, steps }, () => text);
       if (failed.length > 0) setStatus(1);
     });

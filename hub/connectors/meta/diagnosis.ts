@@ -17,7 +17,7 @@ export interface Setup {
   readonly errors: ErrorTable;
 }
 
-type Verdict = Omit<Finding, "step">;
+type StepResult = Omit<Finding, "step">;
 
 export function* diagnose(account: Account<GraphSettings>, setup: Setup): Exchange<Finding[]> {
   const { settings } = account;
@@ -35,14 +35,14 @@ export function* diagnose(account: Account<GraphSettings>, setup: Setup): Exchan
   ];
 }
 
-function lifetimeOf(token: unknown, { id }: Setup): Verdict {
+function lifetimeOf(token: unknown, { id }: Setup): StepResult {
   // A token that never expires has the time 0.
   const expires = new Date(1000 * Number(valueAt(token, "expires_at")));
   if (!(expires.getTime() > 0)) return { result: "ok", detail: `It is valid for ${id}` };
   return { result: "warning", detail: `It expires at ${expires.toISOString()}. Replace it with a permanent one` };
 }
 
-function permissionsOf(token: unknown, { permission }: Setup): Verdict {
+function permissionsOf(token: unknown, { permission }: Setup): StepResult {
   if (permission === undefined || valueAt(token, "scopes") === undefined)
     return { result: "skipped", detail: "Meta does not list them for this token. Sending shows whether they suffice" };
   return listAt(token, "scopes").includes(permission)
@@ -54,7 +54,7 @@ function* webhookOf(
   { settings, hookUrl }: Account<GraphSettings>,
   { subscriptionId, errors }: Setup,
   appId: string | undefined,
-): Exchange<Verdict> {
+): Exchange<StepResult> {
   if (subscriptionId === undefined)
     return { result: "skipped", detail: "The account has no businessAccountId. A reply shows whether it works" };
   const response = yield graph(settings, `${subscriptionId}/subscribed_apps`);

@@ -4,7 +4,7 @@ import { type Fields, numberOf, textOf } from "../content.ts";
 import { type Bot, call, descriptionOf, isOk, resultOf } from "./api.ts";
 import { problemOf } from "./errors.ts";
 
-type Verdict = Omit<Finding, "step">;
+type StepResult = Omit<Finding, "step">;
 
 export function* diagnose(bot: Bot): Exchange<Finding[]> {
   const response = yield call(bot, "getMe");
@@ -18,7 +18,7 @@ export function* diagnose(bot: Bot): Exchange<Finding[]> {
   ];
 }
 
-function permissionsOf(me: Fields, { settings }: Bot): Verdict {
+function permissionsOf(me: Fields, { settings }: Bot): StepResult {
   if (settings.businessChats === true && me["can_connect_to_business"] === false)
     return { result: "failed", detail: "No business account can connect the bot. Allow that at @BotFather" };
   const inGroups =
@@ -28,7 +28,7 @@ function permissionsOf(me: Fields, { settings }: Bot): Verdict {
   return { result: "ok", detail: `The bot can write to people who have started it. ${inGroups}` };
 }
 
-function webhookOf(response: HttpResponse, { hookUrl }: Bot): Verdict {
+function webhookOf(response: HttpResponse, { hookUrl }: Bot): StepResult {
   if (!isOk(response)) return { result: "skipped", detail: `Telegram responded with "${descriptionOf(response)}"` };
   const info = resultOf(response);
   const url = textOf(info["url"]);

@@ -55,12 +55,13 @@ test("a lane that takes long steps waits while connections are being accepted", 
   };
   await step();
   await step();
-  const rest = { isOver: false };
+  // This turn comes when the rest is over, so only the connections can delay the next one.
+  await personTurn("exporting");
+  await setImmediate();
   let hasRun = false;
+  noteConnection();
   const next = step().then(() => (hasRun = true));
-  // Timers fire in order, and this one is longer than any rest.
-  setTimeout(() => (rest.isOver = true), 50);
-  while (!rest.isOver) {
+  for (let connections = 0; connections < 20; connections++) {
     noteConnection();
     await setImmediate();
   }

@@ -14,6 +14,8 @@ const REST_MS_MAX = 40;
 const HEAVY_MS = 50;
 /** A lane's long steps are forgotten this long after the last one. */
 const FORGET_MS = 3000;
+/** While connections are being accepted, waiting lanes get a slice only this often. */
+const ACCEPT_PAUSE_MS = { light: 10, heavy: 100 } as const;
 
 /** Work that yields wherever it may be interrupted. */
 export type Steps<Result> = Generator<undefined, Result>;
@@ -25,7 +27,6 @@ type Lanes = Map<string, Set<() => void>>;
 class Rotation {
   readonly callers: Lanes = new Map();
   readonly people: Lanes = new Map();
-  /** How long it waits between two slices while connections are being accepted. */
   readonly pauseMs: number;
   servedMs = -Infinity;
   #isPeopleNext = false;
@@ -53,8 +54,8 @@ class Rotation {
   }
 }
 
-const LIGHT = new Rotation(2 * SLICE_MS);
-const HEAVY = new Rotation(100);
+const LIGHT = new Rotation(ACCEPT_PAUSE_MS.light);
+const HEAVY = new Rotation(ACCEPT_PAUSE_MS.heavy);
 const LONG_STEPS = new Map<string, { readonly totalMs: number; readonly lastMs: number }>();
 let sliceStartMs: number | undefined;
 let stepLane: string | undefined;
