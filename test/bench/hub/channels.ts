@@ -1,8 +1,6 @@
-import { fork } from "node:child_process";
-import { once } from "node:events";
-import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { HubProcess } from "../../hub/delivery/hub-process.ts";
+import { type Peer, startBaseline, startQueue } from "./peers.ts";
 import { type Figures, sample } from "./subjects.ts";
 import { arrived, forSeconds, inFlight, MB, openLoop, percentiles, timed } from "./timing.ts";
 import { accountName, addAccount, addressOf, CHECKED, incoming, numberIn, sent } from "./whatsapp.ts";
@@ -12,8 +10,19 @@ import { cpuSecondsOf, residentBytesOf } from "../system.ts";
 // Measures sending and receiving through a WhatsApp account without rate limits.
 
 export const SETUPS = ["hub", "hub with an endpoint", "express"] as const;
+export const QUEUE = "express, BullMQ and Redis";
+export const RATE = "64 requests in flight (messages/s)";
+export const DRAINED = "sent with a new token (messages/s)";
 export const PROCESSOR_TIME = "CPU time per message (µs)";
 export type Direction = "deliver" | "receive";
+type Setup = (typeof SETUPS)[number] | typeof QUEUE;
+
+export interface Durations {
+  /** The time at full load. The warm-up takes half as long again. */
+  readonly seconds: number;
+  /** The time at a fixed rate, which 0 leaves out. */
+  readonly steadySeconds: number;
+}
 
 const PEOPLE = 1000;
 const STEADY_PER_SECOND = 500;
@@ -42,25 +51,22 @@ class Recipients {
   }
 }
 
-async function startBaseline(target: string) {
-  const child = fork(join(import.meta.dirname, "baseline.ts"), [target]);
-  const [port] = (await once(child, "message")) as [number];
-  const stop = async (): Promise<void> => {
-    child.kill();
-    await once(child, "exit");
-  };
-  return { pid: child.pid!, port, authorization: "", [Symbol.asyncDispose]: stop };
+function start(setup: Setup, target: string, dataDir: string): Promise<Peer | HubProcess> {
+  if (setup === "express") return startBaseline(target);
+  return setup === QUEUE ? startQueue(target, dataDir) : HubProcess.open(dataDir);
 }
 
 export async function traffic(
   dataDir: string,
   direction: Direction,
-  setup: (typeof SETUPS)[number],
-  seconds: number,
+  setup: Setup,
+  { seconds, steadySeconds }: Durations,
 ): Promise<Figures> {
   const recipients = new Recipients();
   using mock = await serveBare((head, body) => recipients.respond(head, body));
-  await using server = setup === "express" ? await startBaseline(mock.url) : await HubProcess.open(dataDir);
+  await using server = await start(setup, mock.url, dataDir);
+  const [pids, authorization] = server instanceof HubProcess ? [[server.pid], server.authorization] : [server.pids, ""];
+  const total = (measure: (pid: number) => number): number => pids.reduce((sum, pid) => sum + measure(pid), 0);
   if (server instanceof HubProcess) {
     await addAccount(server, mock.url, 0);
     if (setup !== "hub") await server.json("PUT", "endpoints/app", { url: `${mock.url}/events` });
@@ -76,7 +82,7 @@ export async function traffic(
     const index = count++;
     const request: Post =
       direction === "deliver"
-        ? ["/v1/messages", `authorization: ${server.authorization}`, JSON.stringify(outgoing(index))]
+        ? ["/v1/messages", `authorization: ${authorization}`, JSON.stringify(outgoing(index))]
         : incoming(0, addressAt(index), index);
     const repeats = await client.postUntilAccepted(...request);
     shed += repeats;
@@ -91,25 +97,27 @@ export async function traffic(
   const isWarmingUp = forSeconds(seconds / 2);
   await saturate(() => isWarmingUp() || count < PEOPLE);
   const first = count;
-  const before = { memory: residentBytesOf(server.pid) };
+  const before = { memory: total(residentBytesOf) };
   shed = 0;
-  // This phase is long enough to include garbage collections and new log segments at their usual rate.
-  const steady = await openLoop(STEADY_PER_SECOND, 3 * seconds, post);
+  // By default, this phase is long enough to include garbage collections and new log segments at their usual rate.
+  const steady = await openLoop(STEADY_PER_SECOND, steadySeconds, post);
   await arrived(arrivals, count);
   const untilArrival = steady.map(({ dueMs }, at) => arrivals.get(first + at)! - dueMs);
   const untilResponse = steady.map(({ dueMs, endMs }) => endMs - dueMs);
 
-  const start = { count, server: cpuSecondsOf(server.pid), load: cpuSecondsOf(process.pid) };
+  const base = { count, server: total(cpuSecondsOf), load: cpuSecondsOf(process.pid) };
   const ms = await timed(() => saturate(forSeconds(seconds)));
-  const microseconds = (cpuSeconds: number): number => (1e6 * cpuSeconds) / (count - start.count);
+  const microseconds = (cpuSeconds: number): number => (1e6 * cpuSeconds) / (count - base.count);
   return {
-    "64 requests in flight (messages/s)": (1000 * (count - start.count)) / ms,
-    [PROCESSOR_TIME]: microseconds(cpuSecondsOf(server.pid) - start.server),
-    "the same for the load and the mock (µs)": microseconds(cpuSecondsOf(process.pid) - start.load),
-    "resident memory (MB)": residentBytesOf(server.pid) / MB,
-    "its growth per message (KB)": (residentBytesOf(server.pid) - before.memory) / (count - first) / 1000,
-    ...percentiles(`at ${STEADY_PER_SECOND}/s, until the response`, untilResponse, 50, 99),
-    ...percentiles(`at ${STEADY_PER_SECOND}/s, until it has arrived`, untilArrival, 50, 99),
+    [RATE]: (1000 * (count - base.count)) / ms,
+    [PROCESSOR_TIME]: microseconds(total(cpuSecondsOf) - base.server),
+    "the same for the load and the mock (µs)": microseconds(cpuSecondsOf(process.pid) - base.load),
+    "resident memory (MB)": total(residentBytesOf) / MB,
+    "its growth per message (KB)": (total(residentBytesOf) - before.memory) / (count - first) / 1000,
+    ...(steadySeconds > 0 && {
+      ...percentiles(`at ${STEADY_PER_SECOND}/s, until the response`, untilResponse, 50, 99),
+      ...percentiles(`at ${STEADY_PER_SECOND}/s, until it has arrived`, untilArrival, 50, 99),
+    }),
     "requests that got a 503": shed,
   };
 }
@@ -142,6 +150,7 @@ export async function backlog(dataDir: string, messages: number): Promise<Figure
 
   recipients.isTokenValid = true;
   await addAccount(hub, mock.url, 0, "second");
+  const cpuSeconds = cpuSecondsOf(hub.pid);
   const sendMs = await timed(() => arrived(recipients.arrivals.channel, messages));
   return {
     "accepted in batches (messages/s)": (1000 * messages) / acceptMs,
@@ -151,6 +160,7 @@ export async function backlog(dataDir: string, messages: number): Promise<Figure
     "start after kill -9 (ms)": afterKillMs,
     "stop with SIGTERM (ms)": stopMs,
     "start after SIGTERM (ms)": afterStopMs,
-    "sent with a new token (messages/s)": (1000 * messages) / sendMs,
+    [DRAINED]: (1000 * messages) / sendMs,
+    [PROCESSOR_TIME]: (1e6 * (cpuSecondsOf(hub.pid) - cpuSeconds)) / messages,
   };
 }

@@ -4,19 +4,24 @@ import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { hasKafka } from "../../support/kafka.ts";
-import { backlog, type Direction, PROCESSOR_TIME, SETUPS, traffic } from "./channels.ts";
+import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
 import { type ExportFormat, importExport } from "./imports.ts";
 import type { Job } from "./library.ts";
+import { missingForQueue } from "./peers.ts";
 import { file, followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
-// npm run bench -- hub [--quick] [--dir=DIRECTORY] [SECTION...]
+// npm run bench -- hub [--quick] [--dir=DIRECTORY] [--steady-seconds=SECONDS] [SECTION...]
 // docs/hub/performance.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
-  options: { quick: { type: "boolean", default: false }, dir: { type: "string", default: tmpdir() } },
+  options: {
+    quick: { type: "boolean", default: false },
+    dir: { type: "string", default: tmpdir() },
+    "steady-seconds": { type: "string" },
+  },
 });
 const SIZES = options.quick
   ? {
@@ -42,11 +47,18 @@ const SIZES = options.quick
       cluster: { rate: 30, seconds: 10, warmUp: 3000, people: 1_000_000 },
     };
 
+const DURATIONS = {
+  seconds: options.quick ? 1 : 10,
+  steadySeconds: Number(options["steady-seconds"] ?? (options.quick ? 3 : 30)),
+};
+
 /** Requires that `value` is at most `factor` times `base`. The factors are generous, so that a busy machine passes. */
 type Check = readonly [what: string, value: number | undefined, factor: number, base: number | undefined];
 
 interface Section {
   readonly needsKafka?: boolean;
+  /** Returns what has to be installed first, if anything. */
+  missing?(): string | undefined;
   measure(): Promise<Table>;
   checks(...columns: Figures[]): Check[];
 }
@@ -58,9 +70,7 @@ const STEADY = ["newest 50, p50 (ms)", "append, p50 (ms)", "append with an id, p
 
 const channelSection = (direction: Direction): Section => ({
   measure: () =>
-    columns(SETUPS, String, (setup) =>
-      inDirectory((directory) => traffic(directory, direction, setup, options.quick ? 1 : 10)),
-    ),
+    columns(SETUPS, String, (setup) => inDirectory((directory) => traffic(directory, direction, setup, DURATIONS))),
   checks: (hub, withEndpoint, express) => [
     ["CPU time vs. express", hub[PROCESSOR_TIME], 8, express[PROCESSOR_TIME]],
     ["CPU time with an endpoint vs. without", withEndpoint[PROCESSOR_TIME], 5, hub[PROCESSOR_TIME]],
@@ -130,10 +140,29 @@ const SECTIONS: Record<string, Section> = {
   },
   deliver: channelSection("deliver"),
   receive: channelSection("receive"),
+  peer: {
+    missing: missingForQueue,
+    measure: async () => {
+      const hub = await inDirectory((directory) => traffic(directory, "deliver", "hub", DURATIONS));
+      const peer = await inDirectory((directory) => traffic(directory, "deliver", QUEUE, DURATIONS));
+      const ratios = [RATE, PROCESSOR_TIME].map((label) => [label, hub[label]! / peer[label]!] as const);
+      return { hub, [QUEUE]: peer, ratio: Object.fromEntries(ratios) };
+    },
+    checks: (hub, peer) => [["CPU time vs. the hand-made queue", hub[PROCESSOR_TIME], 3, peer[PROCESSOR_TIME]]],
+  },
   backlog: {
-    measure: async () => ({
-      [`${format(SIZES.waiting)} messages`]: await inDirectory((directory) => backlog(directory, SIZES.waiting)),
-    }),
+    measure: async () => {
+      const drained = await inDirectory((directory) => backlog(directory, SIZES.waiting));
+      const durations = { ...DURATIONS, steadySeconds: 0 };
+      const fresh = await inDirectory((directory) => traffic(directory, "deliver", "hub", durations));
+      return {
+        [`${format(SIZES.waiting)} messages`]: {
+          ...drained,
+          "new sends to another hub (messages/s)": fresh[RATE]!,
+          "the backlog's rate ÷ that": drained[DRAINED]! / fresh[RATE]!,
+        },
+      };
+    },
     checks: (hub) => [
       [
         "memory after a restart vs. an empty hub",
@@ -252,11 +281,21 @@ if (unknown !== undefined) {
   console.error(`Unknown section "${unknown}". Choose from ${Object.keys(SECTIONS).join(", ")}`);
   process.exit(64);
 }
+if (!(DURATIONS.steadySeconds >= 0)) {
+  console.error(`--steady-seconds is "${options["steady-seconds"]}", expected a number such as 120`);
+  process.exit(64);
+}
 console.log(`Node.js ${process.version}, ${availableParallelism()} cores, load ${format(loadavg()[0])}`);
 for (const [name, section] of Object.entries(SECTIONS)) {
   if (positionals.length > 0 && !positionals.includes(name)) continue;
   if (section.needsKafka === true && !hasKafka()) {
     console.log(`\nSkipped "${name}". Install Java 17 and Maven, then run: node test/support/kafka.ts`);
+    continue;
+  }
+  const missing = section.missing?.();
+  if (missing !== undefined) {
+    console.error(`\nSkipped "${name}": ${missing}`);
+    if (positionals.includes(name)) process.exitCode = 1;
     continue;
   }
   const started = performance.now();
