@@ -1,5 +1,5 @@
-import { Stream } from "../cluster/stream.ts";
 import { defineDeletions } from "./deletions.ts";
+import { defineExport } from "./exports.ts";
 import type { Acting, AppendOptions, SqlFormat, UpdateOptions } from "./model/backend.ts";
 import type { Eraser } from "./files/eraser.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
@@ -12,7 +12,6 @@ import { isLive, messageOf } from "./model/row.ts";
 import type { Runner } from "./partition/runner.ts";
 import type { MessagePatch, SqlQuery } from "./model/schema.ts";
 import type { SqlRunner } from "./sql/runner.ts";
-import { exportArchive } from "./transfer/export.ts";
 import { appendMessages, updateMessage } from "./partition/writes.ts";
 
 export interface OperationParts {
@@ -66,24 +65,7 @@ export function defineOperations({ people, runner, flusher, eraser, sql, transfe
     sql: runner.defineUse("sql", (person, { query, format, caller }: Sql, signal) =>
       sql.query(sourceOf(person), query, format, signal, caller),
     ),
-    export: runner.define(
-      "export",
-      async (pseudonym) => {
-        const chunks = (async function* (): AsyncGenerator<Uint8Array> {
-          const person = await people.acquire(pseudonym);
-          try {
-            yield NO_BYTES;
-            yield* exportArchive(sourceOf(person), transfers.downloadAll(person.key));
-          } finally {
-            person.partition.release(person);
-          }
-        })();
-        // The first step loads the person, so that the export can still move to another hub if that fails.
-        await chunks.next();
-        return new Stream(undefined, chunks);
-      },
-      { isRepeatable: true },
-    ),
+    export: defineExport(runner, transfers),
     erase: runner.defineUse("erase", async (person, name: string | undefined) => {
       const { cacheKey } = person;
       return eraser.erase(person, name).finally(() => sql.forget(cacheKey));
@@ -91,5 +73,3 @@ export function defineOperations({ people, runner, flusher, eraser, sql, transfe
     flush: hubs.atOwner("flush", flush, { isRepeatable: true }),
   };
 }
-
-const NO_BYTES = new Uint8Array();

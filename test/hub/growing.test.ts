@@ -100,8 +100,10 @@ test.runIf(RUNS_SLOW && hasKafka()).for(sized(["restored"], ["new", "restored"])
       const all: Record<string, string> = {};
       for (const person of PEOPLE) {
         const headers = { authorization: `Bearer ${token}` };
-        const zip = await (await fetch(`${nextUrl()}/v1/people/${person}/export`, { headers })).arrayBuffer();
-        for (const [name, bytes] of Object.entries(unzipSync(new Uint8Array(zip))))
+        const response = await fetch(`${nextUrl()}/v1/people/${person}/export`, { headers });
+        const zip = Buffer.from(await response.arrayBuffer());
+        expect(response.status, zip.toString()).toBe(200);
+        for (const [name, bytes] of Object.entries(unzipSync(zip)))
           all[`${person}/${name}`] = Buffer.from(bytes).toString("latin1");
       }
       return all;

@@ -1,14 +1,20 @@
 import { buffer } from "node:stream/consumers";
 import { unzipSync } from "fflate";
 import { parquetReadObjects } from "hyparquet";
-import { expect, test } from "vitest";
-import { ListSource } from "../../../test/support/message-source.ts";
+import { expect, test, vi } from "vitest";
 import type { Download } from "../model/backend.ts";
 import type { Message } from "../model/schema.ts";
-import { exportArchive } from "./export.ts";
+import { exportArchive, type ExportSource } from "./export.ts";
 
 async function* stream<Item>(items: Iterable<Item>) {
   for (const item of items) yield await Promise.resolve(item);
+}
+
+/** A history with a message for each text, which counts how often it is read. */
+function historyOf(texts: readonly string[] = []) {
+  const base = { person: "ann", conversation: "default", time: "2027-01-05T23:30:00.000Z", status: "complete" };
+  const messages = texts.map((text, at) => ({ ...base, id: `m${at + 1}`, position: at + 1, changed: at + 1, text }));
+  return { lane: "ann", messages, read: vi.fn(() => stream([messages.map((message) => JSON.stringify(message))])) };
 }
 
 const attachment = (id: string, name: string, ...chunks: string[]): Download => ({
@@ -19,7 +25,7 @@ const attachment = (id: string, name: string, ...chunks: string[]): Download => 
   content: stream(chunks.map((chunk) => Buffer.from(chunk))),
 });
 
-async function exported(source: ListSource, files: Download[] = []) {
+async function exported(source: ExportSource, files: Download[] = []) {
   const entries = unzipSync(await buffer(exportArchive(source, stream(files))));
   const text = (name: string) => Buffer.from(entries[name]!).toString();
   const lines = (name: string) =>
@@ -32,8 +38,7 @@ async function exported(source: ListSource, files: Download[] = []) {
 }
 
 test("an archive has the messages twice, the attachments and their list", async () => {
-  const ann = new ListSource("ann", ["a\0b\n", "gone", "💬"]);
-  ann.put("m2", { status: "deleted" });
+  const ann = historyOf(["a\0b\n", "💬"]);
   const archive = await exported(ann, [attachment("f1", "Grüße.txt", "ab", "", "c"), attachment("f2", "empty")]);
   expect(archive.names).toEqual([
     "messages.parquet",
@@ -42,14 +47,14 @@ test("an archive has the messages twice, the attachments and their list", async 
     "files/f2/empty",
     "files.jsonl",
   ]);
-  expect(archive.lines("messages.jsonl")).toEqual([ann.messages.get("m1"), ann.messages.get("m3")]);
+  expect(archive.lines("messages.jsonl")).toEqual(ann.messages);
   expect(archive.parquet).toEqual(archive.lines("messages.jsonl"));
   expect([archive.text("files/f1/Grüße.txt"), archive.text("files/f2/empty")]).toEqual(["abc", ""]);
   expect(archive.lines("files.jsonl")[0]).toEqual({ id: "f1", name: "Grüße.txt", type: "text/plain", bytes: 3 });
 });
 
 test("an empty history gives empty files", async () => {
-  const archive = await exported(new ListSource("nobody"));
+  const archive = await exported(historyOf());
   expect([archive.parquet, archive.text("messages.jsonl"), archive.text("files.jsonl")]).toEqual([[], "", ""]);
 });
 
@@ -62,26 +67,20 @@ test.each([
   ["a\u202Etxt.exe", "a_txt.exe"],
   [`${"é".repeat(200)}.png`, `${"é".repeat(98)}.png`],
 ])("the file name %j becomes %j", async (name, safe) => {
-  const { names } = await exported(new ListSource("ann"), [attachment("f1", name)]);
+  const { names } = await exported(historyOf(), [attachment("f1", name)]);
   expect(names[2]).toBe(`files/f1/${safe}`);
 });
 
 test.each([
   { count: 3, reads: 1 },
   { count: 50, reads: 2 },
-])("both files have the same $count messages while the person writes", async ({ count, reads }) => {
-  const ann = new ListSource("ann", Array<string>(count).fill("x".repeat(200_000)));
-  const read = ann.read.bind(ann);
-  ann.read = (after) => {
-    const id = `late ${ann.reads.length}`;
-    ann.messages.set(id, { ...ann.messages.get("m1")!, id, position: count + 1, changed: count + 1 });
-    return read(after);
-  };
+])("both files have the same $count messages", async ({ count, reads }) => {
+  const ann = historyOf(Array<string>(count).fill("x".repeat(200_000)));
   const archive = await exported(ann);
   const ids = Array.from({ length: count }, (_, index) => `m${index + 1}`);
   expect(archive.parquet.map(({ id }) => id)).toEqual(ids);
   expect(archive.lines("messages.jsonl").map(({ id }) => id)).toEqual(ids);
-  expect(ann.reads).toHaveLength(reads);
+  expect(ann.read).toHaveBeenCalledTimes(reads);
 });
 
 test("an attachment is read only as far as the archive is, and is closed when the reader stops", async () => {
@@ -95,7 +94,7 @@ test("an attachment is read only as far as the archive is, and is closed when th
   }
   let bytes = 0;
   const files = stream([{ ...attachment("f1", "endless"), content: stream(endless()) }]);
-  for await (const chunk of exportArchive(new ListSource("ann"), files)) if ((bytes += chunk.length) > 2 ** 22) break;
+  for await (const chunk of exportArchive(historyOf(), files)) if ((bytes += chunk.length) > 2 ** 22) break;
   await expect.poll(() => state.closed).toBe(true);
   expect(state.chunks).toBeLessThan(64 + 16);
 });
@@ -107,5 +106,5 @@ test("a read that fails ends the archive with its error", async () => {
     throw error;
   }
   const file = { ...attachment("f1", "damaged"), content: stream(damaged()) };
-  await expect(exported(new ListSource("ann"), [file])).rejects.toBe(error);
+  await expect(exported(historyOf(), [file])).rejects.toBe(error);
 });

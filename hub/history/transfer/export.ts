@@ -2,13 +2,20 @@ import { pipeline, Readable } from "node:stream";
 import { constants, crc32, createDeflateRaw } from "node:zlib";
 import { Zip, type ZipInputFile } from "fflate";
 import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
-import type { Download, MessageSource } from "../model/backend.ts";
+import type { Download } from "../model/backend.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message } from "../model/schema.ts";
 import { personTurn } from "../model/turns.ts";
 import { evenBatches } from "../sql/batches.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
+
+export interface ExportSource {
+  /** The lane in which the export takes turns with other work. */
+  readonly lane: string;
+  /** Yields the JSON of the live messages in order, without those that were added after the export began. */
+  read(): AsyncIterable<readonly string[]>;
+}
 
 interface Entry {
   readonly name: string;
@@ -22,7 +29,7 @@ const BATCH_CHARACTERS = 128 * 1024;
 const KEPT_CHARACTERS = 8 * 1024 * 1024;
 
 /** Yields a ZIP archive with a person's messages and attachments. It reads only as fast as the caller does. */
-export async function* exportArchive(source: MessageSource, files: AsyncIterable<Download>): Bytes {
+export async function* exportArchive(source: ExportSource, files: AsyncIterable<Download>): AsyncGenerator<Uint8Array> {
   const output: Uint8Array[] = [];
   const zip = new Zip((error, bytes) => {
     if (error !== null) throw error;
@@ -45,21 +52,22 @@ export async function* exportArchive(source: MessageSource, files: AsyncIterable
   yield Buffer.concat(output);
 }
 
-async function* entries(source: MessageSource, files: AsyncIterable<Download>): AsyncGenerator<Entry> {
+async function* entries(source: ExportSource, files: AsyncIterable<Download>): AsyncGenerator<Entry> {
   const kept: string[] = [];
   let characters = 0;
   async function* firstRead(): AsyncGenerator<Message[]> {
-    for await (const { messages, lines } of exportedMessages(source)) {
+    for await (const batch of evenBatches(source.read(), BATCH_CHARACTERS)) {
+      const lines = linesOf(batch);
       if ((characters += lines.length) <= KEPT_CHARACTERS) kept.push(lines);
       else kept.length = 0;
-      yield messages;
+      yield batch.map((line) => JSON.parse(line) as Message);
     }
   }
   async function* secondRead(): Bytes {
     if (characters <= KEPT_CHARACTERS) for (const lines of kept.splice(0)) yield Buffer.from(lines);
-    else for await (const { lines } of exportedMessages(source)) yield Buffer.from(lines);
+    else for await (const batch of evenBatches(source.read(), BATCH_CHARACTERS)) yield Buffer.from(linesOf(batch));
   }
-  yield { name: "messages.parquet", content: parquet(firstRead(), source.cacheKey), compress: false };
+  yield { name: "messages.parquet", content: parquet(firstRead(), source.lane), compress: false };
   yield { name: "messages.jsonl", content: secondRead(), compress: true };
   const list: object[] = [];
   for await (const { id, name, type, bytes, content } of files) {
@@ -69,19 +77,7 @@ async function* entries(source: MessageSource, files: AsyncIterable<Download>): 
   yield { name: "files.jsonl", content: jsonLines(list), compress: true };
 }
 
-/** Leaves out deleted messages, and those that were added after the export began. */
-async function* exportedMessages(source: MessageSource): AsyncGenerator<{ messages: Message[]; lines: string }> {
-  for await (const batch of evenBatches(source.read(0), BATCH_CHARACTERS)) {
-    const exported = { messages: [] as Message[], lines: "" };
-    for (const line of batch) {
-      const message = JSON.parse(line) as Message;
-      if (message.status === "deleted" || message.position > source.changed) continue;
-      exported.messages.push(message);
-      exported.lines += `${line}\n`;
-    }
-    yield exported;
-  }
-}
+const linesOf = (batch: readonly string[]): string => `${batch.join("\n")}\n`;
 
 async function* parquet(batches: AsyncIterable<Message[]>, lane: string): Bytes {
   const columns = (messages: Message[]): ColumnSource[] => [...publicColumns(messages), ...contentColumns(messages)];

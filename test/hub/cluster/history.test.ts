@@ -4,6 +4,7 @@ import { basename, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { ReadableStream } from "node:stream/web";
 import { setImmediate as nextIteration } from "node:timers/promises";
+import { unzipSync } from "fflate";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Hubs } from "../../../hub/cluster/hubs.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
@@ -63,6 +64,27 @@ test("a hub serves every operation for a person whom another hub owns", async ()
   await engine.erase(ann);
   expect([await textsOf(engine, ann), (await b.engine.people()).items]).toEqual([[], []]);
   await expect(engine.download(ann, file.id)).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+});
+
+test("an export continues when its person moves to another hub, and leaves out later messages", async () => {
+  const cluster = await HubCluster.open({ engine: { partitions: 2 } });
+  const a = await cluster.join();
+  const people = [0, 1].map((partition) => {
+    for (let number = 0; ; number++)
+      if (a.engine.hubs.partitionOf(a.engine.pseudonymOf(`p${number}`)) === partition) return `p${number}`;
+  });
+  const messages = Array.from({ length: 100 }, () => ({ text: randomBytes(45_000).toString("hex") }));
+  for (const person of people) for (const message of messages) await a.engine.append(person, [message]);
+  const exports = people.map((person) => a.engine.export(person));
+  const firsts = await Promise.all(exports.map(async (chunks) => (await chunks.next()).value as Uint8Array));
+  const b = await cluster.join();
+  expect(people.filter(b.owns)).toHaveLength(1);
+  for (const person of people) await b.engine.append(person, [{ text: "late" }]);
+  for (const [at, chunks] of exports.entries()) {
+    const zip = unzipSync(Buffer.concat([firsts[at]!, await buffer(chunks)]));
+    const lines = Buffer.from(zip["messages.jsonl"]!).toString().trim().split("\n");
+    expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject(messages);
+  }
 });
 
 test("an owner that is older than `attach` never gets such a patch", async () => {
