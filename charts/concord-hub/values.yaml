@@ -153,6 +153,7 @@ ingress:
     - /v1/status
     - /v1/flush
     - /v1/backup
+    - /v1/convert
     - /console
 
 networkPolicy:

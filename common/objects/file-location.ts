@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { link, lstat, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { link, lstat, mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { type Folder, type Guard, type BackupLocation, locationError } from "./location.ts";
@@ -135,8 +135,10 @@ async function listFiles(path: string): Promise<string[]> {
 
 async function readEnd(path: string, bytes: number): Promise<Uint8Array> {
   try {
-    const { size } = await stat(path);
-    return await buffer(createReadStream(path, { start: Math.max(0, size - bytes) }));
+    // One handle gives the size and the bytes of the same file, even if a rename replaces it meanwhile.
+    await using file = await open(path, "r");
+    const { size } = await file.stat();
+    return await buffer(file.createReadStream({ start: Math.max(0, size - bytes), autoClose: false }));
   } catch (cause) {
     throw locationError(`Cannot read the file "${path}"`, cause);
   }

@@ -346,6 +346,16 @@ export const ROUTES: readonly Route[] = [
       return access.audited(admission, () => engine.backup(target), { location: target });
     },
   }),
+  route({
+    id: "convert",
+    method: "POST",
+    path: "/v1/convert",
+    permission: "admin",
+    priority: "query",
+    summary: "Switches the history to file format 2, and converts its files",
+    response: json(schema.ConversionReport),
+    handle: ({ engine, access, admission }) => access.audited(admission, () => engine.convert()),
+  }),
   ...PROBE_ROUTES,
   publicRoute("openapi", "/openapi.json", "Returns this description", ({ exchange }) =>
     exchange.send((description ??= Buffer.from(JSON.stringify(openApiDocument(ROUTES)))), JSON_TYPE),

@@ -12,7 +12,7 @@ import { clientCommand, type ClientFlags, connectOptions, withHub } from "./clie
 import { formatErasure, formatMatches, formatReport, formatResult, oneLine } from "./format.ts";
 import { option, TEXT } from "./options.ts";
 
-/** The commands that query, move and erase histories. */
+/** The commands that query, move, erase and convert histories. */
 export function registerCommands(hub: Command, io: StreamingIo): void {
   const command = clientCommand.bind(undefined, hub);
   command("sql <person> <sql>", "run one SELECT over the table `messages` of a person").action(
@@ -42,10 +42,13 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
     "permanently delete a person's key, messages and attachments; prompts on a terminal",
   ).action(async (person: string, flags: ClientFlags) => {
     await using history = await connect(flags);
-    await confirm(`Erase the history of "${oneLine(person)}"? This cannot be undone.`, io);
+    await confirm(`Erase the history of "${oneLine(person)}"? This cannot be undone.`, "erased", io);
     const { found, ...report } = await history.erase(person, { report: true });
     print(io, flags.output, { ...report, erased: found }, () => formatErasure({ found, ...report }));
   });
+  command("convert", "switch to the compressed file format 2, which 0.2.0 cannot read; prompts on a terminal").action(
+    (flags: ClientFlags) => convert(flags, io),
+  );
 }
 
 /** Redraws the line only when its text changes. */
@@ -83,7 +86,22 @@ async function exportTo(person: string, path: string, flags: ClientFlags, io: St
   print(io, flags.output, { person, file: path, bytes }, () => `Saved ${bytes} bytes in ${path}\n`);
 }
 
-async function confirm(question: string, io: StreamingIo): Promise<void> {
+async function convert(flags: ClientFlags, io: StreamingIo): Promise<void> {
+  await using history = await connect(flags);
+  await confirm("Convert the history to file format 2? A rollback to 0.2.0 then needs a backup.", "converted", io);
+  const report = await history.convert();
+  const { fileFormat, files, bytesBefore, bytesAfter, damagedFiles } = report;
+  const counts = `converted files: ${files}, bytes before: ${bytesBefore}, bytes after: ${bytesAfter}`;
+  print(io, flags.output, report, () => `The history has file format ${fileFormat} (${counts})\n`);
+  if (damagedFiles.length > 0)
+    throw new ConcordError(
+      "CONCORD_FILE_FAILED",
+      `These files are damaged or missing, and were not converted: ${damagedFiles.join(", ")}. ` +
+        'See "Damaged files" in docs/hub/storage.md, then run the command again',
+    );
+}
+
+async function confirm(question: string, done: string, io: StreamingIo): Promise<void> {
   const input = io.terminal?.();
   if (input === undefined) return;
   io.stderr(`${question} [y/N] `);
@@ -91,5 +109,5 @@ async function confirm(question: string, io: StreamingIo): Promise<void> {
     if (/^y(es)?$/i.test(line.trim())) return;
     break;
   }
-  throw new ConcordError("CONCORD_CANCELLED", "Nothing was erased");
+  throw new ConcordError("CONCORD_CANCELLED", `Nothing was ${done}`);
 }

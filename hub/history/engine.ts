@@ -18,6 +18,7 @@ import type {
 } from "./model/backend.ts";
 import { runBackgroundJobs } from "./files/background.ts";
 import { defineBackup } from "./backup/save.ts";
+import { defineConversion } from "./files/conversion.ts";
 import { Eraser } from "./files/eraser.ts";
 import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
@@ -47,6 +48,8 @@ export class Engine implements Backend {
   readonly transfers: FileTransfers;
   /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
   readonly followAll: (signal?: AbortSignal) => AllEvents;
+  /** Switches the history to file format 2, and converts its files. */
+  readonly convert: () => Promise<schema.ConversionReport>;
   readonly #people: People;
   readonly #parts: AsyncDisposable;
   readonly #flusher: Flusher;
@@ -77,6 +80,7 @@ export class Engine implements Backend {
     this.#followers = new Followers(people, runner);
     this.#owner = defineOperations({ people, runner, flusher, eraser, sql: this.#sql, transfers: this.transfers });
     this.#backUp = defineBackup(people, runner);
+    this.convert = defineConversion(people, runner);
     this.#background = runBackgroundJobs(people, flusher, eraser, this.#stopping.signal);
   }
 
@@ -248,6 +252,7 @@ export class Engine implements Backend {
       followers: this.#followers.all.size,
       flushFailing: this.#flusher.failure !== undefined,
       damagedFiles: [...services.files.damaged],
+      fileFormat: services.formats.known,
       hubs,
       ownedPartitions: ownership.claims.size,
       unownedPartitions: isShared ? ownership.partitions - sum(hubs.map((hub) => hub.partitions)) : 0,

@@ -373,6 +373,14 @@ export class History implements AsyncDisposable {
     return this.#run("backup", (backend) => backend.backup(target));
   }
 
+  /**
+   * Switches a history of an earlier version to the compressed file format 2, and converts its files while it is in
+   * use. Version 0.2.0 cannot open the history afterwards. If the call is interrupted, repeat it.
+   */
+  convert(): Promise<schema.ConversionReport> {
+    return this.#backend.convert();
+  }
+
   /** Ends all followers, finishes the running operations and flushes. */
   close(): Promise<void> {
     return this.#backend.close();

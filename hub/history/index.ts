@@ -20,6 +20,7 @@ export type { ConnectOptions } from "./client/remote.ts";
 export type {
   BackupReport,
   Conversation,
+  ConversionReport,
   FileInfo,
   FileReference,
   HistoryEvent,

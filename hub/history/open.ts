@@ -18,6 +18,7 @@ import { Broadcast } from "./follow/broadcast.ts";
 import { Cleanup } from "./files/cleanup.ts";
 import { Erasures } from "./files/erasures.ts";
 import { Engine } from "./engine.ts";
+import { FileFormats } from "./keys/file-formats.ts";
 import { FORMAT, openIdentity, readIdentity } from "./keys/identity.ts";
 import { Keys } from "./keys/keys.ts";
 import { Restores } from "./keys/restores.ts";
@@ -116,6 +117,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     journalPrefix,
     isFenced: isShared || options.openKafka !== undefined,
     feeds: new Map(),
+    formats: new FileFormats(identity, { ...starting, lock: isShared ? () => lockOf(store, prefix, true) : undefined }),
     files: new ParquetFiles(folder),
     attachments: new Attachments(folder),
     cleanup,

@@ -7,7 +7,8 @@ import { readBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, isMissing } from "../../../common/objects/location.ts";
 import { decrypt } from "../keys/cipher.ts";
 import type { PersonKey } from "../keys/keys.ts";
-import { CHECKSUM_DIGITS, checksumOf, footerBytes, ParquetFile } from "../parquet/format.ts";
+import { checkChecksum } from "../parquet/footer.ts";
+import { ParquetFile } from "../parquet/format.ts";
 import { type CheckedFile, MISSING } from "./layout.ts";
 
 const ATTACHMENT = /^fi_[0-9a-f]{32}$/;
@@ -104,12 +105,8 @@ export class FileChecker {
       if (name.endsWith(INFO)) {
         const purpose = `attachment ${name.slice(0, -INFO.length)}`;
         if (key && decrypt(key.cipher, purpose, bytes) === undefined) throw new Error("it cannot be decrypted");
-      } else if (key === undefined) {
-        footerBytes(bytes);
-        const { at, digits } = checksumOf(bytes);
-        if (bytes.toString("latin1", at, at + CHECKSUM_DIGITS) !== digits)
-          throw new Error("its checksum does not match");
-      } else {
+      } else if (key === undefined) checkChecksum(bytes);
+      else {
         const file = new ParquetFile(bytes, name, key.cipher);
         if (this.#options.isThorough === true)
           for (const number of file.summary.blocks.keys())

@@ -184,6 +184,10 @@ export class RemoteBackend implements Backend {
     await this.send({ method: "POST", path: "/v1/flush", effect: "repeatable", isLong: true });
   }
 
+  async convert(): Promise<schema.ConversionReport> {
+    return this.json({ method: "POST", path: "/v1/convert", effect: "repeatable", isLong: true });
+  }
+
   async backup(target: string): Promise<schema.BackupReport> {
     const json = checked("backup", schema.BackupRequest, { target });
     return this.json({ method: "POST", path: "/v1/backup", json, effect: "write", isLong: true });

@@ -54,7 +54,7 @@ async function despiteDamage(person: Person, work: () => Promise<unknown>): Prom
  * Finds out how far an interrupted flush came, and removes the files that no longer count. Returns true if it has kept
  * the pieces of an unfinished split: the flush may write the same names again, and a late removal would then lose them.
  */
-async function removeLeftovers(person: Person): Promise<boolean> {
+export async function removeLeftovers(person: Person): Promise<boolean> {
   const { files } = person.partition.services;
   const key = person.existingKey;
   const names = await files.list(key);

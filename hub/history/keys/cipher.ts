@@ -20,22 +20,31 @@ function nextNonce(): Buffer {
   return nonces.subarray(noncesUsed - NONCE_BYTES, noncesUsed);
 }
 
-export function encrypt(key: KeyObject, purpose: string, text: string): Buffer {
+type Data = string | Uint8Array;
+
+const bytesOf = (data: Data): Uint8Array => (typeof data === "string" ? Buffer.from(data) : data);
+
+export function encrypt(key: KeyObject, purpose: Data, plain: Data): Buffer {
   const nonce = nextNonce();
-  const cipher = createCipheriv(CIPHER, key, nonce).setAAD(Buffer.from(purpose));
-  return Buffer.concat([nonce, cipher.update(text, "utf8"), cipher.final(), cipher.getAuthTag()]);
+  const cipher = createCipheriv(CIPHER, key, nonce).setAAD(bytesOf(purpose));
+  const encrypted = typeof plain === "string" ? cipher.update(plain, "utf8") : cipher.update(plain);
+  return Buffer.concat([nonce, encrypted, cipher.final(), cipher.getAuthTag()]);
 }
 
 /** Decrypts a value. Returns undefined if it was changed, or was encrypted with another key or purpose. */
-export function decrypt(key: KeyObject, purpose: string, bytes: Uint8Array): string | undefined {
+export function decryptBytes(key: KeyObject, purpose: Data, bytes: Uint8Array): Buffer | undefined {
   if (bytes.length < NONCE_BYTES + TAG_BYTES) return undefined;
   const cipher = createDecipheriv(CIPHER, key, bytes.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES });
-  cipher.setAAD(Buffer.from(purpose)).setAuthTag(bytes.subarray(-TAG_BYTES));
-  const text = cipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES));
+  cipher.setAAD(bytesOf(purpose)).setAuthTag(bytes.subarray(-TAG_BYTES));
+  const plain = cipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES));
   try {
     cipher.final();
-    return text.toString();
+    return plain;
   } catch {
     return undefined;
   }
 }
+
+/** Like `decryptBytes`, for text. */
+export const decrypt = (key: KeyObject, purpose: string, bytes: Uint8Array): string | undefined =>
+  decryptBytes(key, purpose, bytes)?.toString();

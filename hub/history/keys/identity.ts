@@ -13,8 +13,12 @@ import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 
 // Checks that a store, a folder and a key file belong together. With a wrong one, people would silently look empty.
 
-/** Format 2 adds `generation` and `kafka`. A history gets it when its journal moves, and has format 1 until then. */
-export const FORMAT = 2;
+/** This format adds `generation` and `kafka`. A history of format 1 gets it when its journal moves. */
+export const MOVED_FORMAT = 2;
+/** A history of this format writes files of format 2. Release 0.2.0 does not open it. */
+export const BLOCKS_FORMAT = 3;
+/** The newest format that this version reads, and that of a new history. */
+export const FORMAT = BLOCKS_FORMAT;
 /** Engines that read a folder of Parquet files skip names that start with an underscore. */
 export const ID_FILE = "_history-id";
 const SHARING =
@@ -97,7 +101,7 @@ export async function openIdentity(parts: IdentityParts): Promise<{ identity: Id
   const root = stored === undefined ? randomBytes(32).toString("base64") : rootOf(stored, keys, keyFile.path, sharing);
   const [{ id: keyId, wrapping }] = keys;
   const identity = {
-    ...(stored ?? { format: 1, id: randomBytes(16).toString("hex"), partitions }),
+    ...(stored ?? { format: FORMAT, id: randomBytes(16).toString("hex"), partitions }),
     keyId,
     root: encrypt(wrapping, "root", root).toString("base64"),
     hasFolder: true,

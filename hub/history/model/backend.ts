@@ -1,6 +1,7 @@
 import type {
   BackupReport,
   Conversation,
+  ConversionReport,
   FileInfo,
   HistoryEvent,
   ListOptions,
@@ -106,6 +107,7 @@ export interface Backend {
   people(options?: PageOptions): Promise<Page<PersonInfo>>;
   flush(): Promise<void>;
   backup(target: string): Promise<BackupReport>;
+  convert(): Promise<ConversionReport>;
   close(): Promise<void>;
 }
 

@@ -383,6 +383,15 @@ export const BackupReport = Type.Object({
 });
 export type BackupReport = Static<typeof BackupReport>;
 
+export const ConversionReport = Type.Object({
+  fileFormat: count("The format in which files are written from now on."),
+  files: count("The number of files that this call has converted."),
+  bytesBefore: count("The size that those files had."),
+  bytesAfter: count("The size that they have now."),
+  damagedFiles: Type.Array(Type.String(), { description: "Damaged or missing files, which were left as they are." }),
+});
+export type ConversionReport = Static<typeof ConversionReport>;
+
 export const HubInfo = Type.Object({
   id: text("Changes each time that the hub registers."),
   url: optional(text("Where other hubs reach it.")),
@@ -401,6 +410,7 @@ export const Status = Type.Object({
   followers: count("Open subscriptions."),
   flushFailing: Type.Boolean({ description: "Whether the last flush failed." }),
   damagedFiles: Type.Array(Type.String(), { description: "Parquet files in which a read has found damage." }),
+  fileFormat: count("The format in which Parquet files are written: 1 or 2."),
   hubs: Type.Array(HubInfo, { description: "The hubs that share the history. Without `--endpoints`, there are none." }),
   ownedPartitions: count("Partitions that have an owner."),
   unownedPartitions: count("Partitions that wait for an owner."),

@@ -5,7 +5,7 @@ import type { Logger } from "../../../common/observability/log.ts";
 
 /** A finished operation. It never contains a person's name or any content. */
 export interface OperationEvent {
-  /** A method of the history such as `append`, or background work: `flush`, `merge`, `copy` or `expire`. */
+  /** A method of the history such as `append`, or background work: `flush`, `merge`, `convert`, `copy` or `expire`. */
   readonly operation: string;
   readonly requestId: string;
   readonly durationMs: number;

@@ -4,9 +4,9 @@ import { LEASE_SECONDS, registeredHubs } from "../../cluster/registration.ts";
 import { ConcordJournal } from "../../journal/concord-journal.ts";
 import type { Journal } from "../../journal/journal.ts";
 import {
-  FORMAT,
   type Identity,
   type IdentityStore,
+  MOVED_FORMAT,
   readIdentity,
   saveIdentity,
   writeAsStarter,
@@ -52,7 +52,8 @@ export async function openJournal(
       throw invalidConfiguration("--abandon-journal names the topic that --kafka opens. Remove one of them");
     const old = isAbandoned ? undefined : journalAt(generation, identity.partitions, parts.journal);
     const records = await copyRecords(old, opened, (puts) => writeAsStarter(parts, puts));
-    await saveIdentity(parts, { ...identity, format: FORMAT, partitions, generation: current, kafka: kafka?.id });
+    const format = Math.max(identity.format, MOVED_FORMAT);
+    await saveIdentity(parts, { ...identity, format, partitions, generation: current, kafka: kafka?.id });
     if (isAbandoned)
       logger?.warn("Abandoned the journal, with any changes that had not been flushed", {
         event: "journal.abandoned",

@@ -1,7 +1,7 @@
 import { Worker } from "node:worker_threads";
 import { ConcordError } from "../../../common/errors.ts";
-import type { WorkerRequest, WorkerResponse } from "./parquet-worker.ts";
-import type { Rewrite, Rewritten } from "./rewrite.ts";
+import type { Job, WorkerRequest, WorkerResponse } from "./parquet-worker.ts";
+import type { Conversion, Rewrite, Rewritten } from "./rewrite.ts";
 
 /** An idle thread exits after this time, which returns its memory. */
 const IDLE_MS = 30_000;
@@ -10,7 +10,10 @@ const IDLE_MS = 30_000;
 let current: Encoder | undefined;
 
 /** Runs a rewrite in a worker thread, which starts on demand and never keeps an idle program alive. */
-export const rewriteInWorker = (job: Rewrite): Promise<Rewritten> => (current ??= new Encoder()).rewrite(job);
+export const rewriteInWorker = (rewrite: Rewrite): Promise<Rewritten> => run({ rewrite }) as Promise<Rewritten>;
+export const convertInWorker = (convert: Conversion): Promise<Uint8Array> => run({ convert }) as Promise<Uint8Array>;
+
+const run = (job: Job): Promise<unknown> => (current ??= new Encoder()).run(job);
 
 class Encoder {
   // Options of the program such as `--input-type` would stop the worker from starting.
@@ -29,7 +32,7 @@ class Encoder {
     this.#worker.on("exit", () => this.#stop("the worker thread exited"));
   }
 
-  async rewrite(job: Rewrite): Promise<Rewritten> {
+  async run(job: Job): Promise<unknown> {
     const request: WorkerRequest = { number: (this.#jobs += 1), job };
     this.#worker.postMessage(request);
     this.#worker.ref();

@@ -5,7 +5,8 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { Lanes } from "../model/lanes.ts";
 import { fitted, MEMORY_BYTES } from "../model/memory.ts";
-import { footerBytes, ParquetFile, readSummary } from "./format.ts";
+import { footerBytes } from "./footer.ts";
+import { ParquetFile, readSummary } from "./format.ts";
 import { messagesFolder, type StoredFile } from "./layout.ts";
 import { Summary } from "./summary.ts";
 import { Watchdog } from "./watchdog.ts";
@@ -21,7 +22,7 @@ const FOOTER_GUESS_BYTES = 128 * 1024;
 export const isDamaged = (error: unknown): boolean =>
   ConcordError.is(error) && error.code === "CONCORD_STORAGE_DAMAGED";
 
-/** Reads and writes people's Parquet files. Files never change, so the caches cannot be stale. */
+/** Reads and writes people's Parquet files. The rows under a name never change, so the caches cannot be stale. */
 export class ParquetFiles {
   /** The paths of the files that were missing, or whose last read found damage. */
   readonly damaged = new Set<string>();
@@ -47,9 +48,12 @@ export class ParquetFiles {
       Buffer.from(await this.#watchdog.watch(() => this.#folder.readEnd(path, bytes)));
     return this.#summaries.get(path, () =>
       this.#checked(path, async () => {
-        const end = await readEnd(FOOTER_GUESS_BYTES);
-        const bytes = footerBytes(end);
-        return readSummary(bytes <= end.length ? end : await readEnd(bytes), file.name, key.cipher);
+        // A conversion can replace the file between two reads, so each one is checked for the whole footer.
+        for (let bytes = FOOTER_GUESS_BYTES; ;) {
+          const end = await readEnd(bytes);
+          if (end.length < bytes || footerBytes(end) <= bytes) return readSummary(end, file.name, key.cipher);
+          bytes = footerBytes(end);
+        }
       }),
     );
   }
@@ -62,6 +66,7 @@ export class ParquetFiles {
           await this.#watchdog.watch((progress) => readBytes(this.#folder, path, progress)),
           name,
           key.cipher,
+          (cause) => this.#errorOf(path, cause),
         );
       await this.#loads.enter("", MEMORY_PER_LOAD_BYTES);
       const file = await this.#checked(path, read).finally(() => this.#loads.leave("", MEMORY_PER_LOAD_BYTES));
@@ -107,16 +112,21 @@ export class ParquetFiles {
     try {
       return await read();
     } catch (cause) {
-      if (ConcordError.is(cause) && !isMissing(cause)) throw cause;
-      // A file is also missing when a flush has just replaced it. The reader then tries its successor.
-      if (!isMissing(cause)) this.damaged.add(path);
-      const problem = isMissing(cause) ? "is missing" : `is damaged: ${(cause as Error).message}`;
-      throw new ConcordError(
-        "CONCORD_STORAGE_DAMAGED",
-        `The file "${this.#folder.name}${path}" ${problem}. Restore it from a backup, or see "Damaged files" in docs/hub/storage.md`,
-        { cause },
-      );
+      throw this.#errorOf(path, cause);
     }
+  }
+
+  /** Records a file as damaged, unless the cause lies elsewhere. Returns the error for the reader. */
+  #errorOf(path: string, cause: unknown): unknown {
+    if (ConcordError.is(cause) && !isMissing(cause)) return cause;
+    // A file is also missing when a flush has just replaced it. The reader then tries its successor.
+    if (!isMissing(cause)) this.damaged.add(path);
+    const problem = isMissing(cause) ? "is missing" : `is damaged: ${(cause as Error).message}`;
+    return new ConcordError(
+      "CONCORD_STORAGE_DAMAGED",
+      `The file "${this.#folder.name}${path}" ${problem}. Restore it from a backup, or see "Damaged files" in docs/hub/storage.md`,
+      { cause },
+    );
   }
 }
 

@@ -1,105 +1,124 @@
 import type { KeyObject } from "node:crypto";
-import { crc32 } from "node:zlib";
-import { type FileMetaData, parquetMetadata, parquetReadObjects } from "hyparquet";
+import { type FileMetaData, parquetMetadata, type RowGroup } from "hyparquet";
 import { ConcordError } from "../../../common/errors.ts";
-import { decrypt } from "../keys/cipher.ts";
+import { decrypt, decryptBytes } from "../keys/cipher.ts";
+import type { FileFormat } from "../keys/file-formats.ts";
 import type { Row } from "../model/row.ts";
-import { BLOCK_ROWS, Summary, type SummaryJson } from "./summary.ts";
+import { checkDecompressedSize } from "./compression.ts";
+import { checkChecksum, checkSignature, footerBytes, readFooter } from "./footer.ts";
+import { type Columns, type CompressedPayload, Payload, TEMPLATE_COLUMNS } from "./payload.ts";
+import { type OpenedFile, readColumns } from "./row-groups.ts";
+import { Summary } from "./summary.ts";
 
-// Reads the history's Parquet files. Their footer has three entries of our own, which docs/hub/storage.md describes.
+// Reads the history's Parquet files of both formats, which docs/hub/storage.md describes.
 
-export const FORMAT = "1";
-export const FOOTER = { format: "concord.format", summary: "concord.summary", checksum: "concord.checksum" } as const;
-export const CHECKSUM_DIGITS = 8;
-/** The footer is followed by its length and by "PAR1". */
-const TRAILER_BYTES = 8;
+const ROW_COLUMNS = ["id", "conversation", "position", "changed", "status", "origin"];
 
-/** The purpose with which a summary is encrypted. It has the file's name, so a renamed or swapped file is detected. */
-export const summaryPurpose = (name: string): string => `summary ${name}`;
+/** The purpose with which a block is encrypted. It ties the block to its place. */
+export const blockPurpose = (name: string, number: number): string => `block ${number} ${name}`;
 
-/**
- * Computes a file's checksum, and finds where the footer stores it. It covers the whole file except its own digits,
- * because Parquet's checksums are optional and cover only pages.
- */
-export function checksumOf(file: Buffer): { readonly at: number; readonly digits: string } {
-  // In Thrift's encoding, a byte for the field and a byte for the length separate a key from a short value.
-  const at = file.lastIndexOf(FOOTER.checksum) + FOOTER.checksum.length + 2;
-  const sum = crc32(file.subarray(at + CHECKSUM_DIGITS), crc32(file.subarray(0, at)));
-  return { at, digits: sum.toString(16).padStart(CHECKSUM_DIGITS, "0") };
+/** Throws if the columns and the payloads of a file exceed the limit together. */
+export function checkFileSize(groups: readonly RowGroup[], payloads: readonly number[]): void {
+  const sizes = [...groups.map((group) => Number(group.total_byte_size)), ...payloads];
+  checkDecompressedSize(sizes.reduce((sum, size) => sum + Math.abs(size), 0));
 }
 
-/** Returns how many bytes at the end of a file its footer needs. */
-export function footerBytes(end: Buffer): number {
-  if (end.length < TRAILER_BYTES || end.toString("latin1", end.length - 4) !== "PAR1")
-    throw new Error("it does not end like a Parquet file");
-  return end.readUInt32LE(end.length - TRAILER_BYTES) + TRAILER_BYTES;
-}
-
+/** @param end - the end of a file, with its whole footer */
 export function readSummary(end: Buffer, name: string, key: KeyObject): Summary {
-  return new Summary(summaryIn(parquetMetadata(arrayBufferOf(end)), name, key));
+  if (footerBytes(end) > end.length) throw new Error("it is shorter than its footer");
+  const { summary, format } = readFooter(parquetMetadata(arrayBufferOf(end)), name, key);
+  return new Summary(summary, format);
 }
 
-function summaryIn({ key_value_metadata: entries }: FileMetaData, name: string, key: KeyObject): SummaryJson {
-  const entry = (entryName: string): string => entries?.find((each) => each.key === entryName)?.value ?? "";
-  if (Number(entry(FOOTER.format)) > Number(FORMAT))
-    throw new ConcordError(
-      "CONCORD_DATA_NEWER",
-      `The file "${name}" has format ${entry(FOOTER.format)}, but this version reads format ${FORMAT}. Upgrade Concord`,
-    );
-  const json = decrypt(key, summaryPurpose(name), Buffer.from(entry(FOOTER.summary), "base64"));
-  if (json === undefined) throw new Error("its footer was changed or belongs to another file");
-  return JSON.parse(json) as SummaryJson;
-}
-
-/** A whole file in memory. Blocks are decoded when they are first read, and messages are decrypted one by one. */
-export class ParquetFile {
+/** A whole file in memory. Blocks are decoded when they are first read, and a message's JSON when it is asked for. */
+export class ParquetFile implements OpenedFile {
   readonly bytes: ArrayBuffer;
+  readonly metadata: FileMetaData;
+  readonly format: FileFormat;
+  readonly isEncrypted: boolean;
   readonly summary: Summary;
-  readonly #metadata: FileMetaData;
+  readonly #name: string;
   readonly #key: KeyObject;
+  readonly #report: (cause: unknown) => unknown;
   readonly #marks: ReadonlyMap<number, string>;
+  readonly #payloads: readonly number[];
   readonly #blocks: Promise<Row[]>[] = [];
 
-  /** Throws an error with the cause if the file is damaged. */
-  constructor(file: Buffer, name: string, key: KeyObject) {
-    footerBytes(file);
-    const { at, digits } = checksumOf(file);
-    if (file.toString("latin1", at, at + CHECKSUM_DIGITS) !== digits) throw new Error("its checksum does not match");
+  /**
+   * Throws an error with the cause if the file is damaged.
+   *
+   * @param report - returns the error to throw for damage that is found later, in a block
+   */
+  constructor(file: Buffer, name: string, key: KeyObject, report = (cause: unknown): unknown => cause) {
+    checkChecksum(file);
     this.bytes = arrayBufferOf(file);
-    this.#metadata = parquetMetadata(this.bytes);
-    const summary = summaryIn(this.#metadata, name, key);
-    this.summary = new Summary(summary);
+    this.metadata = parquetMetadata(this.bytes);
+    const { format, summary } = readFooter(this.metadata, name, key);
+    this.#payloads = summary.payloads ?? [];
+    if (format > 1) {
+      checkSignature(file, key);
+      checkFileSize(this.metadata.row_groups, this.#payloads);
+    }
+    this.format = format;
+    this.isEncrypted = this.metadata.schema.some((column) => column.name === "encrypted");
+    this.summary = new Summary(summary, format);
     this.#marks = new Map(summary.marks);
+    this.#name = name;
     this.#key = key;
+    this.#report = report;
+  }
+
+  /** Whether the blocks are payloads. Otherwise each row has its whole message. */
+  get hasPayloads(): boolean {
+    return this.format > 1 && this.isEncrypted;
   }
 
   block(number: number): Promise<Row[]> {
-    return (this.#blocks[number] ??= this.#decode(number));
+    return (this.#blocks[number] ??= this.#reporting(this.#decode(number)));
+  }
+
+  /** Decrypts a block of a file that `hasPayloads`. */
+  payload(number: number): Promise<CompressedPayload> {
+    return this.#reporting(readColumns(this, number, ["encrypted"]).then((columns) => this.#decrypt(number, columns)));
+  }
+
+  #reporting<Result>(reading: Promise<Result>): Promise<Result> {
+    return reading.catch((cause: unknown) => {
+      throw this.#report(cause);
+    });
+  }
+
+  #decrypt(number: number, { encrypted = [] }: Columns): CompressedPayload {
+    const first = encrypted[0];
+    const frame = first instanceof Uint8Array && decryptBytes(this.#key, blockPurpose(this.#name, number), first);
+    if (!frame) throw new Error("a block was changed or belongs to another file");
+    return { frame, bytes: this.#payloads[number] ?? 0, rows: encrypted.length };
   }
 
   async #decode(number: number): Promise<Row[]> {
-    const isEncrypted = this.#metadata.schema.some(({ name }) => name === "encrypted");
-    const rows = await parquetReadObjects({
-      file: this.bytes,
-      metadata: this.#metadata,
-      columns: ["id", "conversation", "position", "changed", "status", "origin", isEncrypted ? "encrypted" : "message"],
-      rowStart: number * BLOCK_ROWS,
-      rowEnd: Math.min((number + 1) * BLOCK_ROWS, this.summary.size.rows),
-      utf8: false,
-      parsers: { stringFromBytes: textOf, jsonFromBytes: textOf },
-    });
-    return (rows as Columns[]).map(
-      (columns) => new FileRow(columns, this.#marks.get(Number(columns.position)), this.#key),
-    );
+    const names = [...ROW_COLUMNS, this.isEncrypted ? "encrypted" : "message"];
+    if (this.hasPayloads) names.push(...TEMPLATE_COLUMNS.filter((name) => !names.includes(name)));
+    const columns = await readColumns(this, number, names);
+    const jsonAt = this.#readerOf(number, columns);
+    return Array.from({ length: columns["id"]?.length ?? 0 }, (_, at) => new FileRow(columns, at, this.#marks, jsonAt));
   }
-}
 
-interface Columns extends Pick<Row, "id" | "conversation" | "status"> {
-  readonly position: bigint;
-  readonly changed: bigint;
-  readonly origin: string | null | undefined;
-  readonly encrypted?: Uint8Array;
-  readonly message?: string;
+  #readerOf(number: number, columns: Columns): (at: number) => string {
+    if (!this.isEncrypted) return (at) => columns["message"]?.[at] as string;
+    if (this.hasPayloads) {
+      const payload = new Payload(this.#decrypt(number, columns));
+      return (at) => payload.json(at, columns);
+    }
+    return (at) => {
+      const encrypted = columns["encrypted"]?.[at];
+      const json = encrypted instanceof Uint8Array ? decrypt(this.#key, "message", encrypted) : undefined;
+      if (json !== undefined) return json;
+      throw new ConcordError(
+        "CONCORD_STORAGE_DAMAGED",
+        `The message at position ${Number(columns["position"]?.[at])} cannot be decrypted, because its file was edited. Restore the file`,
+      );
+    };
+  }
 }
 
 class FileRow implements Row {
@@ -110,34 +129,24 @@ class FileRow implements Row {
   readonly status: Row["status"];
   readonly origin: string | undefined;
   readonly mark: string | undefined;
-  readonly #content: Uint8Array | string;
-  readonly #key: KeyObject;
+  readonly #at: number;
+  readonly #jsonAt: (at: number) => string;
 
-  constructor(columns: Columns, mark: string | undefined, key: KeyObject) {
-    this.id = columns.id;
-    this.conversation = columns.conversation;
-    this.position = Number(columns.position);
-    this.changed = Number(columns.changed);
-    this.status = columns.status;
-    this.origin = columns.origin ?? undefined;
-    this.mark = mark;
-    this.#content = columns.encrypted ?? columns.message ?? "";
-    this.#key = key;
+  constructor(columns: Columns, at: number, marks: ReadonlyMap<number, string>, jsonAt: (at: number) => string) {
+    this.id = columns["id"]?.[at] as string;
+    this.conversation = columns["conversation"]?.[at] as string;
+    this.position = Number(columns["position"]?.[at]);
+    this.changed = Number(columns["changed"]?.[at]);
+    this.status = columns["status"]?.[at] as Row["status"];
+    this.origin = (columns["origin"]?.[at] ?? undefined) as string | undefined;
+    this.mark = marks.get(this.position);
+    this.#at = at;
+    this.#jsonAt = jsonAt;
   }
 
   get json(): string {
-    const json = typeof this.#content === "string" ? this.#content : decrypt(this.#key, "message", this.#content);
-    if (json !== undefined) return json;
-    throw new ConcordError(
-      "CONCORD_STORAGE_DAMAGED",
-      `The message at position ${this.position} cannot be decrypted, because its file was edited. Restore the file`,
-    );
+    return this.#jsonAt(this.#at);
   }
-}
-
-/** Decodes UTF-8. Unlike the library's decoder, this keeps a byte order mark at the start of a name. */
-function textOf(bytes: Uint8Array | undefined): string | undefined {
-  return bytes && Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
 }
 
 function arrayBufferOf(bytes: Buffer): ArrayBuffer {

@@ -1,5 +1,6 @@
 // Determines which files hold a person's messages. Each file covers a range of positions, and each message is in
-// exactly one. Files are immutable: a newer file with the same range replaces one. Names alone identify the live files.
+// exactly one. A name always stands for the same rows, and a newer file with the same range replaces one. Names alone
+// identify the live files.
 
 export interface Range {
   readonly first: number;

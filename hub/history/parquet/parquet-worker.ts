@@ -1,20 +1,20 @@
 import { parentPort } from "node:worker_threads";
-import { type Rewrite, rewrite, type Rewritten } from "./rewrite.ts";
+import { type Conversion, convert, type Rewrite, rewrite } from "./rewrite.ts";
 
 // The entry point of the worker thread that encodes files, so that flushes and merges do not block requests.
 
+export type Job = { readonly rewrite: Rewrite } | { readonly convert: Conversion };
+
 export interface WorkerRequest {
   readonly number: number;
-  readonly job: Rewrite;
+  readonly job: Job;
 }
 
-export type WorkerResponse = { readonly number: number } & (
-  { readonly result: Rewritten } | { readonly error: string }
-);
+export type WorkerResponse = { readonly number: number } & ({ readonly result: unknown } | { readonly error: string });
 
 parentPort?.on("message", ({ number, job }: WorkerRequest) => {
   const respond = (response: WorkerResponse): void => parentPort?.postMessage(response);
-  rewrite(job).then(
+  ("rewrite" in job ? rewrite(job.rewrite) : convert(job.convert)).then(
     (result) => respond({ number, result }),
     (error: unknown) => respond({ number, error: error instanceof Error ? error.message : String(error) }),
   );

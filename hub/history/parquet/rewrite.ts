@@ -1,20 +1,16 @@
 import type { KeyObject } from "node:crypto";
-import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
-import { encrypt } from "../keys/cipher.ts";
+import { invariant } from "../../../common/assert.ts";
 import { isLive, messageOf, type Row } from "../model/row.ts";
-import { contentColumns, publicColumns, schemaOf } from "./columns.ts";
-import { checksumOf, CHECKSUM_DIGITS, FOOTER, FORMAT, ParquetFile, summaryPurpose } from "./format.ts";
+import { encodeFile, type Encoding } from "./encode.ts";
+import { ParquetFile } from "./format.ts";
 import { packed, type Range, type StoredFile, storedFile } from "./layout.ts";
-import { BLOCK_ROWS, summarize } from "./summary.ts";
 
 /** Describes the files that replace a range of a history. A flush has at most one input, and a merge has no rows. */
-export interface Rewrite extends Range {
+export interface Rewrite extends Range, Encoding {
   readonly changed: number;
   readonly inputs: readonly { readonly name: string; readonly bytes: ArrayBuffer }[];
   /** These replace the rows of the inputs that have the same position. */
   readonly rows: readonly Row[];
-  readonly key: KeyObject;
-  readonly isEncrypted: boolean;
   /** Deleted messages that were written before this time are left out entirely. */
   readonly expiredBeforeMs: number;
 }
@@ -29,14 +25,12 @@ export interface Rewritten {
 /** Encodes the files that replace a range of a history. It runs in the worker thread. */
 export async function rewrite(job: Rewrite): Promise<Rewritten> {
   const byPosition = new Map<number, Row>();
-  for (const { name, bytes } of job.inputs) {
-    const input = new ParquetFile(Buffer.from(bytes), name, job.key);
-    for (const number of input.summary.blocks.keys())
-      for (const row of await input.block(number)) byPosition.set(row.position, row);
-  }
+  for (const { name, bytes } of job.inputs)
+    for (const row of await rowsOf(new ParquetFile(Buffer.from(bytes), name, job.key)))
+      byPosition.set(row.position, row);
   for (const row of job.rows) byPosition.set(row.position, row);
   const rows = [...byPosition.values()]
-    .map(({ position, status, origin, mark, json }) => ({ position, status, origin, mark, json }))
+    .map(decoded)
     .filter((row) => isLive(row) || Date.parse(messageOf(row).time) >= job.expiredBeforeMs)
     .sort((a, b) => a.position - b.position);
 
@@ -51,36 +45,31 @@ export async function rewrite(job: Rewrite): Promise<Rewritten> {
   return { files, rows: rows.length, expired: byPosition.size - rows.length };
 }
 
-function encodeFile(name: string, rows: readonly Pick<Row, "origin" | "mark" | "json">[], job: Rewrite): Uint8Array {
-  // Parsed content can take 30 times its size, and an encrypted file has no column for it.
-  const messages = rows.map((row) => (job.isEncrypted ? { ...messageOf(row), content: null } : messageOf(row)));
-  const bytes = rows.reduce((sum, { json }) => sum + Buffer.byteLength(json), 0);
-  const marks = rows.map(({ mark }) => mark);
-  const summary = encrypt(job.key, summaryPurpose(name), JSON.stringify(summarize(messages, bytes, marks)));
-  const opaque = { statistics: false, offsetIndex: false, encoding: "PLAIN", codec: "UNCOMPRESSED" } as const;
-  const encrypted = (): ColumnSource => ({
-    name: "encrypted",
-    type: "BYTE_ARRAY",
-    data: rows.map(({ json }) => encrypt(job.key, "message", json)),
-    ...opaque,
-  });
-  const columnData: ColumnSource[] = [
-    ...publicColumns(messages),
-    ...(job.isEncrypted ? [encrypted()] : contentColumns(messages)),
-    { name: "origin", type: "STRING", data: rows.map(({ origin }) => origin ?? null), ...opaque },
-  ];
-  const kvMetadata = [
-    { key: FOOTER.format, value: FORMAT },
-    { key: FOOTER.summary, value: summary.toString("base64") },
-    { key: FOOTER.checksum, value: "0".repeat(CHECKSUM_DIGITS) },
-  ];
-  const buffer = new ByteWriter();
-  const writer = new ParquetWriter({ writer: buffer, schema: schemaOf(columnData), kvMetadata });
-  // Both calls are synchronous for a buffer.
-  void writer.write({ columnData, rowGroupSize: BLOCK_ROWS });
-  void writer.finish();
-  const file = Buffer.from(buffer.getBuffer());
-  const { at, digits } = checksumOf(file);
-  file.write(digits, at, "latin1");
-  return file;
+export interface Conversion {
+  readonly name: string;
+  readonly bytes: ArrayBuffer;
+  readonly key: KeyObject;
 }
+
+/** Encodes the same rows in format 2. The result overwrites their only copy, so it is read back first. */
+export async function convert({ name, bytes, key }: Conversion): Promise<Uint8Array> {
+  const old = new ParquetFile(Buffer.from(bytes), name, key);
+  const rows = (await rowsOf(old)).map(decoded);
+  const converted = encodeFile(name, rows, { key, format: 2, isEncrypted: old.isEncrypted });
+  const read = await rowsOf(new ParquetFile(converted, name, key));
+  const isSame = ({ json, origin, mark }: Decoded, at: number): boolean =>
+    json === read[at]?.json && origin === read[at].origin && mark === read[at].mark;
+  invariant(read.length === rows.length && rows.every(isSame), "A converted file must have the same rows");
+  return converted;
+}
+
+async function rowsOf(file: ParquetFile): Promise<Row[]> {
+  const blocks: Row[][] = [];
+  for (const number of file.summary.blocks.keys()) blocks.push(await file.block(number));
+  return blocks.flat();
+}
+
+type Decoded = Omit<Row, "id" | "conversation" | "changed">;
+
+/** A row of a file decodes its JSON at every access. */
+const decoded = ({ position, status, origin, mark, json }: Row): Decoded => ({ position, status, origin, mark, json });

@@ -1,4 +1,5 @@
 import { crc32 } from "node:zlib";
+import type { FileFormat } from "../keys/file-formats.ts";
 import { attachmentsOf, channelIdsOf, idsOf, isLive, type Row } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
 import { firstIndex, type Size } from "./layout.ts";
@@ -29,11 +30,14 @@ export interface SummaryJson extends Size {
    * unless all have the same columns.
    */
   readonly marks?: readonly (readonly [number, string])[] | undefined;
+  /** The decompressed size of each block's payload. Only encrypted files of format 2 have it. */
+  readonly payloads?: readonly number[] | undefined;
 }
 
 /** An index of a file. It is stored in the footer, so most lookups need only the end of a file. */
 export class Summary {
-  static readonly EMPTY = new Summary(summarize([], 0, []));
+  static readonly EMPTY = new Summary(summarize([], 0, []), 2);
+  readonly format: FileFormat;
   readonly size: Size;
   readonly blocks: readonly number[];
   readonly oldestMs: number;
@@ -42,7 +46,9 @@ export class Summary {
   readonly #ids: Buffer;
   readonly #channelIds: Buffer;
 
-  constructor({ rows, bytes, blocks, oldestMs, conversations, attachments, ids, channelIds = "" }: SummaryJson) {
+  constructor(json: SummaryJson, format: FileFormat) {
+    const { rows, bytes, blocks, oldestMs, conversations, attachments, ids, channelIds = "" } = json;
+    this.format = format;
     this.size = { rows, bytes };
     this.blocks = blocks;
     this.oldestMs = oldestMs ?? Infinity;

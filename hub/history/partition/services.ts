@@ -8,6 +8,7 @@ import type { Broadcast } from "../follow/broadcast.ts";
 import type { Cleanup } from "../files/cleanup.ts";
 import type { Erasures } from "../files/erasures.ts";
 import type { Feed } from "../follow/feed.ts";
+import type { FileFormats } from "../keys/file-formats.ts";
 import type { Keys } from "../keys/keys.ts";
 import type { Restores } from "../keys/restores.ts";
 import type { Settings } from "../model/options.ts";
@@ -35,6 +36,7 @@ export interface Services {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly keys: Keys;
   readonly restores: Restores;
+  readonly formats: FileFormats;
   readonly files: ParquetFiles;
   readonly attachments: Attachments;
   readonly cleanup: Cleanup;

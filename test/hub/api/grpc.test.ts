@@ -145,6 +145,7 @@ describe("history", () => {
     expect(await client.ok("ImportSalt", { person: "admin" })).toEqual(await rest("/v1/people/admin/import-salt"));
     expect(await client.ok("ListPeople", { limit: 1 })).toEqual(await rest("/v1/people?limit=1"));
     await client.ok("Flush");
+    expect(await client.ok("Convert")).toMatchObject({ fileFormat: 2 });
     const report = await client.ok("Status");
     expect(report).toMatchObject({ waitingMessages: 0, flushFailing: false });
     expect(Object.keys(report).sort()).toEqual(Object.keys(withoutEmptyLists(await rest("/v1/status"))).sort());

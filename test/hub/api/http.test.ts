@@ -105,6 +105,7 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("deleteAccount");
   await call("createToken");
   await call("flush");
+  await call("convert");
   await call("backup", {}, { json: { target: join(hub.dataDir, "backup") } });
   await call("deleteFile", { id: file.id });
   await call("delete", { id: "m" });

@@ -16,7 +16,17 @@ const REQUIRED: Record<string, string[]> = {
     "listEndpoints",
     "listFailed",
   ]),
-  operate: ["flush", "backup", "putAccount", "checkAccount", "deleteAccount", "putEndpoint", "deleteEndpoint", "retry"],
+  operate: [
+    "flush",
+    "backup",
+    "convert",
+    "putAccount",
+    "checkAccount",
+    "deleteAccount",
+    "putEndpoint",
+    "deleteEndpoint",
+    "retry",
+  ],
   nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi"],
   verifyToken: ["verifyHook"],
 };

@@ -6,7 +6,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { parquetReadObjects } from "hyparquet";
 import { expect, onTestFinished, test } from "vitest";
 import { ROUTES } from "../../../hub/api/routes.ts";
 import { decompress } from "../../../node/audit/decompress.ts";
@@ -18,6 +17,7 @@ import { MockTelegram, telegramError } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { type Fields, send } from "../secured-hub.ts";
+import { rowsOfParquet } from "./traces.ts";
 
 // Names, addresses, content and secrets are never stored, logged or traced in plain text.
 
@@ -250,7 +250,7 @@ async function readAll(folder: string): Promise<[string, Buffer][]> {
     found.push([path, bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 2)]);
     if (path.endsWith(".zst")) found.push([path, await buffer(decompress(Readable.from([bytes])))]);
     if (!path.endsWith(".parquet")) continue;
-    const rows = await parquetReadObjects({ file: new Uint8Array(bytes).buffer });
+    const rows = await rowsOfParquet(bytes, true);
     found.push([
       path,
       Buffer.from(JSON.stringify(rows, (_, value: unknown) => (typeof value === "bigint" ? 0 : value))),

@@ -1,15 +1,17 @@
 import { createSecretKey, type KeyObject } from "node:crypto";
 import { cp, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
+import { zstdDecompressSync } from "node:zlib";
 import { ClassicLevel } from "classic-level";
 import { parquetReadObjects } from "hyparquet";
 import { parseKeys } from "../../../common/objects/encryption-keys.ts";
-import { decrypt } from "../../../hub/history/keys/cipher.ts";
+import { decrypt, decryptBytes } from "../../../hub/history/keys/cipher.ts";
 import { readIdentity } from "../../../hub/history/keys/identity.ts";
 import { Keys } from "../../../hub/history/keys/keys.ts";
+import { blockPurpose } from "../../../hub/history/parquet/format.ts";
 import { decompress } from "../../../node/audit/decompress.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 
@@ -45,10 +47,15 @@ export async function piecesOfFile(path: string, bytes: Buffer): Promise<Piece[]
   ];
   if (path.endsWith(".zst")) pieces.push([path, await buffer(decompress(Readable.from([bytes])))]);
   if (path.endsWith(".parquet"))
-    for (const row of await parquetReadObjects({ file: new Uint8Array(bytes).buffer, utf8: false }))
+    for (const row of await rowsOfParquet(bytes))
       for (const value of Object.values(row))
         if (value instanceof Uint8Array || typeof value === "string") pieces.push([path, Buffer.from(value)]);
   return pieces;
+}
+
+export function rowsOfParquet(bytes: Buffer, utf8 = false): Promise<Record<string, unknown>[]> {
+  const compressors = { ZSTD: (page: Uint8Array) => zstdDecompressSync(page) };
+  return parquetReadObjects({ file: new Uint8Array(bytes).buffer, utf8, compressors });
 }
 
 /** LevelDB compresses its tables, which could hide a text from a search of their bytes. */
@@ -136,7 +143,14 @@ export class Decrypter {
     for (const { key, value } of this.#values)
       for (const cipher of ciphersIn(key, value)) tryKeys(["journal", "address"], cipher);
     for (const [place, bytes] of pieces) {
-      if (place.endsWith(".parquet")) tryKeys(["message"], bytes);
+      if (place.endsWith(".parquet")) {
+        tryKeys(["message"], bytes);
+        // The files of these tests have one block.
+        for (const key of people.values()) {
+          const frame = decryptBytes(key, blockPurpose(basename(place), 0), bytes);
+          reveal(bytes, frame && zstdDecompressSync(frame).toString());
+        }
+      }
       const [, id] = /(fi_\w+)\.info$/.exec(place) ?? [];
       if (id !== undefined) tryKeys([`attachment ${id}`], bytes);
     }

@@ -82,7 +82,7 @@ test("a move that is killed at any write keeps every change, and repeats no even
   await until(async () => (await resumed.endpoints.get("app")).waiting).toBe(0);
   for (const person of PEOPLE)
     expect(endpoint.events(person).map(({ data }) => data.text)).toEqual(["consumed", "waiting"]);
-  expect((await real.read("hub/data/identity"))?.json()).toMatchObject({ format: 2, generation: 1, partitions: 3 });
+  expect((await real.read("hub/data/identity"))?.json()).toMatchObject({ format: 3, generation: 1, partitions: 3 });
   expect(await real.count({ from: "hub/data/positions/", to: "hub/data/positions0" })).toBe(0);
   await resumed.close();
   await moved.close();

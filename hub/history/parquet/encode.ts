@@ -1,0 +1,98 @@
+import type { KeyObject } from "node:crypto";
+import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
+import { encrypt } from "../keys/cipher.ts";
+import type { FileFormat } from "../keys/file-formats.ts";
+import { messageOf, type Row } from "../model/row.ts";
+import { contentColumns, publicColumns, schemaOf } from "./columns.ts";
+import { compress } from "./compression.ts";
+import { completeFooter, footerEntries } from "./footer.ts";
+import { blockPurpose, checkFileSize } from "./format.ts";
+import { encodePayload, type Entry, entryOf } from "./payload.ts";
+import { BLOCK_ROWS, summarize } from "./summary.ts";
+
+export interface Encoding {
+  readonly key: KeyObject;
+  readonly format: FileFormat;
+  readonly isEncrypted: boolean;
+}
+
+const OPAQUE = { statistics: false, offsetIndex: false, encoding: "PLAIN", codec: "UNCOMPRESSED" } as const;
+const DELTAS = { encoding: "DELTA_BINARY_PACKED" } as const;
+const ZSTD = { codec: "ZSTD" } as const;
+/** Ids and origins are mostly random, so their statistics never let an engine skip a row group. */
+const RANDOM = { ...ZSTD, encoding: "PLAIN", statistics: false } as const;
+
+/** How format 2 stores each column. The others have few different values, for which a dictionary is enough. */
+const COMPACT: Readonly<Record<string, Partial<ColumnSource>>> = {
+  id: RANDOM,
+  conversation: ZSTD,
+  position: DELTAS,
+  changed: DELTAS,
+  time: DELTAS,
+  metadata: ZSTD,
+  sender: ZSTD,
+  text: ZSTD,
+  content: ZSTD,
+  message: ZSTD,
+  origin: RANDOM,
+};
+
+/** A column without values stays uncompressed, because a call to zstd takes longer than the rest of its encoding. */
+const compact = (column: ColumnSource): ColumnSource =>
+  column.data.some((value) => value !== null) ? { ...column, ...COMPACT[column.name] } : column;
+
+/** Encodes one file. All its rows belong to one person, so compression never mixes the messages of two. */
+export function encodeFile(
+  name: string,
+  rows: readonly Pick<Row, "origin" | "mark" | "json">[],
+  { key, format, isEncrypted }: Encoding,
+): Buffer {
+  const entries: Entry[] = [];
+  const messages = rows.map((row) => {
+    const message = messageOf(row);
+    if (!isEncrypted) return message;
+    if (format > 1) entries.push(entryOf(message));
+    // Parsed content can take 30 times its size, and an encrypted file has no column for it.
+    if (message.content !== undefined) message.content = null;
+    return message;
+  });
+  const payloads: number[] = [];
+  const encryptedAt = ({ json }: Pick<Row, "json">, at: number): Buffer | null => {
+    if (format === 1) return encrypt(key, "message", json);
+    if (at % BLOCK_ROWS > 0) return null;
+    const payload = encodePayload(entries.slice(at, at + BLOCK_ROWS));
+    payloads.push(payload.length);
+    return encrypt(key, blockPurpose(name, at / BLOCK_ROWS), compress(payload));
+  };
+  const encrypted = (): ColumnSource => ({
+    name: "encrypted",
+    type: "BYTE_ARRAY",
+    data: rows.map(encryptedAt),
+    ...OPAQUE,
+  });
+  // Both formats have the same columns, because a query over many files fails otherwise.
+  const columns: ColumnSource[] = [
+    ...publicColumns(messages),
+    ...(isEncrypted ? [encrypted()] : contentColumns(messages)),
+    { name: "origin", type: "STRING", data: rows.map(({ origin }) => origin ?? null), ...OPAQUE },
+  ];
+  const bytes = rows.reduce((sum, { json }) => sum + Buffer.byteLength(json), 0);
+  const marks = rows.map(({ mark }) => mark);
+  const summary = { ...summarize(messages, bytes, marks), ...(payloads.length > 0 && { payloads }) };
+  const buffer = new ByteWriter();
+  const writer = new ParquetWriter({
+    writer: buffer,
+    schema: schemaOf(columns),
+    kvMetadata: footerEntries(name, format, summary, key),
+    codec: format === 1 ? "SNAPPY" : "UNCOMPRESSED",
+    // The lowest level is also the best for random ids, in which the others find matches that do not pay.
+    compressors: { ZSTD: (page) => compress(page, 1) },
+  });
+  // Both calls are synchronous for a buffer.
+  void writer.write({ columnData: format === 1 ? columns : columns.map(compact), rowGroupSize: BLOCK_ROWS });
+  void writer.finish();
+  checkFileSize(writer.row_groups, payloads);
+  const file = Buffer.from(buffer.getBuffer());
+  completeFooter(file, format, key);
+  return file;
+}

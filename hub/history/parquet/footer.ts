@@ -1,0 +1,107 @@
+import type { KeyObject } from "node:crypto";
+import { crc32 } from "node:zlib";
+import type { FileMetaData, KeyValue } from "hyparquet";
+import { ConcordError } from "../../../common/errors.ts";
+import { decryptBytes, encrypt } from "../keys/cipher.ts";
+import type { FileFormat } from "../keys/file-formats.ts";
+import { checkDecompressedSize, compress, DECOMPRESSED_BYTES_MAX, decompressUpTo } from "./compression.ts";
+import type { SummaryJson } from "./summary.ts";
+
+// Writes and checks the entries of our own in a file's footer, which docs/hub/storage.md describes.
+
+const NEWEST_FORMAT = 2;
+
+const FORMAT = "concord.format";
+const SUMMARY = "concord.summary";
+const SIGNATURE = "concord.signature";
+const CHECKSUM = "concord.checksum";
+/** A nonce and a tag in base64. */
+const SIGNATURE_CHARACTERS = 40;
+const CHECKSUM_DIGITS = 8;
+/** The footer is followed by its length and by "PAR1". */
+const TRAILER_BYTES = 8;
+
+/** The purpose has the file's name, so a renamed or swapped file is detected, and so is a changed format. */
+const summaryPurpose = (name: string, format: FileFormat): string =>
+  format === 1 ? `summary ${name}` : `compressed summary ${name}`;
+
+/** Returns the entries of a new file. `completeFooter` fills in those that depend on all its bytes. */
+export function footerEntries(name: string, format: FileFormat, summary: SummaryJson, key: KeyObject): KeyValue[] {
+  const json = Buffer.from(JSON.stringify(summary));
+  checkDecompressedSize(json.length);
+  const encrypted = encrypt(key, summaryPurpose(name, format), format === 1 ? json : compress(json));
+  return [
+    { key: FORMAT, value: String(format) },
+    { key: SUMMARY, value: encrypted.toString("base64") },
+    ...(format === 1 ? [] : [{ key: SIGNATURE, value: "0".repeat(SIGNATURE_CHARACTERS) }]),
+    { key: CHECKSUM, value: "0".repeat(CHECKSUM_DIGITS) },
+  ];
+}
+
+export function completeFooter(file: Buffer, format: FileFormat, key: KeyObject): void {
+  if (format > 1)
+    file.write(encrypt(key, signedBytes(file), "").toString("base64"), valueAt(file, SIGNATURE), "latin1");
+  file.write(checksumOf(file), valueAt(file, CHECKSUM), "latin1");
+}
+
+/** Returns how many bytes at the end of a file its footer needs. */
+export function footerBytes(end: Buffer): number {
+  if (end.length < TRAILER_BYTES || end.toString("latin1", end.length - 4) !== "PAR1")
+    throw new Error("it does not end like a Parquet file");
+  return end.readUInt32LE(end.length - TRAILER_BYTES) + TRAILER_BYTES;
+}
+
+/** Checks a file as far as that is possible without a key. */
+export function checkChecksum(file: Buffer): void {
+  footerBytes(file);
+  const at = valueAt(file, CHECKSUM);
+  if (file.toString("latin1", at, at + CHECKSUM_DIGITS) !== checksumOf(file))
+    throw new Error("its checksum does not match");
+}
+
+/** Format 2 takes a message's id, time and other fields from unencrypted columns, so it authenticates every byte. */
+export function checkSignature(file: Buffer, key: KeyObject): void {
+  const at = valueAt(file, SIGNATURE);
+  const text = file.toString("latin1", at, at + SIGNATURE_CHARACTERS);
+  const signature = Buffer.from(text, "base64");
+  if (signature.toString("base64") !== text || decryptBytes(key, signedBytes(file), signature) === undefined)
+    throw new Error("its signature does not match");
+}
+
+export function readFooter(
+  { key_value_metadata: entries }: FileMetaData,
+  name: string,
+  key: KeyObject,
+): { readonly format: FileFormat; readonly summary: SummaryJson } {
+  const entry = (entryName: string): string => entries?.find((each) => each.key === entryName)?.value ?? "";
+  if (Number(entry(FORMAT)) > NEWEST_FORMAT)
+    throw new ConcordError(
+      "CONCORD_DATA_NEWER",
+      `The file "${name}" has format ${entry(FORMAT)}, but this version reads format ${NEWEST_FORMAT}. Upgrade Concord`,
+    );
+  const format = entry(FORMAT) === "2" ? 2 : 1;
+  const bytes = decryptBytes(key, summaryPurpose(name, format), Buffer.from(entry(SUMMARY), "base64"));
+  if (bytes === undefined) throw new Error("its footer was changed or belongs to another file");
+  const json = format === 1 ? bytes : decompressUpTo(bytes, DECOMPRESSED_BYTES_MAX);
+  return { format, summary: JSON.parse(json.toString()) as SummaryJson };
+}
+
+/** In Thrift's encoding, a byte for the field and a byte for the length separate a key from a short value. */
+const valueAt = (file: Buffer, key: string): number => file.lastIndexOf(key) + key.length + 2;
+
+/** The checksum covers the whole file except its own digits, because Parquet's are optional and cover only pages. */
+function checksumOf(file: Buffer): string {
+  const at = valueAt(file, CHECKSUM);
+  const sum = crc32(file.subarray(at + CHECKSUM_DIGITS), crc32(file.subarray(0, at)));
+  return sum.toString(16).padStart(CHECKSUM_DIGITS, "0");
+}
+
+/** Returns the file without the values of its signature and its checksum. */
+function signedBytes(file: Buffer): Buffer {
+  const [signature, checksum] = [valueAt(file, SIGNATURE), valueAt(file, CHECKSUM)];
+  return Buffer.concat([
+    file.subarray(0, signature),
+    file.subarray(signature + SIGNATURE_CHARACTERS, checksum),
+    file.subarray(checksum + CHECKSUM_DIGITS),
+  ]);
+}

@@ -1,0 +1,175 @@
+import type { Message } from "../model/schema.ts";
+import { decompress } from "./compression.ts";
+
+// A payload is the part of a block of messages that format 2 compresses and then encrypts. It has the text of each
+// message, then each sender, and then each template. A template is the message's JSON with a NUL character in place of
+// every value that is stored elsewhere. Nothing here needs a key, so SQL processes use it too.
+
+/** Ends each value. UTF-8 has neither this byte nor the next one. */
+const END = 0xff;
+/** Stands for the text or sender of a message that has none. */
+const ABSENT = 0xfe;
+/** JSON has this character only in its escaped form. */
+const PLACEHOLDER = "\0";
+
+const SECTIONS = ["text", "sender", "template"] as const;
+export type Section = (typeof SECTIONS)[number];
+
+/** A message's values in a payload. */
+export type Entry = Readonly<Record<Section, string | undefined>>;
+
+/** A payload that has been decrypted. */
+export interface CompressedPayload {
+  readonly frame: Uint8Array;
+  /** The size after decompression. */
+  readonly bytes: number;
+  readonly rows: number;
+}
+
+/** The unencrypted columns of a block, as `readColumns` returns them. */
+export type Columns = Readonly<Record<string, ArrayLike<unknown> | undefined>>;
+
+interface Field {
+  /** Returns whether its column or section gives this value back exactly. */
+  readonly isExact: (value: unknown) => boolean;
+  /** Returns the JSON of a value of that column or section. */
+  readonly toJson: (stored: unknown) => string;
+}
+
+const STRING: Field = { isExact: (value) => typeof value === "string" && value.isWellFormed(), toJson: JSON.stringify };
+const INTEGER: Field = { isExact: Number.isSafeInteger, toJson: String };
+
+/** The fields that a template can leave out. */
+const FIELDS = new Map<string, Field>([
+  ...["text", "sender", "id", "conversation", "account", "direction", "status", "role"].map(
+    (name) => [name, STRING] as const,
+  ),
+  ["position", INTEGER],
+  ["changed", INTEGER],
+  [
+    "time",
+    {
+      isExact: (value) => typeof value === "string" && isoOf(Date.parse(value)) === value,
+      toJson: (stored) => `"${isoOf(Number(stored))}"`,
+    },
+  ],
+  ["metadata", { isExact: (value) => typeof value === "object" && value !== null, toJson: String }],
+]);
+
+/** The columns that `Payload.json` needs. */
+export const TEMPLATE_COLUMNS = [...FIELDS.keys()].filter((name) => name !== "text" && name !== "sender");
+
+export function entryOf(message: Message): Entry {
+  const fields = Object.entries(message).map(([name, value]) =>
+    FIELDS.get(name)?.isExact(value) === true
+      ? `"${name}":${PLACEHOLDER}`
+      : `${JSON.stringify(name)}:${JSON.stringify(value)}`,
+  );
+  return { text: message.text, sender: message.sender, template: `{${fields.join()}}` };
+}
+
+export function encodePayload(entries: readonly Entry[]): Buffer {
+  const values = SECTIONS.flatMap((section) => entries.map((entry) => entry[section]));
+  const sizeOf = (value: string | undefined): number => (value === undefined ? 1 : Buffer.byteLength(value));
+  const bytes = Buffer.alloc(values.reduce((sum, value) => sum + sizeOf(value) + 1, 0));
+  let at = 0;
+  for (const value of values) {
+    if (value === undefined) bytes[at++] = ABSENT;
+    else at += bytes.write(value, at);
+    bytes[at++] = END;
+  }
+  return bytes;
+}
+
+/** A template's fixed text, cut at its placeholders. */
+interface Template {
+  readonly parts: readonly { readonly before: string; readonly name: string; readonly field: Field }[];
+  readonly end: string;
+}
+
+/** Longer templates have content, so they are unlikely to repeat. */
+const SHARED_TEMPLATE_CHARACTERS = 512;
+const SHARED_TEMPLATES_MAX = 32;
+
+/** A decompressed payload. Its values are decoded only when they are asked for. */
+export class Payload {
+  readonly bytes: Buffer;
+  readonly rows: number;
+  /** Where each value starts, followed by the length of the payload. */
+  readonly #starts: Uint32Array;
+  readonly #templates = new Map<string, Template>();
+
+  constructor({ frame, bytes, rows }: CompressedPayload) {
+    this.bytes = decompress(frame, bytes);
+    this.rows = rows;
+    this.#starts = new Uint32Array(SECTIONS.length * rows + 1);
+    // The search of a plain array has less overhead than that of a buffer.
+    const plain = new Uint8Array(this.bytes.buffer, this.bytes.byteOffset, bytes);
+    let start = 0;
+    for (let value = 1; value < this.#starts.length; value += 1) {
+      start = this.#starts[value] = plain.indexOf(END, start) + 1;
+      if (start === 0) throw new Error("a block has fewer messages than rows");
+    }
+    if (start !== bytes) throw new Error("a block has more messages than rows");
+  }
+
+  /** Returns where a value starts in `bytes`, or -1 if the message has none. */
+  start(section: Section, row: number): number {
+    const start = this.#starts[SECTIONS.indexOf(section) * this.rows + row] ?? 0;
+    return this.bytes[start] === ABSENT ? -1 : start;
+  }
+
+  end(section: Section, row: number): number {
+    return (this.#starts[SECTIONS.indexOf(section) * this.rows + row + 1] ?? 0) - 1;
+  }
+
+  value(section: Section, row: number): string | undefined {
+    const start = this.start(section, row);
+    return start < 0 ? undefined : this.bytes.toString("utf8", start, this.end(section, row));
+  }
+
+  /** Returns exactly the JSON that was stored. The columns must include `TEMPLATE_COLUMNS`. */
+  json(row: number, columns: Columns): string {
+    const { parts, end } = this.#template(row);
+    let json = "";
+    for (const { before, name, field } of parts)
+      json +=
+        before + field.toJson(name === "text" || name === "sender" ? this.value(name, row) : columns[name]?.[row]);
+    return json + end;
+  }
+
+  #template(row: number): Template {
+    const text = this.value("template", row) ?? "";
+    if (text.length > SHARED_TEMPLATE_CHARACTERS) return parseTemplate(text);
+    const known = this.#templates.get(text);
+    if (known !== undefined) return known;
+    const template = parseTemplate(text);
+    if (this.#templates.size < SHARED_TEMPLATES_MAX) this.#templates.set(text, template);
+    return template;
+  }
+}
+
+function parseTemplate(text: string): Template {
+  const pieces = text.split(PLACEHOLDER);
+  const end = pieces.pop() ?? "";
+  const parts = pieces.map((before) => {
+    // Each of these pieces ends with `"name":`.
+    const name = before.slice(before.lastIndexOf('"', before.length - 3) + 1, -2);
+    return { before, name, field: FIELDS.get(name) ?? STRING };
+  });
+  return { parts, end };
+}
+
+const DAY_MS = 86_400_000;
+let lastDay = { number: NaN, prefix: "" };
+
+/** Equals `toISOString`, which would take half the time of restoring a message. Returns "" for an invalid time. */
+function isoOf(timeMs: number): string {
+  if (Number.isNaN(timeMs)) return "";
+  const number = Math.floor(timeMs / DAY_MS);
+  if (number !== lastDay.number)
+    lastDay = { number, prefix: new Date(number * DAY_MS).toISOString().slice(0, -"00:00:00.000Z".length) };
+  const ms = timeMs - number * DAY_MS;
+  const digits = (value: number, count = 2): string => String(Math.floor(value)).padStart(count, "0");
+  return `${lastDay.prefix}${digits(ms / 3_600_000)}:${digits((ms / 60_000) % 60)}:${digits((ms / 1000) % 60)}.${digits(ms % 1000, 3)}Z`;
+}
