@@ -1,10 +1,18 @@
 /** Runs asynchronous work one at a time, in the order of the calls. */
 export class Mutex {
   #last: Promise<unknown> = Promise.resolve();
+  #holders = 0;
+
+  /** Whether work is running or waiting. */
+  get isLocked(): boolean {
+    return this.#holders > 0;
+  }
 
   run<Result>(work: () => Result | Promise<Result>): Promise<Result> {
     const result = this.#last.then(work);
-    this.#last = result.then(ignore, ignore);
+    const release = (): void => void (this.#holders -= 1);
+    this.#holders += 1;
+    this.#last = result.then(release, release);
     return result;
   }
 }

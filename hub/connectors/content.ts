@@ -21,10 +21,11 @@ export const idOf = (value: unknown): string | undefined =>
   Number.isSafeInteger(value) ? String(value) : textOf(value);
 
 /** Leaves out the fields that are undefined. */
-export const present = <Given extends object>(given: Given) =>
-  Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as {
-    [Name in keyof Given]?: Exclude<Given[Name], undefined>;
-  };
+export function present<Given extends object>(given: Given) {
+  const fields: Partial<Given> = {};
+  for (const name of Object.keys(given) as (keyof Given)[]) if (given[name] !== undefined) fields[name] = given[name];
+  return fields as { [Name in keyof Given]?: Exclude<Given[Name], undefined> };
+}
 
 /** Counts Unicode code points, so that an emoji such as 😀 is one character. */
 export const characters = (text: string): number => text.replace(/[\u{10000}-\u{10ffff}]/gu, " ").length;

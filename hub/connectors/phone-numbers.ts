@@ -15,15 +15,17 @@ function asciiDigit(digit: string): string {
 
 /** Removes invisible marks, and converts full-width characters and the digits of other scripts. */
 export const toAscii = (given: string): string =>
-  given
-    .replace(/\p{Cf}/gu, "")
-    .replace(/[！-～]/g, (wide) => wide.normalize("NFKC"))
-    .replace(/\p{Nd}/gu, asciiDigit)
-    .trim();
+  /^[!-~]*$/.test(given)
+    ? given
+    : given
+        .replace(/\p{Cf}/gu, "")
+        .replace(/[！-～]/g, (wide) => wide.normalize("NFKC"))
+        .replace(/\p{Nd}/gu, asciiDigit)
+        .trim();
 
 /** In "+44 (0)20 …", the writer marks the zero as the one that is left out after a country code. */
 export const withoutSeparators = (typed: string): string =>
-  typed.replace(/(?<=\d[\s\p{Pd}).]{0,3})\(\s?0\s?\)/u, "").replace(SEPARATORS, "");
+  /^\+?\d*$/.test(typed) ? typed : typed.replace(/(?<=\d[\s\p{Pd}).]{0,3})\(\s?0\s?\)/u, "").replace(SEPARATORS, "");
 
 /** Returns the digits of a number with its country code, or undefined if the result of `toAscii` is something else. */
 export function digitsOf(typed: string): string | undefined {
@@ -51,6 +53,7 @@ export function otherFormOf(digits: string): string | undefined {
  * of two to four digits.
  */
 export function otherFormsOf(digits: string): string[] {
+  if (!digits.startsWith("5")) return [];
   const national = /^549?(\d{10})$/.exec(digits)?.[1] ?? "";
   const areaLengths = national === "" ? [] : national.startsWith("11") ? [2] : [3, 4];
   const withFifteen = areaLengths.map((length) => `54${national.slice(0, length)}15${national.slice(length)}`);

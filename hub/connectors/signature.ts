@@ -1,3 +1,4 @@
+import { createHmac } from "node:crypto";
 import { Webhook, WebhookVerificationError } from "standardwebhooks";
 import type { Hook } from "./connector.ts";
 
@@ -8,12 +9,15 @@ import type { Hook } from "./connector.ts";
  * Its `id` must stay the same.
  */
 export function signedHeaders(secret: string, id: string, body: string): Record<string, string> {
-  const now = new Date();
+  const timestamp = String(Math.floor(Date.now() / 1000));
+  // The library computes SHA-256 in JavaScript, which takes several times as long.
+  const key = Buffer.from(secret.replace(/^whsec_/, ""), "base64");
+  const signature = createHmac("sha256", key).update(`${id}.${timestamp}.${body}`).digest("base64");
   return {
     "content-type": "application/json",
     "webhook-id": id,
-    "webhook-timestamp": String(Math.floor(now.getTime() / 1000)),
-    "webhook-signature": new Webhook(secret).sign(id, now, body),
+    "webhook-timestamp": timestamp,
+    "webhook-signature": `v1,${signature}`,
   };
 }
 

@@ -27,7 +27,7 @@ export { firstIndex } from "./parquet/layout.ts";
 export type { Dependents, Removed } from "./partition/dependents.ts";
 export { placeOf } from "./partition/own-messages.ts";
 export type { Person } from "./partition/person.ts";
-export { blocksIn, findByChannelId, findRow, newestRows, rowAt } from "./partition/reads.ts";
+export { blocksIn, findByChannelId, findRow, newestRows, readAhead, rowAt, rowInMemory } from "./partition/reads.ts";
 export type { ForPerson } from "./partition/runner.ts";
 export type { Change } from "./partition/tail.ts";
 export { appendMessages, commitDeletion, commitPatch, idOfKey, keyForWriting } from "./partition/writes.ts";

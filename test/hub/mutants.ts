@@ -168,8 +168,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "names that differ in case are one person",
     file: "hub/history/keys/keys.ts",
-    find: ".update(name)",
-    replace: ".update(name.toLowerCase())",
+    find: "this.#naming, name,",
+    replace: "this.#naming, name.toLowerCase(),",
     foundBy: rule("with a similar name"),
   },
   {
@@ -316,8 +316,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a failed checkpoint forgets its tasks",
     file: "hub/delivery/queue/backlog.ts",
-    find: "for (const task of this.#unsaved) this.#saving.add(task);",
-    replace: "this.#saving.clear();\nfor (const task of this.#unsaved) this.#saving.add(task);",
+    find: "for (const task of this.#unsaved.keys()) this.#saving.add(task);",
+    replace: "this.#saving.clear();\nfor (const task of this.#unsaved.keys()) this.#saving.add(task);",
     foundBy: delivery("recovery", "a checkpoint that is cut short"),
   },
   {
@@ -344,7 +344,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a stop does not wait for running calls",
     file: "hub/delivery/queue/queue.ts",
-    find: "await Promise.all(this.#running);",
+    find: "await Promise.all(this.#running.keys());",
     replace: "",
     foundBy: delivery("recovery", "a stop waits for a running call"),
   },

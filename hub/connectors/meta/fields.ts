@@ -18,7 +18,10 @@ export const numberAt = (value: unknown, ...path: string[]): number | undefined 
   numberOf(Number(textAt(value, ...path)));
 
 /** Reads the list at a path. A single item in place of a list counts as a list of one. */
-export const listAt = (value: unknown, ...path: string[]): unknown[] => [valueAt(value, ...path) ?? []].flat();
+export function listAt(value: unknown, ...path: string[]): unknown[] {
+  const found = valueAt(value, ...path) ?? [];
+  return Array.isArray(found) ? [...(found as unknown[])] : [found];
+}
 
 export const someOf = <Item>(items: Item[]): Item[] | undefined => (items.length > 0 ? items : undefined);
 

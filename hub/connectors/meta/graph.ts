@@ -1,4 +1,4 @@
-import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import { Type } from "typebox";
 import { invalidArgument } from "../../../common/errors.ts";
 import type { MessageFile } from "../../history/model/schema.ts";
@@ -49,7 +49,7 @@ export function graph(settings: GraphSettings, path: string, body?: Pick<HttpReq
   return { method: body ? "POST" : "GET", url: `${settings.apiUrl}/${path}`, headers: bearer(settings), ...body };
 }
 
-const digestOf = (text: string) => createHash("sha256").update(text).digest();
+const digestOf = (text: string) => hash("sha256", text, "buffer");
 /** Compares two secrets by their digests, which takes the same time for every length and content. */
 const isSame = (given: string, expected: string) => timingSafeEqual(digestOf(given), digestOf(expected));
 

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { Readable } from "node:stream";
+import { LRUCache } from "lru-cache";
 import type { Agent, Dispatcher } from "undici";
 import { invalidArgument } from "../../../common/errors.ts";
 import { VERSION } from "../../../common/package.ts";
@@ -8,6 +9,7 @@ import type { Exchange, HttpRequest, HttpResponse } from "../../connectors/conne
 import type { Download } from "../../history/internal.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { AddressGuard, type AddressOptions, PRIVATE_ADVICE, UnreachableError } from "./addresses.ts";
+import { type Cancelable, cancelOnAbort, stopListening } from "./cancellation.ts";
 import { codeOf, Connections } from "./connections.ts";
 import { basicCredentialsOf, type Proxy, proxyOf, type ProxyOptions } from "./proxy.ts";
 
@@ -16,6 +18,7 @@ export const TIMEOUT_MS = 30_000;
 export const RESPONSE_BYTES = 16 * 1024 ** 2;
 const STREAM_BUFFER_BYTES = 256 * 1024;
 export const REDIRECTS = new Set([301, 302, 303, 307, 308]);
+const CACHED_TARGETS = 256;
 const USER_AGENT = `concord/${VERSION}`;
 const decoder = new TextDecoder();
 
@@ -44,6 +47,7 @@ export interface OpenResponse extends Pick<HttpResponse, "status" | "headers"> {
 export class HttpClient {
   readonly #guard: AddressGuard;
   readonly #proxy: Proxy | undefined;
+  readonly #targets = new LRUCache<string, Target>({ max: CACHED_TARGETS, memoMethod: targetOf });
   #agent: Promise<Agent> | undefined;
 
   constructor(options: AddressOptions & ProxyOptions) {
@@ -63,7 +67,7 @@ export class HttpClient {
    */
   async request(request: HttpRequest, context: CallContext): Promise<HttpResponse> {
     const agent = await (this.#agent ??= agentOf(this.#guard, this.#proxy));
-    const call = new Call(request, context, false);
+    const call = new Call(this.#targets.memo(request.url), request, context, false);
     await call.start(agent);
     const text = decoder.decode(await call.content());
     return { status: call.status, headers: call.headers, text, json: parseJson(text) };
@@ -72,7 +76,7 @@ export class HttpClient {
   /** Streams the response. The timeout applies to each chunk. */
   async open(request: HttpRequest, context: CallContext): Promise<OpenResponse> {
     const agent = await (this.#agent ??= agentOf(this.#guard, this.#proxy));
-    const call = new Call(request, context, true);
+    const call = new Call(this.#targets.memo(request.url), request, context, true);
     await call.start(agent);
     return { status: call.status, headers: call.headers, body: call.stream(), discard: () => call.discard() };
   }
@@ -108,13 +112,27 @@ async function agentOf(guard: AddressGuard, proxy: Proxy | undefined): Promise<A
   });
 }
 
+/** The parts of a URL. Most calls go to a few URLs, so they are parsed once. */
+interface Target {
+  readonly origin: string;
+  readonly host: string;
+  readonly path: string;
+  readonly credentials: string | undefined;
+}
+
+function targetOf(text: string): Target {
+  const url = httpUrl(text);
+  if (url === undefined) throw new Error("The request has no http or https URL. Check the account's settings");
+  return { origin: url.origin, host: url.host, path: url.pathname + url.search, credentials: basicCredentialsOf(url) };
+}
+
 /** One request with its deadline. It handles undici's callbacks itself, which saves a stream for each response. */
-class Call implements Dispatcher.DispatchHandler {
+class Call implements Dispatcher.DispatchHandler, Cancelable {
   status = 0;
   headers: HttpResponse["headers"] = {};
   readonly #request: HttpRequest;
   readonly #context: CallContext;
-  readonly #url: URL;
+  readonly #target: Target;
   readonly #timer: NodeJS.Timeout;
   readonly #maxBytes: number;
   /** A full buffer pauses a streamed response, and truncates any other. */
@@ -126,35 +144,31 @@ class Call implements Dispatcher.DispatchHandler {
   #failure: Error | undefined;
   #wake: () => void = ignore;
 
-  constructor(request: HttpRequest, context: CallContext, isStreamed: boolean) {
+  constructor(target: Target, request: HttpRequest, context: CallContext, isStreamed: boolean) {
     const { timeoutMs = TIMEOUT_MS } = request;
-    const url = httpUrl(request.url);
-    if (url === undefined) throw new Error("The request has no http or https URL. Check the account's settings");
     this.#request = request;
     this.#context = context;
-    this.#url = url;
+    this.#target = target;
     this.#isStreamed = isStreamed;
     this.#maxBytes = isStreamed ? STREAM_BUFFER_BYTES : RESPONSE_BYTES;
     const late = (): void => this.#fail(`did not respond within ${timeoutMs / 1000} s. Check that it is running`);
     this.#timer = setTimeout(late, timeoutMs);
-    context.signal?.addEventListener("abort", this.#cancel);
-    if (context.signal?.aborted === true) this.#cancel();
+    if (context.signal !== undefined) cancelOnAbort(context.signal, this);
   }
 
   /** Resolves when the status and the headers have arrived. */
   async start(agent: Agent): Promise<void> {
     const { method, json, form, headers: given = {} } = this.#request;
-    const { origin, pathname, search } = this.#url;
+    const { origin, path, credentials } = this.#target;
     const headers: Record<string, string> = { "user-agent": USER_AGENT };
     try {
-      const credentials = basicCredentialsOf(this.#url);
       if (credentials !== undefined) headers["authorization"] = credentials;
       if (json !== undefined) headers["content-type"] = "application/json";
       for (const [name, value] of Object.entries(given)) headers[name.toLowerCase()] = value;
       if (this.#context.account?.origin === origin) Object.assign(headers, this.#context.account.headers);
       const text = json === undefined ? this.#request.body : JSON.stringify(json);
       const body = form === undefined ? (text ?? null) : await this.#multipart(form, headers);
-      if (!this.#isEnded) agent.dispatch({ origin, path: pathname + search, method, headers, body }, this);
+      if (!this.#isEnded) agent.dispatch({ origin, path, method, headers, body }, this);
     } catch (error) {
       this.#end(error as Error);
     }
@@ -163,7 +177,7 @@ class Call implements Dispatcher.DispatchHandler {
 
   async content(): Promise<Buffer> {
     while (!this.#isEnded || this.#failure !== undefined) await this.#progress();
-    return Buffer.concat(this.#chunks);
+    return (this.#chunks.length === 1 ? this.#chunks[0] : undefined) ?? Buffer.concat(this.#chunks);
   }
 
   async *stream(): AsyncGenerator<Uint8Array> {
@@ -177,7 +191,7 @@ class Call implements Dispatcher.DispatchHandler {
         this.#timer.refresh();
       }
     } finally {
-      this.#cancel();
+      this.cancel();
     }
   }
 
@@ -185,6 +199,10 @@ class Call implements Dispatcher.DispatchHandler {
   discard(): void {
     this.#isStreamed = false;
     this.#controller?.resume();
+  }
+
+  cancel(): void {
+    this.#fail("had not responded when the request was canceled");
   }
 
   onRequestStart(controller: Dispatcher.DispatchController): void {
@@ -198,7 +216,7 @@ class Call implements Dispatcher.DispatchHandler {
     if (REDIRECTS.has(status) && this.#context.returnsRedirects !== true)
       this.#fail(`responded with ${status}, but the hub follows no redirects. Use the final URL`);
     if (status < 200 || this.#isEnded) return;
-    for (const [name, value] of Object.entries(headers)) if (Array.isArray(value)) headers[name] = value.join(", ");
+    for (const name of Object.keys(headers)) if (Array.isArray(headers[name])) headers[name] = headers[name].join(", ");
     this.status = status;
     this.headers = headers as HttpResponse["headers"];
     this.#wake();
@@ -231,10 +249,8 @@ class Call implements Dispatcher.DispatchHandler {
     return this.#failure === undefined ? new Promise((wake) => (this.#wake = wake)) : Promise.reject(this.#failure);
   }
 
-  readonly #cancel = (): void => this.#fail("had not responded when the request was canceled");
-
   #fail(problem: string): void {
-    if (!this.#isEnded) this.#end(new Error(`${this.#url.host} ${problem}`));
+    if (!this.#isEnded) this.#end(new Error(`${this.#target.host} ${problem}`));
   }
 
   #end(failure?: Error): void {
@@ -242,7 +258,7 @@ class Call implements Dispatcher.DispatchHandler {
     this.#isEnded = true;
     this.#failure = failure;
     clearTimeout(this.#timer);
-    this.#context.signal?.removeEventListener("abort", this.#cancel);
+    if (this.#context.signal !== undefined) stopListening(this.#context.signal, this);
     if (failure !== undefined) this.#controller?.abort(failure);
     this.#wake();
   }

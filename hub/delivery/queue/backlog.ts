@@ -1,6 +1,7 @@
 import type { Operation } from "../../../node/contract/operations.ts";
 import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import { InFlight } from "../../../node/contract/in-flight.ts";
 import { invariant } from "../../../common/assert.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import type { Change, Feed, FeedItem } from "../../history/internal.ts";
@@ -79,7 +80,7 @@ export class Backlog {
   readonly feed: Feed;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
-  readonly #unsaved = new Set<Task>();
+  readonly #unsaved = new InFlight<Task, true>();
   /** Tasks that a running checkpoint has taken. They leave this set when they finish. */
   readonly #saving = new Set<Task>();
   /** Rows to put, or to delete if there is no value. */
@@ -101,7 +102,7 @@ export class Backlog {
   }
 
   add(task: Task): void {
-    this.#unsaved.add(task);
+    this.#unsaved.set(task, true);
   }
 
   finish(task: Task): void {
@@ -144,7 +145,7 @@ export class Backlog {
       const { position } = this.feed;
       const writes = [...this.#writes];
       // After a failed checkpoint, this set still has the tasks that were not confirmed.
-      for (const task of this.#unsaved) this.#saving.add(task);
+      for (const task of this.#unsaved.keys()) this.#saving.add(task);
       this.#unsaved.clear();
       // Removals go first, because a task that was replayed can have the key of one that has finished. They have
       // transactions of their own, which a full store accepts.

@@ -1,3 +1,4 @@
+import { InFlight } from "../../../node/contract/in-flight.ts";
 import { backoffMs, TIMER_MS_MAX } from "../../../common/timing.ts";
 import type { Limits, Retry } from "../../connectors/connector.ts";
 import type { Failure } from "../../history/internal.ts";
@@ -91,9 +92,9 @@ export class Queue {
   size = 0;
   bytes = 0;
   readonly #options: QueueOptions;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #lanes = new InFlight<string, Lane>();
   readonly #lines = { fresh: new Line(), retrying: new Line(), bulk: new Line() };
-  readonly #running = new Set<Promise<void>>();
+  readonly #running = new InFlight<Promise<void>, true>();
   readonly #unknown = new UnknownErrors();
   #unknownProblem = "";
   #started = 0;
@@ -136,6 +137,10 @@ export class Queue {
 
   get lanes(): Iterable<string> {
     return this.#lanes.keys();
+  }
+
+  get laneCount(): number {
+    return this.#lanes.size;
   }
 
   /** Returns the tasks of a lane, including one that is running. */
@@ -260,7 +265,7 @@ export class Queue {
     this.#options.sharedPace?.cancel();
     clearTimeout(this.#timer);
     for (const { timer } of this.#lanes.values()) clearTimeout(timer);
-    await Promise.all(this.#running);
+    await Promise.all(this.#running.keys());
   }
 
   #remove(lane: Lane, task: Task): void {
@@ -292,10 +297,12 @@ export class Queue {
   #nextLine(): Line | undefined {
     const { fresh, retrying, bulk } = this.#lines;
     // A lane that has not failed yet is the best test of a paused queue. Otherwise both kinds alternate.
-    const lines = this.#isPaused || this.#started % 2 === 0 ? [fresh, retrying] : [retrying, fresh];
+    const preferred = this.#isPaused || this.#started % 2 === 0 ? fresh : retrying;
+    if (preferred.first !== undefined) return preferred;
+    const other = preferred === fresh ? retrying : fresh;
+    if (other.first !== undefined) return other;
     // Bulk messages leave half of the slots free, so that slow calls cannot delay a normal message.
-    if (this.#running.size < this.#options.parallel / 2) lines.push(bulk);
-    return lines.find(({ first }) => first !== undefined);
+    return this.#running.size < this.#options.parallel / 2 && bulk.first !== undefined ? bulk : undefined;
   }
 
   #pump(): void {
@@ -326,7 +333,7 @@ export class Queue {
         } else lane.evicted(isFinal(outcome) ? task : undefined);
         this.#pump();
       });
-      this.#running.add(running);
+      this.#running.set(running, true);
     }
   }
 

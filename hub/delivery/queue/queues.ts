@@ -72,11 +72,15 @@ export class Queues {
     if (worker === undefined)
       throw new ConcordError("CONCORD_DATA_NEWER", `The hub has queued work of the kind "${kind}". Upgrade Concord`);
     const run = async (task: Task, attempt: Attempt): Promise<Outcome> => {
-      // A batch starts hundreds of tasks at once, which must not run in one iteration of the event loop.
-      await personTurn(key);
-      // After a pause of the process, a timer can fire before the hub has noticed that it lost the partition.
-      this.#backlogs.of(task.pseudonym);
-      return worker.run(name, task, attempt);
+      try {
+        // A batch starts hundreds of tasks at once, which must not run in one iteration of the event loop.
+        await personTurn(key);
+        // After a pause of the process, a timer can fire before the hub has noticed that it lost the partition.
+        this.#backlogs.of(task.pseudonym);
+        return await worker.run(name, task, attempt);
+      } catch (error) {
+        return this.#retry(key, error);
+      }
     };
     const queue = new Queue({
       ...this.#timing,
@@ -84,7 +88,7 @@ export class Queues {
       perSecond: () => worker.perSecond?.(name) ?? Infinity,
       sharedPace: worker.sharedPace?.(name),
       throttledBy: worker.throttledBy === undefined ? undefined : this.get(`${worker.throttledBy}/${name}`),
-      run: (task, attempt) => run(task, attempt).catch((error: unknown) => this.#retry(key, error)),
+      run,
       finished: (task) => this.finish(task),
     });
     if (this.#isStopped) void queue.stop();

@@ -24,6 +24,7 @@ import type { Context } from "../context.ts";
 import { personAt } from "../accounts/directory.ts";
 import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
+import { wasInternational } from "./international.ts";
 
 /** The lane in which batches wait for their turns on the event loop. */
 const BATCHES = "send batches";
@@ -79,7 +80,7 @@ export class Outbox {
     this.#submitUnlessAlias = runner.define("acceptUnlessAlias", async (pseudonym, submission) =>
       (await context.directory.mayBeAlias(pseudonym))
         ? undefined
-        : runner.write(pseudonym, (person) => submit(context, person, submission)),
+        : await runner.write(pseudonym, (person) => submit(context, person, submission)),
     );
     this.#isKnown = runner.defineRead("isKnown", isKnown);
     this.#lastReceived = runner.defineRead("lastReceived", lastReceived);
@@ -94,8 +95,9 @@ export class Outbox {
       requests.push(checkedRequest(context, what, request));
     }
     if (options.idempotencyKey !== undefined) checkedName("idempotencyKey", options.idempotencyKey);
-    const [only, another] = new Set(requests.map(({ account, address }) => personAt(account, address)));
-    if (only !== undefined && another === undefined) {
+    const names = requests.map(({ account, address }) => personAt(account, address));
+    const only = names[0];
+    if (only !== undefined && names.every((name) => name === only)) {
       const submission = submissionOf(only, requests, options, false);
       const appended = await this.#submitUnlessAlias(context.engine.pseudonymOf(only), submission);
       if (appended !== undefined) return appended;
@@ -186,7 +188,7 @@ function submissionOf(name: string, group: readonly Checked[], options: SendOpti
     isInternational,
     account: account.name,
   }));
-  return { ...options, name, requests, isDryRun };
+  return { idempotencyKey: options.idempotencyKey, traceparent: options.traceparent, name, requests, isDryRun };
 }
 
 const TYPING_MS = 5000;
@@ -206,20 +208,6 @@ async function lastReceived(person: Person, conversation: string): Promise<Messa
 /** Returns whether an address is a phone number for a channel that needs to know its country code. */
 const isNumber = ({ connector }: ActiveAccount, address: string): boolean =>
   connector.isInternational?.(`+${address}`) === true;
-
-const INTERNATIONAL_SEARCH_ROWS = 50;
-
-/** Returns whether the channel has reported this number, or an earlier message had it with its country code. */
-async function wasInternational(person: Person, address: string): Promise<boolean> {
-  let searched = 0;
-  for await (const row of newestRows(person, person.tail.changed)) {
-    const message = messageOf(row);
-    // Only the messages that the hub sends have `expires`.
-    if (message.address === address && (message.international === true || message.expires === undefined)) return true;
-    if ((searched += 1) === INTERNATIONAL_SEARCH_ROWS) break;
-  }
-  return false;
-}
 
 function recipientOf({ accounts }: Context, what: string, request: TypingRequest): Recipient {
   const account = accounts.require(request.account);
@@ -245,11 +233,11 @@ function checkedRequest(context: Context, what: string, given: unknown): Checked
     throw invalidArgument(`${what}.native must be an object`);
   if (choices !== undefined && new Set(choices.map(({ id }) => id)).size < choices.length)
     throw invalidArgument(`${what}.choices has the same id twice. Give each choice its own id`);
-  const channel = { conversation: account, account, direction: "out", status: "accepted" } as const;
-  const input = { ...channel, ...fields, ...(bulk === true && { bulk }) };
+  const input: MessageInput = { conversation: account, account, direction: "out", status: "accepted", ...fields };
+  if (bulk === true) input.bulk = bulk;
   const recipient = recipientOf(context, what, { account, to });
   const isInternational = recipient.account.connector.isInternational?.(String(to)) === true;
-  return { what, input, ttlSeconds, isInternational, ...recipient };
+  return { what, input, ttlSeconds, isInternational, account: recipient.account, address: recipient.address };
 }
 
 async function isKnown(person: Person, { id: given, idempotencyKey, index }: Identity): Promise<boolean> {
@@ -270,7 +258,8 @@ async function submit(context: Context, person: Person, submission: Submission):
   const inputs = requests.map(({ input }) => input);
   const complete = async (input: MessageInput, at: number, earlier: number): Promise<MessageInput> => {
     if (at > 0) await personTurn(person.pseudonym);
-    const { what, address, ttlSeconds, ...request } = requests[at] as Submission["requests"][number];
+    const request = requests[at] as Submission["requests"][number];
+    const { what, address, ttlSeconds } = request;
     const account = context.accounts.require(request.account);
     const { replyTo } = input;
     const isInBatch = (): boolean => inputs.slice(0, at).some(({ id }) => id === replyTo);
@@ -280,21 +269,19 @@ async function submit(context: Context, person: Person, submission: Submission):
     const expires = new Date(Date.now() + 1000 * ttlSeconds).toISOString();
     const international =
       request.isInternational || (isNumber(account, address) && (await wasInternational(person, address)));
-    return {
-      ...input,
-      address,
-      ...(international && { international }),
-      expires,
-      ...(traceparent !== undefined && { traceparent }),
-    };
+    const completed = { ...input, address };
+    if (international) completed.international = international;
+    completed.expires = expires;
+    if (traceparent !== undefined) completed.traceparent = traceparent;
+    return completed;
   };
-  return appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun }).catch(
-    (error: unknown) => {
-      if (!isNotFound(error)) throw error;
-      // The caller gave an address, and may not know whose history it leads to.
-      throw new ConcordError("CONCORD_NOT_FOUND", `${(error as Error).message}. The person is ${JSON.stringify(name)}`);
-    },
-  );
+  try {
+    return await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun });
+  } catch (error) {
+    if (!isNotFound(error)) throw error;
+    // The caller gave an address, and may not know whose history it leads to.
+    throw new ConcordError("CONCORD_NOT_FOUND", `${(error as Error).message}. The person is ${JSON.stringify(name)}`);
+  }
 }
 
 async function checkReply(person: Person, what: string, conversation: string, id: string): Promise<void> {

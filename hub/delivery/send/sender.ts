@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { InFlight } from "../../../node/contract/in-flight.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Claim } from "../../cluster/ownership.ts";
 import type { Outgoing, Rejected, Retry, Sent } from "../../connectors/connector.ts";
@@ -13,6 +14,8 @@ import {
   partsOf,
   type Person,
   personTurn,
+  readAhead,
+  rowInMemory,
   STORAGE_CODES,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
@@ -42,7 +45,7 @@ type News = Pointer & { readonly progress: Progress };
 /** Hands accepted messages to their channels, and records each result before the conversation's next message. */
 export class Sender {
   readonly #context: Context;
-  readonly #calls = new Map<string, Set<Call>>();
+  readonly #calls = new Map<string, InFlight<Call, true>>();
   /** A result reaches the history even if its partition has moved during the call. */
   readonly #progress: ForPerson<News, Message | undefined>;
   readonly #addStranded: (pseudonym: string) => Promise<boolean>;
@@ -81,44 +84,58 @@ export class Sender {
   }
 
   running(account: string): Call[] {
-    return [...(this.#calls.get(account) ?? [])];
+    return this.#calls.get(account)?.keys() ?? [];
   }
 
   async #run(name: string, task: Task): Promise<Outcome> {
     if (await this.#addStranded(task.pseudonym)) return { result: "skipped", more: true };
     if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
-    const message = await this.#context.engine.runner.read(task.pseudonym, (person) => outgoingFor(person, task));
+    const message = await this.#context.engine.runner.read(task.pseudonym, (person) =>
+      outgoingFor(this.#context, person, task),
+    );
     if (message === undefined) return SKIPPED;
     const account = this.#context.accounts.find(name);
     if (account === undefined) return this.#giveUp(name, task, { reason: "account_removed" });
-    const calls = this.#calls.get(name) ?? new Set();
+    const calls = this.#calls.get(name) ?? new InFlight();
     const call = { pseudonym: task.pseudonym, address: message.address, recorded: this.#send(account, task, message) };
-    this.#calls.set(name, calls.add(call));
-    return call.recorded.finally(() => calls.delete(call));
+    calls.set(call, true);
+    this.#calls.set(name, calls);
+    try {
+      return await call.recorded;
+    } finally {
+      calls.delete(call);
+    }
   }
 
   async #send(account: ActiveAccount, task: Task, message: Outgoing): Promise<Outcome> {
-    const limits = { ...account.limits, ...account.connector.limitsFor?.(message), ...account.overrides };
+    const special = account.connector.limitsFor?.(message);
+    const limits = special === undefined ? account.limits : { ...account.limits, ...special, ...account.overrides };
     const { claim } = this.#context.backlogs.of(task.pseudonym);
     const [startedMs, waitedMs, sent] = [performance.now(), waitedMsOf(task), new Date().toISOString()];
     const response = await this.#call(account, message, claim);
-    const report = { step: "send", target: account.name, traceparent: message.traceparent } as const;
-    const times = { durationMs: performance.now() - startedMs, waitedMs };
+    const durationMs = performance.now() - startedMs;
+    const report = {
+      step: "send",
+      target: account.name,
+      traceparent: message.traceparent,
+      durationMs,
+      waitedMs,
+    } as const;
     if (response.result === "retry") {
-      DELIVERIES.publish({ ...report, ...times, result: "retry", reason: response.cause, code: response.code });
+      DELIVERIES.publish({ ...report, result: "retry", reason: response.cause, code: response.code });
       return { ...response, detail: anonymous(account.redact(response.detail), message) };
     }
     if (response.result === "rejected" && response.isUnknown === true) {
-      DELIVERIES.publish({ ...report, ...times, result: "retry", reason: "channel", code: response.code });
+      DELIVERIES.publish({ ...report, result: "retry", reason: "channel", code: response.code });
       const failure = failureOf(response, account);
       return { result: "unknown", failure, problem: anonymous(problemOfUnknown(failure), message) };
     }
     if (response.result === "rejected") {
-      DELIVERIES.publish({ ...report, ...times, result: "failed", reason: response.reason, code: response.code });
+      DELIVERIES.publish({ ...report, result: "failed", reason: response.reason, code: response.code });
       await this.#persistently(() => this.#record(task, { status: "failed", error: failureOf(response, account) }));
       return { result: "done", isRejected: true, limits };
     }
-    DELIVERIES.publish({ ...report, ...times, result: "ok" });
+    DELIVERIES.publish({ ...report, result: "ok" });
     const { channelId, more = false, holdMs } = response;
     const progress = {
       status: more ? "accepted" : (response.status ?? "sent"),
@@ -204,7 +221,11 @@ async function recordProgress(person: Person, news: News): Promise<Message | und
  * Loads a task's message for its connector, or returns undefined if it no longer has to be sent. This check makes it
  * safe to repeat a task.
  */
-async function outgoingFor(person: Person, task: Task): Promise<Outgoing | undefined> {
+async function outgoingFor({ queues }: Context, person: Person, task: Task): Promise<Outgoing | undefined> {
+  if (person.key?.id === task.personId && rowInMemory(person, task.position) === undefined) {
+    const readers = queues.names("send").reduce((sum, name) => sum + queues.get(`send/${name}`).laneCount, 0);
+    await readAhead(person, task.position, readers);
+  }
   const row = await rowFor(person, task);
   if (row?.status !== "accepted") return undefined;
   const message = messageOf(row);

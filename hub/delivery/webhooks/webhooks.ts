@@ -1,8 +1,10 @@
+import { InFlight } from "../../../node/contract/in-flight.ts";
 import { type AtOwner, gathered } from "../../cluster/hubs.ts";
 import type { Claim } from "../../cluster/ownership.ts";
 import type { Retry } from "../../connectors/connector.ts";
 import { signedHeaders } from "../../connectors/signature.ts";
 import {
+  type Change,
   changeIn,
   checked,
   deletedMessage,
@@ -38,6 +40,8 @@ export class Webhooks {
   readonly #waitingBytesMax: number;
   /** The endpoints that get no more events, until the store has recorded that they are disabled. */
   readonly #givenUp = new Set<string>();
+  /** The changes of new tasks, which save decrypting their payloads. Each sweep forgets those that have not run. */
+  readonly #fresh = new InFlight<Task, Change>();
   readonly #requeue: AtOwner<readonly string[], void>;
   readonly #resume: (name: string) => Promise<void>[];
 
@@ -62,13 +66,16 @@ export class Webhooks {
       if (isDisabled || this.#givenUp.has(name) || types?.includes(`message.${type}`) === false) continue;
       // The record is a view of its whole journal entry, which a waiting task must not keep in memory.
       payload ??= Buffer.from(item.encrypted);
-      this.#context.queues.add({ ...taskFor(`webhook/${name}`, item), payload, bytes: payload.length });
+      const task = { ...taskFor(`webhook/${name}`, item), payload, bytes: payload.length };
+      this.#fresh.set(task, item.change);
+      this.#context.queues.add(task);
     }
   }
 
   /** Disables the endpoints whose events would fill the store or the memory. */
   async sweep(): Promise<void> {
     const { engine, queues, capacity, logger } = this.#context;
+    this.#fresh.clear();
     const bytesMax = engine.hubs.shareOf(this.#waitingBytesMax);
     const overflowing = capacity.overflowing();
     for (const { name } of this.#endpoints.all()) {
@@ -189,7 +196,7 @@ export class Webhooks {
   async #run(name: string, task: Task, { failingAloneMs }: Attempt): Promise<Outcome> {
     const { backlogs, store, times } = this.#context;
     const backlog = backlogs.of(task.pseudonym);
-    const payload = await backlog.payloadOf(task);
+    const payload = task.payload ?? (await backlog.payloadOf(task));
     const event = await this.#eventOf(task, payload);
     const endpoint = this.#endpoints.find(name);
     if (event === undefined || endpoint?.isDisabled !== false || backlog.isDropped(task)) return SKIPPED;
@@ -225,7 +232,8 @@ export class Webhooks {
     const { http, signal, times } = this.#context;
     const body = JSON.stringify(event);
     const { traceparent } = event.data;
-    const headers = { ...signedHeaders(secret, id, body), ...(traceparent && { traceparent }) };
+    const headers = signedHeaders(secret, id, body);
+    if (traceparent) headers["traceparent"] = traceparent;
     try {
       const response = await http.open(
         { method: "POST", url, headers, body, timeoutMs: times.webhookMs },
@@ -245,7 +253,9 @@ export class Webhooks {
   /** Decrypts the event of a task. Returns undefined if the person was erased. */
   async #eventOf(task: Task, payload = task.payload): Promise<MessageEvent | undefined> {
     const key = await this.#context.engine.keyOf(task.pseudonym);
-    const change = key?.id === task.personId && payload !== undefined ? changeIn(key, payload) : undefined;
+    const fresh = this.#fresh.get(task);
+    this.#fresh.delete(task);
+    const change = key?.id === task.personId && payload !== undefined ? (fresh ?? changeIn(key, payload)) : undefined;
     if (change === undefined) return undefined;
     return { type: `message.${change.type}`, timestamp: new Date(change.timeMs).toISOString(), data: change.message };
   }

@@ -55,6 +55,11 @@ export class Flusher {
     );
   }
 
+  /** Returns whether `admit` could make a write wait. */
+  isBehind({ writer, pressure }: Partition): boolean {
+    return writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES || pressure >= BUSY.pressureMax;
+  }
+
   /** Resolves when the partition can accept a write, or one for this person. */
   async admit(partition: Partition, person?: Person): Promise<void> {
     const { writer } = partition;

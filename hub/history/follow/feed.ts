@@ -2,7 +2,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Operation } from "../../../node/contract/operations.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, isMoved, movedError, writeAsOwner } from "../../cluster/ownership.ts";
-import type { JournalEntry } from "../../journal/journal.ts";
 import { recordsOf } from "../../journal/writer.ts";
 import { decrypt } from "../keys/cipher.ts";
 import type { PersonKey } from "../keys/keys.ts";
@@ -30,6 +29,12 @@ export interface FeedItem {
   readonly encrypted: Uint8Array;
 }
 
+/** An entry that this process has just appended. */
+export interface RecentEntry {
+  readonly items: readonly FeedItem[];
+  readonly bytes: number;
+}
+
 /** Decrypts a journal record. Returns undefined unless it is an event with a complete message. */
 export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefined {
   const json = decrypt(key.cipher, "journal", encrypted);
@@ -50,7 +55,7 @@ export class Feed {
   readonly #stopping = new AbortController();
   readonly #waiting: { readonly at: number; readonly settle: (error?: Error) => void }[] = [];
   /** The entries that this process has just appended, oldest first. */
-  readonly #recent: JournalEntry[] = [];
+  readonly #recent: (RecentEntry & { readonly at: number })[] = [];
   #recentBytes = 0;
   #saved: number;
   #end = 0;
@@ -83,11 +88,11 @@ export class Feed {
   }
 
   /** Announces that the entries before `end` are durable. Passing the last one saves reading it from the journal. */
-  extend(end: number, entry?: Uint8Array): void {
+  extend(end: number, entry?: RecentEntry): void {
     this.#end = Math.max(this.#end, end);
     if (entry !== undefined && this.#recentBytes < RECENT_BYTES) {
-      this.#recent.push({ at: end - 1, entry });
-      this.#recentBytes += entry.length;
+      this.#recent.push({ at: end - 1, items: entry.items, bytes: entry.bytes });
+      this.#recentBytes += entry.bytes;
     }
     this.#wake?.();
   }
@@ -132,18 +137,19 @@ export class Feed {
     const { signal } = this.#stopping;
     const partition = partitionName(this.#claim.number);
     const isRecent = (): boolean => this.#recent[0]?.at === this.position;
+    const deliver = (at: number, items: readonly FeedItem[]): void => {
+      if (signal.aborted) return;
+      for (const item of items) consume(item);
+      this.#advance(at + 1);
+    };
     while (!signal.aborted) {
       try {
         if (this.position >= this.#end) await new Promise<void>((wake) => (this.#wake = wake));
+        else if (isRecent()) deliver(this.position, await this.#unerased(this.#recent[0]?.items ?? []));
         else
-          for await (const entry of isRecent()
-            ? this.#recent.slice(0, 1)
-            : journal.read(partition, this.position, signal)) {
-            const items = await this.#itemsIn(entry.entry);
-            if (this.#stopping.signal.aborted) break;
-            for (const item of items) consume(item);
-            this.#advance(entry.at + 1);
-            if (this.position >= this.#end || isRecent()) break;
+          for await (const { at, entry } of journal.read(partition, this.position, signal)) {
+            deliver(at, await this.#itemsIn(entry));
+            if (this.#stopping.signal.aborted || this.position >= this.#end || isRecent()) break;
           }
       } catch (cause) {
         const detail = (cause as Error).message;
@@ -163,22 +169,36 @@ export class Feed {
 
   #advance(position: number): void {
     this.position = position;
-    while ((this.#recent[0]?.at ?? Infinity) < position) this.#recentBytes -= this.#recent.shift()?.entry.length ?? 0;
+    while ((this.#recent[0]?.at ?? Infinity) < position) this.#recentBytes -= this.#recent.shift()?.bytes ?? 0;
     while ((this.#waiting[0]?.at ?? Infinity) <= position) this.#waiting.shift()?.settle();
+  }
+
+  async #unerased(items: readonly FeedItem[]): Promise<FeedItem[]> {
+    const kept: FeedItem[] = [];
+    for (const item of items) {
+      const key = this.#people.peekKey(item.pseudonym) ?? (await this.#keyOf(item.pseudonym));
+      if (key?.id === item.personId) kept.push(item);
+    }
+    return kept;
   }
 
   async #itemsIn(entry: Uint8Array): Promise<FeedItem[]> {
     const items: FeedItem[] = [];
     for (const record of recordsOf(entry)) {
       const { pseudonym, personId, encrypted } = partsOf(record);
-      const key = await this.#people.keyOf(pseudonym).catch((error: unknown) => {
-        // One damaged key must not stop the events of everyone else in the partition.
-        if (!isDamaged(error)) throw error;
-      });
+      const key = await this.#keyOf(pseudonym);
       if (encrypted.length > TURN_BYTES) await personTurn(pseudonym);
       const change = key?.id === personId ? changeIn(key, encrypted) : undefined;
       if (change !== undefined) items.push({ pseudonym, personId, change, encrypted });
     }
     return items;
+  }
+
+  #keyOf(pseudonym: string): Promise<PersonKey | undefined> {
+    return this.#people.keyOf(pseudonym).catch((error: unknown) => {
+      // One damaged key must not stop the events of everyone else in the partition.
+      if (!isDamaged(error)) throw error;
+      return undefined;
+    });
   }
 }

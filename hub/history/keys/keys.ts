@@ -1,14 +1,17 @@
-import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes } from "node:crypto";
+import { createSecretKey, hkdfSync, type KeyObject, randomBytes } from "node:crypto";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Compare, DeleteOperation, TxnOperation } from "../../../node/contract/operations.ts";
 import { decrypt, encrypt } from "./cipher.ts";
+import { hmac } from "./hmac.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 
 /** The length of a person's pseudonym and of a history's id. */
 export const ID_BYTES = 16;
 const KEY_BYTES = 32;
+/** These encode the first 15 bytes of a digest. */
+const HASH_CHARACTERS = 20;
 
 /** What a person's key entry records about their history. See `Marking`. */
 export interface Marks {
@@ -30,7 +33,7 @@ export class PersonKey {
   readonly createdMs: number;
   /** The marks that were last read or saved. */
   marks: Marks | undefined;
-  readonly #hashing: KeyObject;
+  readonly #hashing: Uint8Array;
 
   constructor({ name, id, secret, createdMs = 0, marks }: StoredKey, createRevision = 0) {
     this.marks = marks;
@@ -40,17 +43,17 @@ export class PersonKey {
     this.name = name;
     this.id = id;
     this.cipher = createSecretKey(bytes.subarray(0, KEY_BYTES));
-    this.#hashing = createSecretKey(bytes.subarray(KEY_BYTES));
+    this.#hashing = new Uint8Array(bytes.subarray(KEY_BYTES));
   }
 
   /** Returns a digest that reveals nothing about the text without this key. */
   hash(text: string): string {
-    return createHmac("sha256", this.#hashing).update(text).digest().toString("base64url", 0, 15);
+    return hmac(this.#hashing, text, "base64url").slice(0, HASH_CHARACTERS);
   }
 
   /** Returns the content of the key's entry. */
   storedWith(marks: Marks): StoredKey {
-    const secret = Buffer.concat([this.cipher.export(), this.#hashing.export()]).toString("base64");
+    const secret = Buffer.concat([this.cipher.export(), this.#hashing]).toString("base64");
     return { name: this.name, id: this.id, secret, createdMs: this.createdMs, marks };
   }
 }
@@ -68,14 +71,14 @@ export class Keys {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #root: Uint8Array;
-  readonly #naming: KeyObject;
+  readonly #naming: Uint8Array;
   readonly #wrapping: KeyObject;
 
   constructor(store: KeyValueStore, prefix: string, root: Uint8Array) {
     this.#store = store;
     this.#prefix = prefix;
     this.#root = root;
-    this.#naming = this.derive("names");
+    this.#naming = this.derive("names").export();
     this.#wrapping = this.derive("keys");
   }
 
@@ -84,7 +87,7 @@ export class Keys {
   }
 
   pseudonymOf(name: string): string {
-    return createHmac("sha256", this.#naming).update(name).digest().toString("hex", 0, ID_BYTES);
+    return hmac(this.#naming, name, "hex").slice(0, 2 * ID_BYTES);
   }
 
   async find(pseudonym: string): Promise<PersonKey | undefined> {

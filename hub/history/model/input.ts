@@ -43,7 +43,7 @@ export function checkedBatch<Checked>(
       `The batch has ${messages.length} messages, expected at most ${LIMITS.batchMessages}. Split it`,
     );
   const copier = new JsonCopier();
-  return Array.from(messages, (message, at) => {
+  return [...(messages as unknown[])].map((message, at) => {
     const what = messages.length === 1 ? "message" : `messages[${at}]`;
     return check(what, copier.copy(what, message));
   });
@@ -82,6 +82,10 @@ export function checkSize(what: string, message: SizedFields): void {
     throw tooLarge(
       `${what}.metadata has ${metadataBytes} bytes, expected at most ${LIMITS.metadataBytes}. Use content`,
     );
+  // JSON escapes a character into at most six bytes, so a short text needs no measuring.
+  const isOnlyText =
+    (sender ?? content ?? metadata ?? files ?? choices ?? location ?? template ?? reaction ?? native) === undefined;
+  if (isOnlyText && (text?.length ?? 0) < LIMITS.messageBytes / 8) return;
   const bytes = Buffer.byteLength(
     JSON.stringify({ text, sender, content, metadata, files, choices, location, template, reaction, native }),
   );
@@ -123,6 +127,7 @@ function withoutEmptyFields(schema: TObject, message: unknown): unknown {
         Object.hasOwn(schema.properties, field) &&
         Array.isArray(value) &&
         value.length === 0;
+  if (!Object.values(message).some((value) => typeof value === "object")) return message;
   return Object.fromEntries(Object.entries(message).filter(([field, value]) => !isEmpty(field, value)));
 }
 

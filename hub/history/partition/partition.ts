@@ -1,8 +1,9 @@
 import { LRUCache } from "lru-cache";
+import { InFlight } from "../../../node/contract/in-flight.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import { FENCE, JournalWriter, type Mark, type Receipt, recordsOf } from "../../journal/writer.ts";
-import type { Feed } from "../follow/feed.ts";
+import type { Feed, FeedItem } from "../follow/feed.ts";
 import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { Marking } from "./marking.ts";
@@ -11,6 +12,7 @@ import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { Person, type RecoveredRecord } from "./person.ts";
 import { feedPositionOf, holdForFeed, partitionName, putStart, startOf } from "./positions.ts";
+import { ReadAhead } from "./read-ahead.ts";
 import type { Services } from "./services.ts";
 
 // These three limits are for all partitions of a hub together. They bound memory however many people there are.
@@ -31,6 +33,7 @@ export class Partition {
   readonly claim: Claim;
   readonly unconfirmedMerges: UnconfirmedMerges;
   readonly writer: JournalWriter;
+  readonly readAhead: ReadAhead;
   readonly marking = new Marking(this);
   /** The people who need journal entries, roughly from the oldest entry to the newest. */
   readonly retaining = new Set<Person>();
@@ -39,6 +42,8 @@ export class Partition {
   readonly #name: string;
   readonly #active = new Map<string, Person>();
   readonly #idle: LRUCache<string, Person>;
+  /** The events in each entry that is not durable yet, which save the feed decrypting it. */
+  readonly #unconfirmed = new InFlight<number, FeedItem[]>();
   readonly #fileWork = new Set<Promise<unknown>>();
   readonly #trimming = new Mutex();
   #trimmed: number;
@@ -54,8 +59,12 @@ export class Partition {
     const { ownership } = services.hubs;
     const expected = Math.ceil(ownership.partitions / Math.max(1, ownership.hubs().length));
     this.#idle = new LRUCache({ max: Math.ceil(IDLE_PEOPLE / expected) });
+    this.readAhead = new ReadAhead(expected);
     this.writer = new JournalWriter(services.journal, this.#name, end, {
-      appended: (at, entry) => this.#feed?.extend(at + 1, entry),
+      appended: (at, entry) => {
+        this.#feed?.extend(at + 1, { items: this.#unconfirmed.get(at) ?? [], bytes: entry.length });
+        this.#unconfirmed.delete(at);
+      },
       failed: (error) => this.fail(error),
     });
   }
@@ -152,10 +161,19 @@ export class Partition {
     this.#idle.set(person.pseudonym, person);
   }
 
-  add(pseudonym: string, personId: string, encrypted: Uint8Array): Receipt {
+  /** @param change - the record's content, if `changeIn` would return it */
+  add(pseudonym: string, personId: string, encrypted: Uint8Array, change?: FeedItem["change"]): Receipt {
     // The journal itself rejects a former owner. Checking the claim here could split the records of one write.
     if (this.#failure !== undefined) throw this.#failure;
-    return this.writer.add(Buffer.concat([Buffer.from(pseudonym + personId, "hex"), encrypted]));
+    const record = Buffer.allocUnsafe(2 * ID_BYTES + encrypted.length);
+    record.write(pseudonym, 0, "hex");
+    record.write(personId, ID_BYTES, "hex");
+    record.set(encrypted, 2 * ID_BYTES);
+    const receipt = this.writer.add(record);
+    if (change === undefined) return receipt;
+    const items = this.#unconfirmed.get(receipt.at) ?? [];
+    if (items.push({ pseudonym, personId, change, encrypted }) === 1) this.#unconfirmed.set(receipt.at, items);
+    return receipt;
   }
 
   changed(person: Person): void {

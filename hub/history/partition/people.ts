@@ -51,10 +51,14 @@ export class People {
     return [...this.#slots.values()].flatMap(({ partition }) => partition ?? []);
   }
 
+  /** Returns the key of a person who is in memory. */
+  peekKey(pseudonym: string): PersonKey | undefined {
+    return this.#slots.get(this.services.hubs.partitionOf(pseudonym))?.partition?.peek(pseudonym)?.key;
+  }
+
   /** Returns a person's key without loading their history. It works at any hub. */
   async keyOf(pseudonym: string): Promise<PersonKey | undefined> {
-    const { hubs, keys } = this.services;
-    return this.#slots.get(hubs.partitionOf(pseudonym))?.partition?.peek(pseudonym)?.key ?? keys.find(pseudonym);
+    return this.peekKey(pseudonym) ?? this.services.keys.find(pseudonym);
   }
 
   /** Returns the loaded person. The caller passes it to `partition.release` afterwards. */
@@ -71,11 +75,14 @@ export class People {
   }
 
   async use<Result>(pseudonym: string, work: (person: Person) => Promise<Result>): Promise<Result> {
-    const person = await this.acquire(pseudonym);
+    const number = this.services.hubs.partitionOf(pseudonym);
+    const partition = this.#ifRunning(number) ?? (await this.running(number));
+    const person = partition.acquire(pseudonym);
     try {
+      await person.load();
       return await work(person);
     } finally {
-      person.partition.release(person);
+      partition.release(person);
     }
   }
 
@@ -96,6 +103,11 @@ export class People {
     this.#isStopped = true;
     await Promise.allSettled([...this.#slots.values()].flatMap(({ opening }) => opening ?? []));
     await Promise.all(this.partitions.map((partition) => partition.stop(closedError())));
+  }
+
+  #ifRunning(number: number): Partition | undefined {
+    const partition = this.#slots.get(number)?.partition;
+    return !this.#isStopped && partition?.isRunning === true ? partition : undefined;
   }
 
   async #open(slot: Slot): Promise<Partition> {

@@ -5,7 +5,7 @@ import type { Mark } from "../../journal/writer.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
 import type { Follower } from "../follow/follower.ts";
 import type { PersonKey } from "../keys/keys.ts";
-import { Mutex } from "../../../common/concurrency.ts";
+import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import type { Partition } from "./partition.ts";
 import { type Row, rowOf } from "../model/row.ts";
@@ -103,7 +103,7 @@ export class Person {
 
   /** Like `durable`, but for readers, for whom the outcome of another caller's write is irrelevant. */
   async settled(): Promise<void> {
-    await this.#durable.catch(() => undefined);
+    await this.#durable.catch(ignore);
     this.partition.checkRunning();
   }
 
@@ -167,8 +167,9 @@ export class Person {
     const isCompact = delta !== undefined && isBaseRecorded && !isJump;
     const row = rowOf(message, origin, change.mark);
     if (isCompact) this.#retain({ type: "delta", position, changed, delta, origin, timeMs, copyTo });
-    else this.#retain(change, row.json);
+    else this.#retain(change, row.json, delta === undefined ? change : undefined);
     this.tail.apply(change, row);
+    this.partition.readAhead.drop(this, position);
     this.#waiting += 1;
     this.lastChangeMs = timeMs;
     this.partition.changed(this);
@@ -211,6 +212,7 @@ export class Person {
     if (this.key !== undefined) this.partition.services.broadcast.notifyErased(this.key.name);
     this.key = this.needs = this.#needsAfterFlush = this.#cacheKey = undefined;
     this.files = [];
+    this.partition.readAhead.forget(this);
     this.hasLeftovers = false;
     this.#floor = Math.max(this.#floor, this.tail.changed);
     this.tail = new Tail(0);
@@ -219,17 +221,23 @@ export class Person {
     for (const follower of this.followers) follower.notifyErased();
   }
 
-  /** @param message - the JSON of the record's message, which is too expensive to serialize twice */
-  #retain(record: JournalRecord | Omit<Change, "message">, message?: string): void {
+  /**
+   * @param message - the JSON of the record's message, which is too expensive to serialize twice
+   * @param event - the record, if the feed reports it
+   */
+  #retain(record: JournalRecord | Omit<Change, "message">, message?: string, event?: Change): void {
     const json = JSON.stringify({ ...record, message: undefined });
-    const { at, offset } = this.#record(message === undefined ? json : `${json.slice(0, -1)},"message":${message}}`);
+    const { at, offset } = this.#record(
+      message === undefined ? json : `${json.slice(0, -1)},"message":${message}}`,
+      event,
+    );
     this.#needsAfterFlush ??= { at, offset, timeMs: Date.now() };
     this.needs ??= this.#needsAfterFlush;
   }
 
-  #record(json: string): Mark {
+  #record(json: string, event?: Change): Mark {
     const { id, cipher } = this.existingKey;
-    const receipt = this.partition.add(this.pseudonym, id, encrypt(cipher, "journal", json));
+    const receipt = this.partition.add(this.pseudonym, id, encrypt(cipher, "journal", json), event);
     this.#durable = receipt.durable;
     return receipt;
   }

@@ -92,11 +92,26 @@ export const lacksConversation =
     !(await summaryOf(person, file)).conversations.has(conversation);
 
 export async function rowAt(person: Person, position: number): Promise<Row | undefined> {
-  const known = person.tail.rows.get(position);
+  const known = rowInMemory(person, position);
   if (known !== undefined) return known;
   const { rows } = await blockAt(person, position);
   const row = rows[firstIndex(rows.length, (at) => (rows[at]?.position ?? 0) >= position)];
   return row?.position === position ? row : undefined;
+}
+
+export const rowInMemory = (person: Person, position: number): Row | undefined =>
+  person.tail.rows.get(position) ?? person.partition.readAhead.find(person, position);
+
+/**
+ * Keeps the accepted messages from a position on in memory, for a queue that is about to send them.
+ *
+ * @param readers - the number of people with messages in the hub's queues
+ */
+export async function readAhead(person: Person, position: number, readers: number): Promise<void> {
+  const { files } = person;
+  const { rows } = await blockAt(person, position);
+  const waiting = rows.filter((row) => row.position >= position && row.status === "accepted");
+  person.partition.readAhead.keep(person, files, waiting, readers);
 }
 
 /** Finds rows by id in the whole history, including deleted ones. It reads a file only if its index has the id. */

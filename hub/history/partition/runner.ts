@@ -20,10 +20,11 @@ export class Runner {
   readonly #people: People;
   readonly #flusher: Flusher;
   readonly #groups: Groups;
-  readonly #running = new Set<Promise<unknown>>();
+  #running = 0;
+  /** Present once `stop` has been called. It resolves when no work is running. */
+  #stopped: PromiseWithResolvers<void> | undefined;
   /** The error of a write that was acknowledged before it was durable. */
   #lostWrite: Error | undefined;
-  #isStopped = false;
 
   constructor(people: People, flusher: Flusher, groups: Groups) {
     this.#people = people;
@@ -60,13 +61,13 @@ export class Runner {
 
   /** Like `read` and `write`, this fails unless this hub owns the person. */
   async use<Result>(pseudonym: string, work: (person: Person) => Promise<Result>): Promise<Result> {
-    if (this.#isStopped) throw closedError();
-    const running = this.#people.use(pseudonym, work);
-    this.#running.add(running);
+    if (this.#stopped !== undefined) throw closedError();
+    this.#running += 1;
     try {
-      return await running;
+      return await this.#people.use(pseudonym, work);
     } finally {
-      this.#running.delete(running);
+      this.#running -= 1;
+      this.#noteIdle();
     }
   }
 
@@ -83,20 +84,21 @@ export class Runner {
   write<Result>(pseudonym: string, write: (person: Person) => Promise<Result>): Promise<Result> {
     return this.use(pseudonym, async (person) => {
       // Backpressure comes first and has its own queue, so that writes keep their order while flushes continue.
-      await person.admitting.run(async () => {
-        // A long queue of writes would otherwise pass the check together, and then run as one step.
-        if (person.users > person.followers.size + BURST_WRITES)
-          await person.writing.run(() => personTurn(person.pseudonym));
-        await this.#flusher.admit(person.partition, person);
-      });
-      const startOffset = person.partition.writer.offset;
-      const result = await person.writing
-        .run(() => write(person))
-        .catch(async (error: unknown) => {
-          // A rejection reveals the state of the history too.
-          await person.settled();
-          throw error;
+      if (person.admitting.isLocked || isBurst(person) || this.#flusher.isBehind(person.partition))
+        await person.admitting.run(async () => {
+          // A long queue of writes would otherwise pass the check together, and then run as one step.
+          if (isBurst(person)) await person.writing.run(() => personTurn(person.pseudonym));
+          await this.#flusher.admit(person.partition, person);
         });
+      const startOffset = person.partition.writer.offset;
+      let result: Result;
+      try {
+        result = await person.writing.run(() => write(person));
+      } catch (error) {
+        // A rejection reveals the state of the history too.
+        await person.settled();
+        throw error;
+      }
       await this.finishWrite(person, startOffset, !this.#people.services.settings.sync);
       return result;
     });
@@ -114,25 +116,34 @@ export class Runner {
       person.durable.catch((error: unknown) => (this.#lostWrite ??= error as Error));
       return;
     }
-    await person.durable.catch((cause: unknown) => {
+    try {
+      await person.durable;
+    } catch (cause) {
       // A full store has certainly not taken the entry, but a large write may have begun in an earlier one.
       const isNoneDurable = person.partition.writer.durableEnd.offset <= startOffset;
       throw isStoreFull(cause) && isNoneDurable ? cause : unknownOutcome(cause as Error);
-    });
+    }
     // The write has succeeded. If one of these steps fails, the next flush repeats it and reports the error.
     if (hasEffects) await Promise.allSettled([this.#groups.copyToMembers(person), removeReleased(person)]);
   }
 
   /** Rejects new work, and resolves when the running work has ended. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    await Promise.allSettled(this.#running);
+    this.#stopped ??= Promise.withResolvers();
+    this.#noteIdle();
+    await this.#stopped.promise;
   }
 
   checkNoneLost(): void {
     if (this.#lostWrite !== undefined) throw unknownOutcome(this.#lostWrite);
   }
+
+  #noteIdle(): void {
+    if (this.#running === 0) this.#stopped?.resolve();
+  }
 }
+
+const isBurst = ({ users, followers }: Person): boolean => users > followers.size + BURST_WRITES;
 
 const unknownOutcome = (cause: Error): ConcordError =>
   new ConcordError(

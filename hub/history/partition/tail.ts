@@ -127,7 +127,9 @@ export class Tail {
   }
 
   #put(row: Row): void {
+    const old = this.rows.get(row.position);
     this.rows.set(row.position, row);
+    if (old?.id === row.id && old.mark === row.mark) return;
     for (const id of idsOf(row)) this.#positions.set(id, row.position);
   }
 

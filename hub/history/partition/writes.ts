@@ -43,31 +43,33 @@ export async function appendMessages(
   // An unknown person has no attachments. Checking first keeps a rejected request from creating a key.
   const completed = async (given: MessageInput, index: number, newBefore: number): Promise<MessageInput> => {
     if (isByPerson) await checkNoDotSegments(person, given);
-    const input = await withAttachments(person, given);
-    return accept === undefined ? input : accept(input, index, newBefore);
+    const input = given.files === undefined ? given : await withAttachments(person, given);
+    return accept === undefined ? input : await accept(input, index, newBefore);
   };
   if (person.key === undefined) {
     for (const [index, input] of inputs.entries()) await completed(input, index, index);
     if (isDryRun === true) return { messages: [], added: 0 };
   }
-  const key = await keyForWriting(person, name);
+  const key = person.key ?? (await keyForWriting(person, name));
   // A large batch would otherwise keep every other request waiting.
-  const pause = (): Promise<void> | undefined => (inputs.length > 1 ? personTurn(person.pseudonym) : undefined);
-  const requests: (ReturnType<typeof identityOf> & { readonly input: MessageInput })[] = [];
-  for (const [at, input] of inputs.entries()) {
-    await pause();
-    requests.push({ input, ...identityOf(key, input, idempotencyKey, at, inputs.length) });
+  const isBatch = inputs.length > 1;
+  const requests: Identity[] = [];
+  const repeatable: string[] = [];
+  for (const input of inputs) {
+    if (isBatch) await personTurn(person.pseudonym);
+    const request = identityOf(key, input, idempotencyKey, requests.length, inputs.length);
+    requests.push(request);
+    if (input.id !== undefined) repeatable.push(input.id);
+    if (request.keyed !== undefined) repeatable.push(request.keyed.id, request.keyed.tag);
   }
-  const repeatable = requests.flatMap(({ input, keyed }) =>
-    [input.id, keyed?.id, keyed?.tag].flatMap((id) => id ?? []),
-  );
   const rows = repeatable.length === 0 ? new Map<string, Row>() : await findRows(person, repeatable);
 
   const ids: string[] = [];
   const fresh = new Map<string, { readonly input: MessageInput } & Pick<Row, "origin" | "mark">>();
   for (const [index, { input, id: requested, origin, keyed }] of requests.entries()) {
     const place = { id: requested, row: rows.get(requested) };
-    const { id, row } = accept === undefined ? place : await placeOf(person, place.id, place.row);
+    const { id, row } =
+      accept === undefined || place.row === undefined ? place : await placeOf(person, place.id, place.row);
     const known = row ?? fresh.get(id);
     if (known !== undefined && known.origin !== origin && onConflict !== "skip") throw conflict(input.id);
     const stored = known === undefined ? keyed && storedWith(keyed, rows) : row;
@@ -79,7 +81,7 @@ export async function appendMessages(
     }
   }
   if (isDryRun === true) return { messages: [], added: 0 };
-  await pause();
+  if (isBatch) await personTurn(person.pseudonym);
   const timeMs = Date.now();
   const now = new Date(timeMs).toISOString();
   person.partition.writer.keepTogether();
@@ -87,14 +89,14 @@ export async function appendMessages(
   for (const [id, { input, origin, mark }] of fresh) {
     const message = newMessage(name, id, person.nextChange, now, input);
     const type = accept === undefined ? "stored" : "accepted";
-    rows.set(id, person.commit({ type, message, origin, mark, timeMs, copyTo: message.copyTo }));
-    // Parsing the row would double the memory of a large batch. The fields that a send adds are shared with its queue.
-    if (accept === undefined) appended.set(id, message);
+    person.commit({ type, message, origin, mark, timeMs, copyTo: message.copyTo });
+    // Parsing the row would double the memory of a large batch.
+    appended.set(id, message);
   }
   const messages: Message[] = [];
-  for (const row of ids.flatMap((id) => rows.get(id) ?? [])) {
-    await pause();
-    messages.push(appended.get(row.id) ?? messageOf(row));
+  for (const id of ids) {
+    if (isBatch) await personTurn(person.pseudonym);
+    messages.push(appended.get(id) ?? messageOf(rows.get(id) as Row));
   }
   return { messages, added: fresh.size };
 }
@@ -114,21 +116,28 @@ interface Keyed {
   readonly tag: string;
 }
 
+interface Identity {
+  readonly input: MessageInput;
+  readonly id: string;
+  readonly origin: string | undefined;
+  readonly keyed: Keyed | undefined;
+}
+
 function identityOf(
   key: PersonKey,
   input: MessageInput,
   idempotencyKey: string | undefined,
   at: number,
   count: number,
-): { readonly id: string; readonly origin: string | undefined; readonly keyed: Keyed | undefined } {
-  const { id: given, ...content } = input;
+): Identity {
   let keyed: Keyed | undefined;
   if (idempotencyKey !== undefined) {
+    const { id: _, ...content } = input;
     const [id, origin] = [idOfKey(key, idempotencyKey, at), key.hash(`${count} ${canonicalText(content)}`)];
     keyed = { id, origin, tag: id.slice(-TAG_HALF) + origin.slice(-TAG_HALF) };
   }
-  if (given !== undefined) return { id: given, origin: key.hash(canonicalText(input)), keyed };
-  return { id: keyed?.id ?? `ms_${randomUUID().replaceAll("-", "")}`, origin: keyed?.origin, keyed };
+  if (input.id !== undefined) return { input, id: input.id, origin: key.hash(canonicalText(input)), keyed };
+  return { input, id: keyed?.id ?? `ms_${randomUUID().replaceAll("-", "")}`, origin: keyed?.origin, keyed };
 }
 
 /** Returns the message that an earlier attempt has added with the same key and content, whatever its id. */

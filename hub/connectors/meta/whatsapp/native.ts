@@ -35,6 +35,7 @@ function withRows(request: Fields, result: Fields): Fields {
 
 /** Merges those fields of a message's `native` into a request that are about its part. */
 export function withNative(request: Fields, message: Outgoing, parts: readonly Part[]): Fields {
+  if (message.native === undefined) return request;
   const fields = Object.entries(fieldsOf(message.native)).filter(
     ([field]) => IN_EVERY_PART.includes(field) || partFor(field, message, parts) === message.part,
   );

@@ -1,0 +1,43 @@
+import { isLive, messageOf, newestRows, type Person, type Row } from "../../history/internal.ts";
+
+const SEARCH_ROWS = 50;
+
+/** The last search that found nothing. The next one needs only the messages that have been added since. */
+const SEARCHED = new WeakMap<Person, { readonly address: string; readonly upTo: number }>();
+
+/**
+ * Returns whether the channel has reported this number, or an earlier message had it with its country code. The caller
+ * holds the person's lock.
+ */
+export async function wasInternational(person: Person, address: string): Promise<boolean> {
+  const { changed } = person.tail;
+  const showsIt = (row: Row): boolean => {
+    const message = messageOf(row);
+    // Only the messages that the hub sends have `expires`.
+    return message.address === address && (message.international === true || message.expires === undefined);
+  };
+  const added = addedSinceSearch(person, address);
+  if (added === undefined) {
+    let searched = 0;
+    for await (const row of newestRows(person, changed)) {
+      if (showsIt(row)) return true;
+      if ((searched += 1) === SEARCH_ROWS) break;
+    }
+  } else if (added.some(showsIt)) return true;
+  SEARCHED.set(person, { address, upTo: changed });
+  return false;
+}
+
+/** Returns undefined unless there are only a few such messages, and none of them is in a file. */
+function addedSinceSearch(person: Person, address: string): Row[] | undefined {
+  const last = SEARCHED.get(person);
+  const { tail, files } = person;
+  if (last?.address !== address || tail.changed - last.upTo > SEARCH_ROWS || (files.at(-1)?.last ?? 0) > last.upTo)
+    return undefined;
+  const rows: Row[] = [];
+  for (let position = last.upTo + 1; position <= tail.changed; position += 1) {
+    const row = tail.rows.get(position);
+    if (row !== undefined && isLive(row)) rows.push(row);
+  }
+  return rows;
+}

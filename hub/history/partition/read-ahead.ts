@@ -1,0 +1,63 @@
+import { LRUCache } from "lru-cache";
+import { fitted } from "../model/memory.ts";
+import type { Row } from "../model/row.ts";
+import type { Person } from "./person.ts";
+
+/** The limit for all partitions of a hub together. */
+const READ_AHEAD_BYTES = 96 * 1024 * 1024;
+/** The memory that a row takes besides its JSON. */
+const ROW_BYTES = 250;
+
+interface Kept {
+  /** The rows are valid for as long as the person has these files. */
+  readonly files: Person["files"];
+  readonly rows: Map<number, Row>;
+}
+
+/**
+ * Keeps rows from files that are about to be changed. A queue takes one message from each person in turn, so with more
+ * people than the cache of files holds, it would otherwise read a whole file for each message.
+ */
+export class ReadAhead {
+  readonly #people: LRUCache<string, Kept>;
+
+  /** @param partitions - the number of partitions that share the hub's limit */
+  constructor(partitions: number) {
+    this.#people = new LRUCache({ maxSize: Math.ceil(fitted(READ_AHEAD_BYTES) / partitions) });
+  }
+
+  /** The caller looks in the person's tail first. */
+  find({ pseudonym, files }: Person, position: number): Row | undefined {
+    const kept = this.#people.get(pseudonym);
+    return kept?.files === files ? kept.rows.get(position) : undefined;
+  }
+
+  /**
+   * Keeps as many of the first rows as fit into the person's share.
+   *
+   * @param files - the person's files before the rows were read
+   * @param readers - the number of people who share the hub's limit
+   */
+  keep({ pseudonym }: Person, files: Kept["files"], rows: readonly Row[], readers: number): void {
+    // People are not spread evenly over the partitions, so the shares add up to half of the limit.
+    const shareBytes = Math.min(fitted(READ_AHEAD_BYTES) / readers, this.#people.maxSize) / 2;
+    const copies = new Map<number, Row>();
+    let size = 0;
+    for (const { id, conversation, position, changed, status, origin, mark, json } of rows) {
+      // A file's own row would keep its whole block in memory.
+      copies.set(position, { id, conversation, position, changed, status, origin, mark, json });
+      if ((size += ROW_BYTES + json.length) >= shareBytes) break;
+    }
+    if (size > 0) this.#people.set(pseudonym, { files, rows: copies }, { size });
+  }
+
+  /** Releases a row that has changed. */
+  drop({ pseudonym }: Person, position: number): void {
+    const rows = this.#people.peek(pseudonym)?.rows;
+    if (rows?.delete(position) === true && rows.size === 0) this.#people.delete(pseudonym);
+  }
+
+  forget({ pseudonym }: Person): void {
+    this.#people.delete(pseudonym);
+  }
+}
