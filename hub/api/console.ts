@@ -19,7 +19,7 @@ export const CONSOLE_ROUTES: readonly PublicRoute[] = Object.entries<PublicRoute
       delivery.accounts.connectors.map(({ name, settings }) => [name, formOf(settings)]),
     ),
   }),
-  "/console/{file}": ({ exchange }) => sendFile(exchange, String(exchange.request.params["file"])),
+  "/console/{file}": ({ exchange, names }) => sendFile(exchange, names["file"] ?? ""),
 }).map(([path, handle]) => {
   const summary = "Serves the console";
   return { id: "console", method: "GET", path, permission: "public", priority: "probe", summary, status: 200, handle };
@@ -27,7 +27,8 @@ export const CONSOLE_ROUTES: readonly PublicRoute[] = Object.entries<PublicRoute
 
 /** The location is relative, so that it also works behind a path prefix. */
 function redirect({ exchange }: { exchange: Exchange }): void {
-  exchange.response.status(302).setHeader("Location", "console/");
+  exchange.response.statusCode = 302;
+  exchange.setHeader("Location", "console/");
 }
 
 async function sendFile({ request, response }: Exchange, name: string): Promise<void> {

@@ -29,12 +29,17 @@ const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content
 const STORING = ["append", "update", "send", "upload"];
 
 /** Runs one route: checks the caller, then reads the input, calls the handler and sends its result. */
-export async function dispatch(route: Route, services: Services, exchange: Exchange): Promise<void> {
+export async function dispatch(
+  route: Route,
+  inPath: Call["names"],
+  services: Services,
+  exchange: Exchange,
+): Promise<void> {
   const { request, response, usage } = exchange;
   // The query of a hook is the channel's, so the hub cannot know which parameters are mistakes.
   const url = route.priority === "hook" ? "" : request.url;
-  const { names, query, token } = readParameters(url, request.params as Record<string, string>, route.query);
-  response.status(statusOf(route));
+  const { names, query, token } = readParameters(url, inPath, route.query);
+  response.statusCode = statusOf(route);
   let result: unknown;
   if (route.permission === "public") result = await route.handle({ ...services, exchange, names });
   else {
@@ -58,9 +63,12 @@ export async function dispatch(route: Route, services: Services, exchange: Excha
 /** Runs the handler of a decoded request, over HTTP or gRPC, within the caller's share of slots and space. */
 export async function handle(route: ProtectedRoute, call: Call, usage: Usage): Promise<unknown> {
   const { space } = usage.shares;
-  if (usage.bodyBytes > SMALL_BYTES) await stepTurn(usage.caller);
+  if (usage.bodyBytes > SMALL_BYTES) {
+    await stepTurn(usage.caller);
+    // Copying a small body costs less than marking it.
+    markDecoded(call.body);
+  }
   usage.occupy(route.id);
-  markDecoded(call.body);
   if (!STORING.includes(route.id)) return route.handle(call);
   // An upload's content is counted as it arrives, but it can create a person before that.
   if (route.id === "upload") space.admitMessages(usage.caller, 0, 1);

@@ -1,7 +1,10 @@
 import { once } from "node:events";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { basename } from "node:path";
 import { TLSSocket } from "node:tls";
-import type { Request, Response } from "express";
+import { create as contentDisposition } from "content-disposition";
+import Negotiator from "negotiator";
 import { printable } from "../../node/api/http/exchange.ts";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { LIMITS } from "../history/model/limits.ts";
@@ -22,10 +25,13 @@ const DISCARD_MS = 10_000;
 /** A body that trickles in takes memory for each piece. This counts beyond the pieces that an ordinary one has. */
 const CHUNKS = { ordinary: 4096, overheadBytes: 256 } as const;
 
+/** A server's requests always have a method and a URL. */
+export type Request = IncomingMessage & { readonly method: string; readonly url: string };
+
 /** One request and its response. */
 export class Exchange {
   readonly request: Request;
-  readonly response: Response;
+  readonly response: ServerResponse;
   readonly observation: Observation;
   /** Whether a stream has taken over the connection and the observation. */
   isDetached = false;
@@ -34,7 +40,7 @@ export class Exchange {
   #isClosed = false;
   readonly #closed: Promise<void>;
 
-  constructor(request: Request, response: Response, observation: Observation, shares: Shares) {
+  constructor(request: Request, response: ServerResponse, observation: Observation, shares: Shares) {
     this.request = request;
     this.response = response;
     this.observation = observation;
@@ -72,7 +78,10 @@ export class Exchange {
 
   /** Returns a header that may occur only once. */
   header(name: string): string | undefined {
-    const [value, second] = this.request.headersDistinct[name.toLowerCase()] ?? [];
+    const key = name.toLowerCase();
+    // Node.js builds `headersDistinct` on demand, and most requests have none of the optional headers.
+    if (this.request.headers[key] === undefined) return undefined;
+    const [value, second] = this.request.headersDistinct[key] ?? [];
     if (second !== undefined) throw invalidArgument(`The request has ${name} twice. Send it once`);
     return value === undefined ? undefined : decodeUtf8(Buffer.from(value, "latin1"), name);
   }
@@ -83,20 +92,20 @@ export class Exchange {
 
   /** Returns the one of these media types that the client prefers. */
   accepts(...types: string[]): string | false {
-    return this.request.accepts(types);
+    return new Negotiator(this.request).mediaType(types) ?? false;
   }
 
   /** Returns the content of an upload, and checks its headers at once. The body is requested from the client only when it is iterated. */
   body(bytesMax: number): AsyncIterable<Buffer> {
-    return this.usage.upload(this.#source(bytesMax));
+    this.#checkBody(bytesMax);
+    return this.usage.upload(this.#chunks(bytesMax));
   }
 
-  #source(bytesMax: number): AsyncIterable<Buffer> {
+  #checkBody(bytesMax: number): void {
     const { "content-length": length, "content-encoding": encoding = "identity" } = this.request.headers;
     if (Number(length) > bytesMax) throw tooLarge(bytesMax);
     if (encoding !== "identity")
       throw unsupported(`Content-Encoding is "${printable(encoding)}". Send the body uncompressed`);
-    return this.#chunks(bytesMax);
   }
 
   /** Reads a body that must be JSON. Returns undefined if there is none. */
@@ -112,7 +121,7 @@ export class Exchange {
   /** Reads the whole body into memory, whatever its type. */
   async bytes(pool?: keyof Shares["bodies"]): Promise<Buffer> {
     const { request } = this;
-    const source = this.#source(LIMITS.requestBytes);
+    this.#checkBody(LIMITS.requestBytes);
     // A small body has usually arrived with its headers, and then needs no iterator.
     if (request.readableLength === Number(request.headers["content-length"]) && !request.destroyed) {
       const whole = (request.read() as Buffer | null) ?? Buffer.alloc(0);
@@ -122,7 +131,7 @@ export class Exchange {
     }
     const deadline = performance.now() + FULL_BODY_MS;
     const chunks: Buffer[] = [];
-    for await (const chunk of source) {
+    for await (const chunk of this.#chunks(LIMITS.requestBytes)) {
       const overheadBytes = chunks.push(chunk) > CHUNKS.ordinary ? CHUNKS.overheadBytes : 0;
       this.usage.receive(this.usage.bodyBytes + chunk.length + overheadBytes, pool);
       if (performance.now() > deadline) throw new ConcordError("CONCORD_REQUEST_TOO_SLOW");
@@ -140,11 +149,11 @@ export class Exchange {
   }
 
   /** Sends a download. Its headers wait for the first chunk, so that an early failure can still be a problem. */
-  async download(content: AsyncIterable<Uint8Array>, file: FileInfo | Pick<FileInfo, "name">): Promise<void> {
+  async download(content: AsyncIterable<Uint8Array>, file: FileInfo | Pick<FileInfo, "name" | "type">): Promise<void> {
     const { response, signal } = this;
     this.usage.download(file);
     const start = (): void => {
-      if (!response.headersSent) response.attachment(file.name).writeHead(200, "id" in file ? fileHeaders(file) : {});
+      if (!response.headersSent) response.writeHead(200, fileHeaders(file));
     };
     for await (const chunk of this.request.method === "HEAD" ? [] : content) {
       await stepTurn(this.usage.caller);
@@ -164,7 +173,8 @@ export class Exchange {
       return;
     }
     const problem = problemOf(error, this.observation.requestId);
-    response.status(problem.status).set(problemHeaders(error));
+    response.statusCode = problem.status;
+    for (const [name, value] of Object.entries(problemHeaders(error))) response.setHeader(name, value);
     this.send(JSON.stringify(problem), "application/problem+json");
   }
 
@@ -211,10 +221,13 @@ export class Exchange {
   }
 }
 
-const fileHeaders = (file: FileInfo): Record<string, string> => ({
+const fileHeaders = (file: FileInfo | Pick<FileInfo, "name" | "type">): Record<string, string> => ({
   "Content-Type": file.type,
-  "Content-Length": String(file.bytes),
-  "Concord-File": encodeURIComponent(JSON.stringify(file)),
+  "Content-Disposition": contentDisposition(basename(file.name)),
+  ...("id" in file && {
+    "Content-Length": String(file.bytes),
+    "Concord-File": encodeURIComponent(JSON.stringify(file)),
+  }),
 });
 
 export const cancelled = (): ConcordError => new ConcordError("CONCORD_CANCELLED", "The client closed the connection");

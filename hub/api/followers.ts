@@ -1,6 +1,5 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
-import type { Request } from "express";
 import { type WebSocket, WebSocketServer } from "ws";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { ignore } from "../../common/concurrency.ts";
@@ -33,12 +32,9 @@ export class Followers {
   constructor(access: Access, tickMs = 1000) {
     this.#access = access;
     this.#timer = setInterval(() => this.#all.forEach((follower) => follower.tick(this.#access)), tickMs).unref();
-    // Both events are emitted within `handleUpgrade`.
+    // This event is emitted within `handleUpgrade`.
     this.#webSockets.on("wsClientError", ({ message }) => {
       throw invalidArgument(`The WebSocket handshake is invalid: ${message}`);
-    });
-    this.#webSockets.on("headers", (headers, request) => {
-      headers.push(`X-Request-Id: ${(request as Request).res?.get("X-Request-Id") ?? ""}`);
     });
   }
 
@@ -54,8 +50,7 @@ export class Followers {
       response.setHeader("X-Accel-Buffering", "no").removeHeader("Transfer-Encoding");
       if (request.method === "HEAD") return;
       let webSocket: WebSocket | undefined;
-      if (request.headers.upgrade?.toLowerCase() === "websocket")
-        this.#webSockets.handleUpgrade(request, request.socket, Buffer.alloc(0), (opened) => (webSocket = opened));
+      if (request.headers.upgrade?.toLowerCase() === "websocket") webSocket = this.#upgrade(exchange);
       // An id without data dispatches no event, but a client that reconnects before the first one resumes from it.
       else response.write(changed === undefined ? ":\n\n" : `id: ${changed}\n\n`);
       if (!request.socket.destroyed)
@@ -63,6 +58,16 @@ export class Followers {
     } finally {
       if (!exchange.isDetached) await events.return?.();
     }
+  }
+
+  /** Returns undefined if the client has left. */
+  #upgrade({ request, observation }: Exchange): WebSocket | undefined {
+    let webSocket: WebSocket | undefined;
+    this.#webSockets
+      .removeAllListeners("headers")
+      .once("headers", (headers) => headers.push(`X-Request-Id: ${observation.requestId}`))
+      .handleUpgrade(request, request.socket, Buffer.alloc(0), (opened) => (webSocket = opened));
+    return webSocket;
   }
 
   /** Ends every stream, so that its client reconnects. Resolves when their connections have closed. */

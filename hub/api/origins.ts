@@ -1,4 +1,4 @@
-import type { Request, Response } from "express";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { setCorsHeaders } from "../../node/api/http/cors.ts";
 import { printable } from "../../node/api/http/exchange.ts";
 import { OwnPages } from "../../node/api/http/own-page.ts";
@@ -27,7 +27,7 @@ export class Origins {
   }
 
   /** Rejects other pages, and sets the CORS headers for an allowed one. */
-  check(request: Request, response: Response): void {
+  check(request: IncomingMessage, response: ServerResponse): void {
     const { origin, host = "" } = request.headers;
     // A page that embeds a URL sends no Origin. Neither does one whose DNS name was changed to point at this hub.
     if (this.#isOpen) response.setHeader("Cross-Origin-Resource-Policy", "same-origin");

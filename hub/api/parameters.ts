@@ -12,14 +12,14 @@ export interface QuerySchema {
 
 interface Parameters {
   /** The names of the path, such as `person`, wherever they were given. */
-  readonly names: Record<string, string>;
+  readonly names: Readonly<Record<string, string>>;
   /** Converted to the types of the schema. The engine checks their ranges. */
   readonly query: Record<string, unknown>;
   readonly token: string | undefined;
 }
 
 /** Reads the parameters of a URL, and rejects those that the route would ignore. */
-export function readParameters(url: string, path: Record<string, string>, schema: QuerySchema | undefined): Parameters {
+export function readParameters(url: string, path: Parameters["names"], schema: QuerySchema | undefined): Parameters {
   const names = { ...path };
   const query: Record<string, unknown> = {};
   const known = schema?.properties ?? {};
@@ -50,9 +50,11 @@ function readQuery(url: string): Map<string, string> {
   return given;
 }
 
-function decode(text: string): string {
+const decode = (text: string): string => decodeName(text.replaceAll("+", " "));
+
+export function decodeName(text: string): string {
   try {
-    return decodeURIComponent(text.replaceAll("+", " "));
+    return decodeURIComponent(text);
   } catch {
     throw invalidEncoding();
   }

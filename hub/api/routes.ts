@@ -238,7 +238,7 @@ export const ROUTES: readonly Route[] = [
     handle: ({ engine, access, admission, exchange, names }) =>
       access.audited(admission, async () => {
         reportFound(exchange, admission, (await engine.keyOf(engine.pseudonymOf(names.person))) !== undefined);
-        await exchange.download(engine.export(names.person), { name: "history.zip" });
+        await exchange.download(engine.export(names.person), { name: "history.zip", type: "application/zip" });
       }),
   }),
   route({

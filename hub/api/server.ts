@@ -1,7 +1,7 @@
 import { createServer, IncomingMessage, type ServerOptions, ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { Socket } from "node:net";
-import express, { type Express, type NextFunction, type Request, type Response } from "express";
+import { InFlight } from "../../node/contract/in-flight.ts";
 import { printable } from "../../node/api/http/exchange.ts";
 import { rejectionText } from "../../node/api/http/problem.ts";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
@@ -11,7 +11,7 @@ import { ANONYMOUS } from "../history/model/pool.ts";
 import { callerTurn, stepTurn } from "../history/model/turns.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
-import { cancelled, Exchange } from "./exchange.ts";
+import { cancelled, Exchange, type Request } from "./exchange.ts";
 import { Followers } from "./followers.ts";
 import { HOOKS } from "./hook-routes.ts";
 import { listen, type Listener, type ListenOptions } from "./listen.ts";
@@ -19,6 +19,7 @@ import { statusOfAll } from "./observability/status.ts";
 import { Origins } from "./origins.ts";
 import { Overload } from "./overload.ts";
 import { invalidEncoding } from "./parameters.ts";
+import { pathOf, Paths } from "./paths.ts";
 import { problemOf } from "./problem.ts";
 import type { Route, Services } from "./route.ts";
 import { ROUTES } from "./routes.ts";
@@ -49,12 +50,8 @@ const COMMON_HEADERS = new Map([
 const STREAM_PATHS = ROUTES.filter(({ isStream }) => isStream).map(({ path }) => path.replace(/\{\w+\}/g, "[^/?]+"));
 const STREAM_URL = new RegExp(`^(${STREAM_PATHS.join("|")})(\\?|$)`);
 
-/**
- * Express replaces the prototype of each request and response, which makes all later code that touches them slow.
- * Instances of these classes have the right prototype from the start.
- */
-function messageClassesOf(app: Express, hasPeers: boolean): ServerOptions {
-  class Incoming extends IncomingMessage {
+function messageClassOf(hasPeers: boolean): ServerOptions["IncomingMessage"] {
+  return class extends IncomingMessage {
     /**
      * Node.js hands over the socket of a request whose `upgrade` is true, and frees its HTTP parser. That saves 8 KiB
      * for each stream of Server-Sent Events too. Any other request is an ordinary one, even if it offers to upgrade.
@@ -66,11 +63,7 @@ function messageClassesOf(app: Express, hasPeers: boolean): ServerOptions {
     }
 
     set upgrade(_: boolean) {}
-  }
-  class Outgoing<Request extends IncomingMessage> extends ServerResponse<Request> {}
-  app.request = Object.setPrototypeOf(Incoming.prototype, app.request) as Express["request"];
-  app.response = Object.setPrototypeOf(Outgoing.prototype, app.response) as Express["response"];
-  return { IncomingMessage: Incoming, ServerResponse: Outgoing };
+  };
 }
 
 export interface ApiOptions extends Omit<Services, "followers" | "status">, ListenOptions {
@@ -100,13 +93,13 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     requestTimeout: 0,
     headersTimeout: HEADERS_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
-    ...messageClassesOf(router.app, peers !== undefined),
+    IncomingMessage: messageClassOf(peers !== undefined),
   };
   const server = tls ? createSecureServer(settings) : createServer(settings);
   server.timeout = testing.stalledMs ?? STALLED_MS;
   const serve = (request: IncomingMessage, response: ServerResponse): void => {
     if (response.socket === null) slowPipeline(response);
-    if (!request.socket.destroyed) router.app(request, response);
+    if (!request.socket.destroyed) router.start(request as Request, response);
   };
   server.on("request", serve).on("checkContinue", serve);
   server.on("clientError", ({ code }: NodeJS.ErrnoException, socket: Socket) => {
@@ -127,7 +120,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
     const response = new ServerResponse(request);
     response.shouldKeepAlive = false;
     response.on("finish", () => socket.destroySoon()).assignSocket(socket);
-    router.app(request, response);
+    router.start(request as Request, response);
   });
   const http = await listen(server, options, "--listen", connections, () =>
     Promise.all([router.close(), peers?.stopAccepting()]),
@@ -178,13 +171,13 @@ function unreadable(code: string): ConcordError {
 
 /** Takes each request to its route, and turns every failure into a problem. */
 class Router {
-  readonly app = express();
+  readonly #paths = new Paths([...ROUTES, ...CONSOLE_ROUTES]);
   readonly services: Services;
   readonly #origins: Origins;
   readonly overload: Overload;
   readonly shares: Shares;
   readonly #stopMonitor: () => void;
-  readonly #running = new Set<Promise<void>>();
+  readonly #running = new InFlight<ServerResponse, Promise<void>>();
   #stopped: ConcordError | undefined;
 
   constructor({ engine, delivery, access, observer, allowOrigins = [], shares, testing = {} }: ApiOptions) {
@@ -194,31 +187,20 @@ class Router {
     this.services = { engine, delivery, access, observer, followers, status: statusOfAll(engine, delivery) };
     this.overload = testing.overload ?? new Overload();
     this.#stopMonitor = testing.overload === undefined ? this.overload.monitor() : () => undefined;
-    // `fetch` turns `DELETE /v1/people/ann/messages/..` into `DELETE /v1/people/ann/`, which must not erase Ann.
-    this.app.enable("strict routing").enable("case sensitive routing").disable("x-powered-by");
-    for (const [path, routes] of Map.groupBy([...ROUTES, ...CONSOLE_ROUTES], ({ path }) => path))
-      this.app.all(path.replace(/\{(\w+)\}/g, ":$1"), (request, response) => this.#start(request, response, routes));
-    this.app.use((request, response) => this.#start(request, response, notFound(request, response)));
-    // The router fails only on a path that it cannot decode. Express recognizes this handler by its four parameters.
-    // oxlint-disable-next-line no-unused-vars -- see above
-    this.app.use((_error: unknown, request: Request, response: Response, _next: NextFunction) =>
-      this.#start(request, response, invalidEncoding()),
-    );
   }
 
   /** Rejects new requests, and resolves when the others have finished. */
   async close(): Promise<void> {
     this.#stopped = new ConcordError("CONCORD_STOPPED", "The hub is shutting down. Retry later");
     this.#stopMonitor();
-    await Promise.all([this.services.followers.close(this.#stopped), ...this.#running]);
+    await Promise.all([this.services.followers.close(this.#stopped), ...this.#running.values()]);
   }
 
-  #start(request: Request, response: Response, target: readonly Route[] | Error): void {
-    const running = this.#serve(request, response, target).finally(() => this.#running.delete(running));
-    this.#running.add(running);
+  start(request: Request, response: ServerResponse): void {
+    this.#running.set(response, this.#serve(request, response));
   }
 
-  async #serve(request: Request, response: Response, target: readonly Route[] | Error): Promise<void> {
+  async #serve(request: Request, response: ServerResponse): Promise<void> {
     const observation = this.services.observer.begin(request);
     const exchange = new Exchange(request, response, observation, this.shares);
     response.setHeaders(COMMON_HEADERS).setHeader("X-Request-Id", observation.requestId);
@@ -231,38 +213,42 @@ class Router {
       // A channel calls under the hub's public name, and sends no Origin. A page that posts always sends one.
       const isFromChannel = request.headers.origin === undefined && request.url.startsWith(HOOKS);
       if (!isFromChannel) this.#origins.check(request, response);
-      if (request.method === "OPTIONS" && request.headers.origin !== undefined) response.status(204).end();
+      if (request.method === "OPTIONS" && request.headers.origin !== undefined) response.writeHead(204).end();
       else {
-        const route = routeOf(request, response, target);
+        const match = this.#paths.find(pathOf(request.url));
+        if (match === undefined) throw notFound(request, response);
+        const route = routeOf(request, response, match.routes);
         const { id, path, isStream, permission, priority } = route;
         observation.route = { id, path, isStream, isProbe: permission === "public" && priority === "probe" };
         if (this.#stopped !== undefined) throw this.#stopped;
         this.overload.admit(priority);
-        await dispatch(route, this.services, exchange);
+        await dispatch(route, match.names, this.services, exchange);
       }
     } catch (error) {
       failure = error;
       exchange.fail(error);
     }
     const finished = exchange.finish();
-    if (exchange.isDetached) return;
-    await finished;
-    exchange.usage.close();
-    const status = response.writableFinished ? response.statusCode : CLIENT_LEFT;
-    observation.end(failure === undefined ? status : problemOf(failure, "").status, failure);
+    if (!exchange.isDetached) {
+      await finished;
+      exchange.usage.close();
+      const status = response.writableFinished ? response.statusCode : CLIENT_LEFT;
+      observation.end(failure === undefined ? status : problemOf(failure, "").status, failure);
+    }
+    this.#running.delete(response);
   }
 }
 
-function routeOf({ method }: Request, response: Response, target: readonly Route[] | Error): Route {
-  if (target instanceof Error) throw target;
-  const route = target.find((each) => each.method === (method === "HEAD" ? "GET" : method));
+function routeOf({ method }: Request, response: ServerResponse, routes: readonly Route[]): Route {
+  const route = routes.find((each) => each.method === (method === "HEAD" ? "GET" : method));
   if (route !== undefined) return route;
-  const allowed = target.map((each) => each.method).join(", ");
+  const allowed = routes.map((each) => each.method).join(", ");
   response.setHeader("Allow", allowed);
   throw new ConcordError("CONCORD_METHOD_NOT_ALLOWED", `This path does not support ${method}, only ${allowed}`);
 }
 
-function notFound({ method, path }: Request, response: Response): ConcordError {
+function notFound({ method, url }: Request, response: ServerResponse): ConcordError {
+  const path = pathOf(url);
   // This lets a client distinguish a wrong URL from a missing message.
   response.setHeader("Concord-Unknown-Route", "true");
   const hint = /\/(\/|$)/.test(path.slice(1)) ? "A name is missing, or the path was normalized" : "See /openapi.json";

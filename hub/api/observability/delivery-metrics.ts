@@ -1,9 +1,11 @@
-import { Counter, Histogram, type Registry } from "prom-client";
+import type { Registry } from "prom-client";
+import type { Tally } from "../../../node/observability/tally.ts";
 import { addSeries, type SeriesValue } from "../../../common/observability/series.ts";
 import type { Delivery } from "../../delivery/delivery.ts";
 import { AccountInfo, EndpointInfo } from "../../delivery/schema.ts";
 import type { DeliveryEvent } from "../../delivery/telemetry.ts";
 import { type DeliveryHealth, healthOf } from "./status.ts";
+import { type Counters, counters, durations, type Table } from "./tables.ts";
 
 const SECONDS = [0.005, 0.02, 0.1, 0.25, 1, 5, 30, 300, 3600, 86_400];
 /** Matches `opted_out`, `ECONNRESET`, `131047` and `10/2018278`, but no phone number. */
@@ -28,32 +30,29 @@ export class DeliveryLabels {
 
 /** The metrics of accounts and endpoints. */
 export class DeliveryMetrics {
-  readonly #steps: Counter;
-  readonly #problems: Counter;
-  readonly #seconds: Histogram;
-  readonly #waitSeconds: Histogram;
+  readonly #steps: Counters;
+  readonly #problems: Counters;
+  readonly #seconds: Table<Tally>;
+  readonly #waitSeconds: Table<Tally>;
   readonly #delivery: Delivery;
   #health: DeliveryHealth = { accounts: [], endpoints: [] };
 
-  constructor(registers: Registry[], delivery: Delivery) {
+  constructor(registry: Registry, delivery: Delivery) {
     this.#delivery = delivery;
-    const metric = (name: string, help: string, ...labelNames: string[]) => ({
-      name: `concord_hub_${name}`,
-      help,
-      labelNames,
-      registers,
-    });
-    const histogram = (name: string, help: string) =>
-      new Histogram({ ...metric(name, help, "step"), buckets: SECONDS });
-    this.#steps = new Counter(metric("delivery_steps_total", "Finished steps", "step", "target", "result"));
-    this.#problems = new Counter(
-      metric("delivery_problems_total", "Retries and failures", "step", "target", "result", "reason", "code"),
+    const labels = ["step", "target", "result"];
+    this.#steps = counters(registry, "delivery_steps_total", "Finished steps", ...labels);
+    this.#problems = counters(registry, "delivery_problems_total", "Retries and failures", ...labels, "reason", "code");
+    this.#seconds = durations(registry, "delivery_duration_seconds", "Duration of steps", "step", SECONDS);
+    this.#waitSeconds = durations(
+      registry,
+      "delivery_wait_seconds",
+      "Time in the queue before a step",
+      "step",
+      SECONDS,
     );
-    this.#seconds = histogram("delivery_duration_seconds", "Duration of steps");
-    this.#waitSeconds = histogram("delivery_wait_seconds", "Time in the queue before a step");
 
     const gauge = (name: string, help: string, values: () => SeriesValue[]): void =>
-      addSeries(registers, { name: `concord_hub_${name}`, help, type: "gauge" }, values);
+      addSeries([registry], { name: `concord_hub_${name}`, help, type: "gauge" }, values);
     for (const [kind, { properties }] of [["account", AccountInfo] as const, ["endpoint", EndpointInfo] as const]) {
       const all = (): readonly (AccountInfo | EndpointInfo)[] => this.#health[`${kind}s`];
       gauge(`${kind}_waiting`, `Length of the ${kind}'s queue`, () =>
@@ -85,9 +84,9 @@ export class DeliveryMetrics {
   }
 
   stepFinished({ step, target, result, reason = "", code = "", durationMs, waitedMs }: DeliveryEvent): void {
-    this.#steps.inc({ step, target, result });
-    if (result !== "ok") this.#problems.inc({ step, target, result, reason, code });
-    this.#seconds.observe({ step }, durationMs / 1000);
-    if (waitedMs !== undefined) this.#waitSeconds.observe({ step }, waitedMs / 1000);
+    this.#steps.at(step, target, result).value += 1;
+    if (result !== "ok") this.#problems.at(step, target, result, reason, code).value += 1;
+    this.#seconds.at(step).add(durationMs);
+    if (waitedMs !== undefined) this.#waitSeconds.at(step).add(waitedMs);
   }
 }

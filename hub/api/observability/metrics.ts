@@ -1,5 +1,6 @@
-import { Counter, Histogram, Registry } from "prom-client";
+import { Registry } from "prom-client";
 import { addAuditMetrics } from "../../../node/observability/audit-metrics.ts";
+import type { Tally } from "../../../node/observability/tally.ts";
 import { addProcessMetrics } from "../../../common/observability/process-metrics.ts";
 import { addSeries } from "../../../common/observability/series.ts";
 import type { Delivery } from "../../delivery/delivery.ts";
@@ -8,6 +9,7 @@ import type { OperationEvent } from "../../history/model/telemetry.ts";
 import type { Audit } from "../access/audit.ts";
 import { DeliveryMetrics } from "./delivery-metrics.ts";
 import type { FinishedRequest } from "./events.ts";
+import { type Counters, counters, durations, type Table } from "./tables.ts";
 
 export interface MetricSources {
   readonly engine: { status(): Status };
@@ -30,7 +32,7 @@ export class HubMetrics {
 
   constructor({ engine, delivery, audit }: MetricSources) {
     const registers = [this.#registry];
-    this.deliveries = new DeliveryMetrics(registers, delivery);
+    this.deliveries = new DeliveryMetrics(this.#registry, delivery);
     addProcessMetrics(registers);
     addAuditMetrics(registers, () => audit.counts);
     for (const [field, schema] of Object.entries(Status.properties)) {
@@ -44,15 +46,15 @@ export class HubMetrics {
 
   requestFinished(event: FinishedRequest, isStream: boolean): void {
     const { operation, status, durationMs } = event;
-    this.#requests.inc({ operation, status });
-    if (!isStream) this.#requestSeconds.observe({ operation }, durationMs / 1000);
+    this.#requests.at(operation, status).value += 1;
+    if (!isStream) this.#requestSeconds.at(operation).add(durationMs);
     this.#add(event);
   }
 
   operationFinished(event: OperationEvent): void {
     const { operation, code = "OK", durationMs } = event;
-    this.#operations.inc({ operation, code });
-    this.#operationSeconds.observe({ operation }, durationMs / 1000);
+    this.#operations.at(operation, code).value += 1;
+    this.#operationSeconds.at(operation).add(durationMs);
     this.#add(event);
   }
 
@@ -62,16 +64,15 @@ export class HubMetrics {
   }
 
   #add({ operation, rows, bytes }: OperationEvent): void {
-    this.#rows.inc({ operation }, rows);
-    this.#bytes.inc({ operation }, bytes);
+    this.#rows.at(operation).value += rows;
+    this.#bytes.at(operation).value += bytes;
   }
 
-  #counter(name: string, help: string, ...labelNames: string[]): Counter {
-    return new Counter({ name: `concord_hub_${name}`, help, labelNames, registers: [this.#registry] });
+  #counter(name: string, help: string, ...labelNames: string[]): Counters {
+    return counters(this.#registry, name, help, ...labelNames);
   }
 
-  #histogram(name: string, help: string): Histogram {
-    const options = { labelNames: ["operation"], buckets: SECONDS, registers: [this.#registry] };
-    return new Histogram({ name: `concord_hub_${name}`, help, ...options });
+  #histogram(name: string, help: string): Table<Tally> {
+    return durations(this.#registry, name, help, "operation", SECONDS);
   }
 }

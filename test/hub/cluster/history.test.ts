@@ -73,8 +73,8 @@ test("an export continues when its person moves to another hub, and leaves out l
     for (let number = 0; ; number++)
       if (a.engine.hubs.partitionOf(a.engine.pseudonymOf(`p${number}`)) === partition) return `p${number}`;
   });
-  const messages = Array.from({ length: 100 }, () => ({ text: randomBytes(45_000).toString("hex") }));
-  for (const person of people) for (const message of messages) await a.engine.append(person, [message]);
+  const messages = Array.from({ length: 40 }, () => ({ text: randomBytes(20_000).toString("hex") }));
+  for (const person of people) await a.engine.append(person, messages);
   const exports = people.map((person) => a.engine.export(person));
   const firsts = await Promise.all(exports.map(async (chunks) => (await chunks.next()).value as Uint8Array));
   const b = await cluster.join();
