@@ -1,7 +1,7 @@
 import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
@@ -168,6 +168,12 @@ export class KafkaCluster implements AsyncDisposable {
     const { topics } = await this.admin((admin) => admin.metadata({ topics: [topic] }), brokers);
     const partition = topics.get(topic)?.partitions[index];
     return { leader: this.brokers[partition?.leader ?? -1], inSync: partition?.isr ?? [] };
+  }
+
+  /** The broker that is the active controller. The protocol hides it from clients, so this reads the quorum's state. */
+  get controller(): KafkaBroker {
+    const state = readFileSync(join(this.#folder, "data-0/__cluster_metadata-0/quorum-state"), "utf8");
+    return this.brokers[(JSON.parse(state) as { leaderId: number }).leaderId]!;
   }
 
   async close(): Promise<void> {
