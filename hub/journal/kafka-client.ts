@@ -19,6 +19,8 @@ export const BROKER_MS = 2000;
 const FIRST_PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 500;
 const REFRESH_INTERVAL_MS = 200;
+/** An operation that waits asks for the leaders at this interval, because a silent broker reports no error. */
+const SLOW_MS = 500;
 
 export interface KafkaAccess {
   /** Addresses as `host:port`. One that responds is enough. */
@@ -90,8 +92,15 @@ export class KafkaClient {
     this.#pools = { read: pool(), write: pool() };
   }
 
+  /** The brokers that Kafka last reported as alive. */
+  get brokers(): readonly Broker[] {
+    return this.#brokers;
+  }
+
   async connect(broker: Broker, purpose: "read" | "write" = "read"): Promise<Requests> {
-    const connection = await this.#pools[purpose].get(broker);
+    const pool = this.#pools[purpose];
+    const known = pool.getEstablishedConnection(broker);
+    const connection = known?.isConnected() === true ? known : await pool.get(broker);
     const requests = this.#requests.get(connection) ?? (await negotiate(connection, addressOf(broker)));
     this.#requests.set(connection, requests);
     return requests;
@@ -113,9 +122,17 @@ export class KafkaClient {
     this.#brokers = brokers;
     for (const { partitionIndex, leaderId, leaderEpoch: epoch } of topic.partitions) {
       const broker = brokers.find(({ nodeId }) => nodeId === leaderId);
-      if (broker !== undefined && epoch >= (this.#leaders.get(partitionIndex)?.epoch ?? 0))
-        this.#leaders.set(partitionIndex, { ...broker, epoch });
+      const former = this.#leaders.get(partitionIndex);
+      if (broker === undefined || epoch < (former?.epoch ?? 0)) continue;
+      this.#leaders.set(partitionIndex, { ...broker, epoch });
+      if (former !== undefined && !brokers.some(({ nodeId }) => nodeId === former.nodeId)) this.#disconnect(former);
     }
+  }
+
+  /** Fails the requests that wait for a broker which Kafka has dropped, so that they go to the new leaders at once. */
+  #disconnect(broker: Broker): void {
+    for (const pool of Object.values(this.#pools))
+      pool.getEstablishedConnection(broker)?.socket.destroy(new Error(`Kafka has dropped ${addressOf(broker)}`));
   }
 
   leaderOf(partition: number): Leader {
@@ -151,7 +168,15 @@ export class KafkaClient {
     };
     let timer: NodeJS.Timeout | undefined;
     const expiry = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(unavailable()), Math.max(1, Math.ceil(deadline - performance.now())));
+      const wait = (): void => {
+        const leftMs = Math.max(1, Math.ceil(deadline - performance.now()));
+        timer = leftMs > SLOW_MS ? setTimeout(onSlow, SLOW_MS) : setTimeout(() => reject(unavailable()), leftMs);
+      };
+      const onSlow = (): void => {
+        this.refresh();
+        wait();
+      };
+      wait();
     });
     try {
       for (let pause = FIRST_PAUSE_MS; ; pause = Math.min(2 * pause, LONGEST_PAUSE_MS)) {

@@ -5,9 +5,9 @@ import { invariant } from "../../common/assert.ts";
 import type { Journal, JournalEntry } from "./journal.ts";
 import { type KafkaAccess, KafkaClient, kafkaCodeOf } from "./kafka-client.ts";
 import { KafkaProducer } from "./kafka-producer.ts";
+import { AT_HEADER } from "./kafka-records.ts";
 import { prepareTopic, type TopicOptions } from "./kafka-topic.ts";
 
-const AT_HEADER = Buffer.from("at");
 /** The header of an entry that is valid at every offset. */
 const ANYWHERE = "any";
 /** A broker returns a larger record too, if it is the first one. */
@@ -53,12 +53,7 @@ export class KafkaJournal implements Journal {
   }
 
   async append(partition: string, entry: Uint8Array, at?: number): Promise<number> {
-    const { offset, isOnlyCopy } = await this.#producer.write({
-      topic: this.#client.topic,
-      partition: indexOf(partition),
-      headers: new Map([[AT_HEADER, Buffer.from(String(at ?? ANYWHERE))]]),
-      value: Buffer.from(entry.buffer, entry.byteOffset, entry.length),
-    });
+    const { offset, isOnlyCopy } = await this.#producer.write(indexOf(partition), entry, String(at ?? ANYWHERE));
     if (at === undefined || offset === at) return offset;
     // The other possible cause is a topic that was replaced.
     this.#client.refresh();
@@ -74,7 +69,7 @@ export class KafkaJournal implements Journal {
       for (const { firstOffset, lastOffsetDelta, records } of batches) {
         for (const { offsetDelta, headers, value } of records) {
           const at = Number(firstOffset) + offsetDelta;
-          const expected = headers.find(([name]) => name?.equals(AT_HEADER))?.[1]?.toString();
+          const expected = headers.find(([name]) => name?.toString() === AT_HEADER)?.[1]?.toString();
           if (expected === ANYWHERE || expected === String(at)) yield { at, entry: value ?? Buffer.alloc(0) };
         }
         next = Number(firstOffset) + lastOffsetDelta + 1;

@@ -1,26 +1,23 @@
-import { setImmediate as nextIteration } from "node:timers/promises";
-import { type MessageRecord, NumericMap, type produceV9, ProtocolError } from "@platformatic/kafka";
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
+import { type Broker, type produceV9, ProtocolError } from "@platformatic/kafka";
+import { ignore } from "../../common/concurrency.ts";
 import { ConcordError } from "../../common/errors.ts";
 import { BROKER_MS, type KafkaClient, kafkaCodeOf, type Leader, OPERATION_MS, responseOf } from "./kafka-client.ts";
+import { batchOf, type Numbering, type PartitionBatch } from "./kafka-records.ts";
 
-const ALL_IN_SYNC_REPLICAS = -1;
 const REQUEST_BYTES = 4 * 2 ** 20;
 /** A broker returns these before it writes. After any other error, even `NOT_LEADER_OR_FOLLOWER`, a copy may exist. */
 const NOT_WRITTEN = new Set(["NOT_ENOUGH_REPLICAS", "MESSAGE_TOO_LARGE", "TOPIC_AUTHORIZATION_FAILED"]);
+const UNNUMBERED: Numbering = { producerId: -1n, epoch: -1, sequence: -1 };
+const EPOCH_MAX = 2 ** 15 - 1;
 
-type KafkaRecord = MessageRecord & { readonly partition: number; readonly value: Buffer };
-
-/** Kafka recognizes a repeated record by its producer id and sequence number, and returns the first copy's offset. */
-interface Numbering {
-  producerId: bigint;
-  /** It is undefined after a failure: the number may be taken, so another record with it could pass as a repetition. */
-  sequence: number | undefined;
+interface PartitionState {
+  /** The numbering of the next record. */
+  next: Numbering;
+  last: Promise<unknown>;
 }
 
-interface Write {
-  readonly record: KafkaRecord;
-  readonly producerId: bigint;
-  readonly sequence: number;
+interface Write extends PartitionBatch {
   /** The number of attempts that may have reached the log. */
   copies: number;
   /** The caller has its result, so the record must not be sent any more. */
@@ -39,13 +36,19 @@ export interface Written {
   readonly isOnlyCopy: boolean;
 }
 
-/** An idempotent producer. Each broker has one request in flight, and records that arrive meanwhile share the next. */
+/**
+ * An idempotent producer. Each broker has one request in flight, and records that arrive meanwhile share the next.
+ *
+ * No write depends on a new producer id. A broker gets ids from the controller, and waits 30 seconds for one that has
+ * fallen silent, even after it has been replaced (ADR 32).
+ */
 export class KafkaProducer {
   readonly #client: KafkaClient;
-  readonly #partitions = new Map<number, Numbering & { last: Promise<unknown> }>();
+  readonly #partitions = new Map<number, PartitionState>();
   /** Attempts that wait for a request, by the id of their broker. */
   readonly #queues = new Map<number, Attempt[]>();
-  #producerId = -1n;
+  #producerId: bigint | undefined;
+  #identifying: Promise<unknown> | undefined;
 
   constructor(client: KafkaClient) {
     this.#client = client;
@@ -54,47 +57,63 @@ export class KafkaProducer {
   /**
    * Writes a record after the earlier ones of its partition. It fails with `CONCORD_OUTCOME_UNKNOWN` if the record may
    * be in the log, now or later.
+   *
+   * @param at - the value of the record's header
    */
-  write(record: KafkaRecord): Promise<Written> {
+  write(partition: number, value: Uint8Array, at: string): Promise<Written> {
     const deadline = performance.now() + OPERATION_MS;
-    let state = this.#partitions.get(record.partition);
-    state ??= { producerId: -1n, sequence: undefined, last: Promise.resolve() };
-    this.#partitions.set(record.partition, state);
-    const written = state.last.then(() => this.#write(record, state, deadline));
-    state.last = written.catch(() => undefined);
+    const state = this.#partitions.get(partition) ?? { next: UNNUMBERED, last: Promise.resolve() };
+    this.#partitions.set(partition, state);
+    const written = state.last.then(async () => {
+      if (this.#producerId === undefined) await (this.#identifying ??= this.#identify());
+      const batch = batchOf(value, at, this.#numberingOf(state), Date.now());
+      return this.#write({ partition, batch, copies: 0, isOver: false }, state, deadline);
+    });
+    state.last = written.catch(ignore);
     return written;
   }
 
-  async #write(record: KafkaRecord, numbering: Numbering, deadline: number): Promise<Written> {
-    const { partition } = record;
-    const action = `write to partition ${partition} of`;
-    if (numbering.sequence === undefined && numbering.producerId === this.#producerId)
-      await this.#client.retry(action, () => this.#replaceProducerId(numbering.producerId, partition), deadline);
-    // All partitions move to the newest id, because a request has only one.
-    const sequence = numbering.producerId === this.#producerId ? (numbering.sequence ?? 0) : 0;
-    const write: Write = { record, producerId: this.#producerId, sequence, copies: 0, isOver: false };
-    numbering.producerId = write.producerId;
-    numbering.sequence = undefined;
+  async #write(write: Write, state: PartitionState, deadline: number): Promise<Written> {
+    const { producerId, epoch, sequence } = state.next;
     try {
+      const action = `write to partition ${write.partition} of`;
       const offset = await this.#client.retry(action, () => this.#enqueue(write), deadline);
-      numbering.sequence = (sequence + 1) % 2 ** 31;
+      state.next = { producerId, epoch, sequence: (sequence + 1) % 2 ** 31 };
       return { offset, isOnlyCopy: write.copies === 1 };
     } catch (cause) {
       write.isOver = true;
       if (write.copies === 0) throw cause;
+      // The sequence number may be taken, so another record with it could pass as a repetition. A new epoch starts at 0.
+      state.next = { producerId, epoch: epoch + 1, sequence: 0 };
+      if (epoch === EPOCH_MAX && producerId === this.#producerId) this.#producerId = undefined;
       throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", (cause as Error).message, { cause });
     }
   }
 
-  async #replaceProducerId(used: bigint, partition: number): Promise<void> {
-    const connection = await this.#client.connect(this.#client.leaderOf(partition));
-    if (this.#producerId !== used) return;
-    const { producerId } = await connection.InitProducerId(null, BROKER_MS, -1n, -1);
-    if (this.#producerId === used) this.#producerId = producerId;
+  /** Without an id, Kafka stores a repeated record twice. Readers skip the second copy, and the write is unknown. */
+  #numberingOf(state: PartitionState): Numbering {
+    const producerId = this.#producerId;
+    if (producerId === undefined) state.next = UNNUMBERED;
+    else if (producerId !== state.next.producerId) state.next = { producerId, epoch: 0, sequence: 0 };
+    return state.next;
+  }
+
+  /** Asks all brokers for an id. If none has one in time, this resolves and the requests continue. */
+  #identify(): Promise<unknown> {
+    const ask = async (broker: Broker): Promise<void> => {
+      if (this.#producerId !== undefined) return;
+      const { producerId } = await (await this.#client.connect(broker)).InitProducerId(null, BROKER_MS, -1n, -1);
+      this.#producerId ??= producerId;
+    };
+    const requests = this.#client.brokers.map((broker) => this.#client.retry("get an id for", () => ask(broker)));
+    const asked = Promise.any(requests)
+      .catch(ignore)
+      .then(() => (this.#identifying = undefined));
+    return Promise.race([asked, sleep(BROKER_MS, undefined, { ref: false })]);
   }
 
   #enqueue(write: Write): Promise<number> {
-    const leader = this.#client.leaderOf(write.record.partition);
+    const leader = this.#client.leaderOf(write.partition);
     return new Promise((resolve, reject) => {
       const queue = this.#queues.get(leader.nodeId);
       if (queue === undefined) void this.#drain(leader, [{ write, resolve, reject }]);
@@ -110,17 +129,10 @@ export class KafkaProducer {
         await nextIteration();
         const connection = await this.#client.connect(leader, "write");
         attempts = takeRequest(queue);
-        const producerId = attempts[0]?.write.producerId;
-        if (producerId === undefined) continue;
-        const sequences = new NumericMap();
-        const records = attempts.map(({ write }) => {
-          write.copies += 1;
-          sequences.set(`${write.record.topic}:${write.record.partition}`, write.sequence);
-          return write.record;
-        });
-        const options = { producerId, sequences };
-        const request = connection.Produce(ALL_IN_SYNC_REPLICAS, BROKER_MS, records, options);
-        settle(attempts, (await responseOf(request)) as produceV9.ProduceResponse);
+        if (attempts.length === 0) continue;
+        const writes = attempts.map(({ write }) => write);
+        for (const write of writes) write.copies += 1;
+        settle(attempts, await responseOf(connection.Produce(this.#client.topic, writes, BROKER_MS)));
       }
     } catch (error) {
       // The waiting attempts fail too, so that they look for a new leader.
@@ -135,12 +147,9 @@ function takeRequest(queue: Attempt[]): Attempt[] {
   const taken: Attempt[] = [];
   let bytes = 0;
   for (const attempt of queue.splice(0)) {
-    const { record, producerId, isOver } = attempt.write;
-    if (isOver) continue;
-    if (bytes < REQUEST_BYTES && producerId === (taken[0] ?? attempt).write.producerId) {
-      taken.push(attempt);
-      bytes += record.value.length;
-    } else queue.push(attempt);
+    if (attempt.write.isOver) continue;
+    (bytes < REQUEST_BYTES ? taken : queue).push(attempt);
+    bytes += attempt.write.batch.length;
   }
   return taken;
 }
@@ -148,7 +157,7 @@ function takeRequest(queue: Attempt[]): Attempt[] {
 function settle(attempts: readonly Attempt[], { responses }: produceV9.ProduceResponse): void {
   const results = new Map(responses[0]?.partitionResponses.map((result) => [result.index, result]));
   for (const { write, resolve, reject } of attempts) {
-    const result = results.get(write.record.partition);
+    const result = results.get(write.partition);
     if (result?.errorCode === 0) resolve(Number(result.baseOffset));
     else {
       const error = new ProtocolError(result?.errorCode ?? "UNKNOWN_SERVER_ERROR", result?.errorMessage);

@@ -56,11 +56,17 @@ const NEXT_STEPS: readonly (readonly [RegExp, string])[] = [
 const CLOSED = /closed|EPIPE|ECONNRESET/;
 const IF_CLOSED = "Check that it is Kafka 3.5 or newer, and whether it needs --kafka-tls, --kafka-sasl or --kafka-cert";
 
+type Reached = Metadata & { readonly responder: Broker };
+
 /** Returns the metadata of the first broker that responds. Only a timeout is tried again, so that mistakes show quickly. */
-function reach(client: KafkaClient, brokers: readonly Broker[], otherwise: string): Promise<Metadata> {
+function reach(client: KafkaClient, brokers: readonly Broker[], otherwise: string): Promise<Reached> {
+  const ask = async (responder: Broker): Promise<Reached> => ({
+    ...(await client.metadata(responder, { withPermissions: true })),
+    responder,
+  });
   return client.retry(`be reached at ${brokers.map(addressOf).join(", ")} for`, async () => {
     try {
-      return await Promise.any(brokers.map((broker) => client.metadata(broker, { withPermissions: true })));
+      return await Promise.any(brokers.map(ask));
     } catch (cause) {
       const failures = (cause as AggregateError).errors as unknown[];
       const incompatibility = failures.find((failure) => ConcordError.is(failure));
@@ -83,7 +89,7 @@ export async function prepareTopic(
   let isChanged = false;
   const { topic: name } = client;
   const { brokers } = await reach(client, client.bootstrap, "Check --kafka, and that the brokers are running");
-  const describe = (): Promise<Metadata> =>
+  const describe = (): Promise<Reached> =>
     reach(client, brokers, "The brokers advertise these addresses. Check their advertised.listeners");
   const lacking = (permissions: string): ConcordError =>
     invalidConfiguration(`The Kafka user lacks ${permissions} on the topic ${name}. Grant it with kafka-acls.sh`);
@@ -113,14 +119,13 @@ export async function prepareTopic(
     const [topic] = metadata.topics;
     const controller = metadata.brokers.find(({ nodeId }) => nodeId === metadata.controllerId);
     if (topic === undefined || controller === undefined) throw new ProtocolError("NOT_CONTROLLER");
-    const connection = await client.connect(controller);
     if (topic.errorCode === protocolErrors["TOPIC_AUTHORIZATION_FAILED"]?.code)
       throw lacking(Object.keys(PERMISSIONS).join(", "));
     if (topic.errorCode === protocolErrors["UNKNOWN_TOPIC_OR_PARTITION"]?.code) {
-      const create = (replicationFactor: number): Promise<unknown> => {
+      const create = async (replicationFactor: number): Promise<unknown> => {
         const configs = settingsFor(replicationFactor);
         const request = { name, numPartitions: partitions, replicationFactor, assignments: [], configs };
-        return connection.CreateTopics([request], BROKER_MS, false);
+        return (await client.connect(controller)).CreateTopics([request], BROKER_MS, false);
       };
       // The metadata omits a broker that is down, but Kafka assigns replicas to it, so the full number is tried first.
       return change("create", "TOPIC_ALREADY_EXISTS", () =>
@@ -140,10 +145,10 @@ export async function prepareTopic(
       throw invalidConfiguration(
         `The Kafka topic ${name} has ${copies} of ${replicas} replicas. Add some, or lower --kafka-replicas`,
       );
-    await checkSettings(connection, name, copies);
+    await checkSettings(await client.connect(metadata.responder), name, copies);
     if (topic.partitions.length < partitions)
-      return change("enlarge", "INVALID_PARTITIONS", () =>
-        connection.CreatePartitions([{ name, count: partitions, assignments: null }], BROKER_MS, false),
+      return change("enlarge", "INVALID_PARTITIONS", async () =>
+        (await client.connect(controller)).CreatePartitions([{ name, count: partitions, assignments: null }], BROKER_MS, false),
       );
     if (copies < REPLICAS)
       logger.warn("The Kafka topic has fewer than 3 replicas, so one failed broker can stop the hub or lose messages", {

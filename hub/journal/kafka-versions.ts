@@ -1,5 +1,6 @@
 import * as kafka from "@platformatic/kafka";
 import { invalidConfiguration } from "../../common/errors.ts";
+import { PRODUCE_VERSIONS } from "./kafka-records.ts";
 
 /**
  * The versions of each request that the hub can use, the preferred one first. They take the same arguments. `Metadata`
@@ -8,7 +9,7 @@ import { invalidConfiguration } from "../../common/errors.ts";
 const VERSIONS = {
   Metadata: [kafka.metadataV12],
   Fetch: [kafka.fetchV13],
-  Produce: [kafka.produceV9, kafka.produceV8, kafka.produceV7],
+  Produce: PRODUCE_VERSIONS,
   InitProducerId: [kafka.initProducerIdV4, kafka.initProducerIdV3, kafka.initProducerIdV2, kafka.initProducerIdV1],
   ListOffsets: [kafka.listOffsetsV7, kafka.listOffsetsV6, kafka.listOffsetsV5, kafka.listOffsetsV4],
   DescribeConfigs: [kafka.describeConfigsV4, kafka.describeConfigsV3, kafka.describeConfigsV2],

@@ -69,6 +69,8 @@ type Reserve = (request: Omit<Reservation, "account">) => Promise<Grant>;
 export class SharedPace {
   readonly #reserve: Reserve;
   #turns = 0;
+  /** The size of the last grant. It is 0 after a wait, because no slot may be wasted while the send rate is in full use. */
+  #granted = 0;
   #expiresMs = 0;
   #reserving: AbortController | undefined;
 
@@ -76,12 +78,17 @@ export class SharedPace {
     this.#reserve = reserve;
   }
 
-  /** Uses a slot. If there is none, it reserves up to `requested`, and calls `resume` when it is worth trying again. */
-  take(requested: number, intervalMs: number, resume: () => void): boolean {
+  /**
+   * Uses a slot. If there is none, it reserves some, and calls `resume` when it is worth trying again.
+   *
+   * @param waiting - the number of calls that could start now
+   */
+  take(waiting: number, intervalMs: number, resume: () => void): boolean {
     if (intervalMs === 0) return true;
     if (this.#turns > 0 && performance.now() < this.#expiresMs) return this.#turns-- > 0;
-    if (this.#reserving === undefined)
-      void this.#wait(Math.min(requested, Math.ceil(BATCH_MS / intervalMs)), intervalMs).then(resume);
+    if (this.#reserving !== undefined) return false;
+    const turns = Math.min(Math.max(waiting, this.#expected()), Math.ceil(BATCH_MS / intervalMs));
+    void this.#wait(turns, intervalMs).then(resume);
     return false;
   }
 
@@ -101,12 +108,23 @@ export class SharedPace {
     this.#reserving?.abort();
   }
 
+  /**
+   * Estimates the calls of the next batch from those of the last. A queue that keeps up has few calls waiting, and
+   * would otherwise ask another hub before each one.
+   */
+  #expected(): number {
+    const lateMs = performance.now() - this.#expiresMs;
+    if (lateMs < 0) return 2 * this.#granted;
+    return Math.floor(((this.#granted - this.#turns) * BATCH_MS) / (BATCH_MS + lateMs));
+  }
+
   async #wait(turns: number, intervalMs: number): Promise<void> {
     const { signal } = (this.#reserving = new AbortController());
     const spanMs = turns * intervalMs;
     const { waitMs, isGranted } = await this.#reserve({ spanMs }).catch(() => ({ waitMs: RETRY_MS, isGranted: false }));
     const isDue = waitMs <= 0 || (await pause(Math.min(waitMs, TIMER_MS_MAX), signal));
     this.#turns = isDue && isGranted ? turns : 0;
+    this.#granted = waitMs <= 0 ? this.#turns : 0;
     this.#expiresMs = performance.now() + spanMs - intervalMs + BATCH_MS;
     this.#reserving = undefined;
   }
