@@ -96,8 +96,7 @@ type Produce = { readonly api: ReturnType<typeof createAPI<Arguments, produceV9.
 function produce({ api: { version }, parseResponse }: typeof produceV7 | typeof produceV8 | typeof produceV9): Produce {
   const isFlexible = version >= 9;
   const request = (...given: Arguments): Writer => produceRequest(isFlexible, ...given);
-  const parse = parseResponse as typeof produceV9.parseResponse;
-  return { api: createAPI(PRODUCE, version, request, parse, isFlexible, isFlexible) };
+  return { api: createAPI(PRODUCE, version, request, parseResponse, isFlexible, isFlexible) };
 }
 
 /** The versions of `Produce`, the newest first. */

@@ -148,7 +148,11 @@ export async function prepareTopic(
     await checkSettings(await client.connect(metadata.responder), name, copies);
     if (topic.partitions.length < partitions)
       return change("enlarge", "INVALID_PARTITIONS", async () =>
-        (await client.connect(controller)).CreatePartitions([{ name, count: partitions, assignments: null }], BROKER_MS, false),
+        (await client.connect(controller)).CreatePartitions(
+          [{ name, count: partitions, assignments: null }],
+          BROKER_MS,
+          false,
+        ),
       );
     if (copies < REPLICAS)
       logger.warn("The Kafka topic has fewer than 3 replicas, so one failed broker can stop the hub or lose messages", {

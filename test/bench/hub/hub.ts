@@ -6,6 +6,7 @@ import { parseArgs, promisify } from "node:util";
 import { hasKafka } from "../../support/kafka.ts";
 import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
+import { failover, LEADERS_CHANGED, SENDS_RESUMED } from "./failover.ts";
 import { type ExportFormat, importExport } from "./imports.ts";
 import type { Job } from "./library.ts";
 import { missingForQueue } from "./peers.ts";
@@ -192,6 +193,11 @@ const SECTIONS: Record<string, Section> = {
   growth: clusterSection(growth, 2),
   inactive: clusterSection(inactive, 5),
   hubs: clusterSection(hubs, 3),
+  failover: {
+    needsKafka: true,
+    measure: () => inDirectory(failover),
+    checks: (...pauses) => pauses.map((each) => ["the gap vs. Kafka's", each[SENDS_RESUMED], 2, each[LEADERS_CHANGED]]),
+  },
   "cluster-followers": {
     needsKafka: true,
     measure: () =>

@@ -63,7 +63,7 @@ export class BareClient implements Disposable {
   }
 
   /**
-   * Retries a request that the hub sheds, and returns the number of retries.
+   * Retries a request that the hub sheds or whose outcome is unknown, and returns the number of retries.
    *
    * @param header - header lines, without the final line break
    */
@@ -71,7 +71,7 @@ export class BareClient implements Disposable {
     for (let shed = 0; ; shed++) {
       const [status, text] = await this.#post(path, header, body);
       if (status < 300) return shed;
-      if (status !== 503) throw new Error(`POST ${path}: ${text}`);
+      if (status !== 503 && status !== 504) throw new Error(`POST ${path}: ${text}`);
       await delay(10);
     }
   }

@@ -14,7 +14,7 @@ import { RUNS_SLOW } from "../../support/depth.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../../support/kafka.ts";
-import { limitVersions } from "./kafka-relay.ts";
+import { limitVersions, type Relay, relay } from "./kafka-relay.ts";
 
 const HAS_KAFKA = hasKafka();
 const [P0, P1, P10] = ["history-0", "history-1", "history-10"];
@@ -238,16 +238,48 @@ describe.each(IMPLEMENTATIONS)("$name", ({ create, isAvailable, restarts }) => {
   });
 });
 
+const [PRODUCE, FETCH, OFFSETS, METADATA, CREATE, PRODUCER_ID, CONFIGS, ENLARGE] = [0, 1, 2, 3, 19, 22, 32, 37];
+
+function connectThrough(between: Relay): void {
+  relayPort = between.port;
+  onTestFinished(() => {
+    relayPort = undefined;
+    between[Symbol.dispose]();
+  });
+}
+
+describe.runIf(HAS_KAFKA)("a broker that waits for a silent controller, and has no producer ids", () => {
+  const [UNKNOWN_SERVER_ERROR, COORDINATOR_LOAD_IN_PROGRESS] = [-1, 14];
+
+  test.each([
+    { when: "after the first write", hadIds: true },
+    { when: "from the start", hadIds: false },
+  ])("$when, accepts the write after one whose outcome is unknown", async ({ hadIds }) => {
+    const topic = randomUUID();
+    const faults = { hasIds: hadIds, failsWrites: false };
+    connectThrough(
+      await relay(kafka.brokers[0]!.port, ({ key }, response) => {
+        // The error codes follow the throttle time, and the name of the topic and the index of the partition.
+        if (key === PRODUCER_ID && !faults.hasIds) response.writeInt16BE(COORDINATOR_LOAD_IN_PROGRESS, 9);
+        if (key === PRODUCE && faults.failsWrites)
+          response.writeInt16BE(UNKNOWN_SERVER_ERROR, response.indexOf(topic) + topic.length + 5);
+      }),
+    );
+    const journal = await openKafka({ topic });
+    await journal.append(P0, bytes("a"), 0);
+    Object.assign(faults, { hasIds: false, failsWrites: true });
+    await expect(journal.append(P0, bytes("b"), 1)).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
+    faults.failsWrites = false;
+    // With the numbering of the unknown record, Kafka would drop this one as a repetition.
+    await journal.append(P0, bytes("c"));
+    await journal.append(P0, bytes("d"), 3);
+    expect(await texts(journal, P0, 0, 4)).toEqual(["0 a", "1 b", "2 c", "3 d"]);
+  });
+});
+
 describe.runIf(HAS_KAFKA)("a broker with older versions of the protocol", () => {
-  const [PRODUCE, FETCH, OFFSETS, METADATA, CREATE, PRODUCER_ID, CONFIGS, ENLARGE] = [0, 1, 2, 3, 19, 22, 32, 37];
-  async function limit(newest: Record<number, number>): Promise<void> {
-    const relay = await limitVersions(kafka.brokers[0]!.port, newest);
-    relayPort = relay.port;
-    onTestFinished(() => {
-      relayPort = undefined;
-      relay[Symbol.dispose]();
-    });
-  }
+  const limit = async (newest: Record<number, number>) =>
+    connectThrough(await limitVersions(kafka.brokers[0]!.port, newest));
 
   test.each([0, 1, 2])("works with the oldest usable versions plus %i", async (more) => {
     const oldest = { [PRODUCE]: 7, [OFFSETS]: 4, [CREATE]: 4, [PRODUCER_ID]: 1, [CONFIGS]: 2, [ENLARGE]: 1 };

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { KafkaJournal } from "../../../hub/journal/kafka-journal.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
+import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
 import { hasKafka, type KafkaBroker, KafkaCluster } from "../../support/kafka.ts";
 
 const name = (partition: number) => `history-${partition}`;
@@ -68,6 +68,27 @@ describe.runIf(RUNS_SLOW && hasKafka())("three brokers", () => {
         expect.poll(() => kafka.partition(topic, each), { interval: 500 }).toHaveProperty("inSync.length", 3),
       ),
     );
+
+  // This test comes first, because it needs brokers that have not asked the controller for producer ids yet.
+  test.runIf(IS_DEEP)("a hub starts and writes as soon as Kafka has replaced a paused controller", async () => {
+    const partitions = [0, 1, 2];
+    await open("controlled", partitions.length);
+    await inSync("controlled", partitions);
+    const paused = kafka.controller;
+    paused.pause();
+    onTestFinished(() => paused.resume());
+    for (const each of partitions)
+      for (const broker of others(paused))
+        await expect
+          .poll(async () => (await kafka.partition("controlled", each, [broker])).inSync, { interval: 500 })
+          .not.toContain(paused.id);
+    const journal = await open("controlled", partitions.length);
+    // An append fails after 10 seconds, and the brokers would wait 30 for the former controller.
+    const appends = partitions.map((each) => journal.append(name(each), Buffer.from("a"), 0));
+    expect(await Promise.all(appends)).toEqual([0, 0, 0]);
+    paused.resume();
+    await inSync("controlled", partitions);
+  });
 
   test("a silent broker neither delays the partitions of the others nor costs a new topic a replica", async () => {
     const journal = await open("spread", 3, 1);

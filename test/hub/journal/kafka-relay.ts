@@ -18,30 +18,39 @@ function forward(from: Socket, to: Socket, inspect: (frame: Buffer) => void): vo
   });
 }
 
+export type Relay = Disposable & { readonly port: number };
+
+interface Request {
+  readonly key: number;
+  readonly version: number;
+}
+
+/** @param inspect - may change a response, which begins with its correlation id, or return false to disconnect */
+export async function relay(port: number, inspect: (request: Request, response: Buffer) => unknown): Promise<Relay> {
+  const server = createServer((client) => {
+    const broker = connect(port, "127.0.0.1");
+    const requests = new Map<number, Request>();
+    forward(client, broker, (request) => {
+      requests.set(request.readInt32BE(4), { key: request.readInt16BE(0), version: request.readInt16BE(2) });
+    });
+    forward(broker, client, (response) => {
+      if (inspect(requests.get(response.readInt32BE(0))!, response) === false) client.destroy();
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return { port: (server.address() as AddressInfo).port, [Symbol.dispose]: () => void server.close() };
+}
+
 /**
  * Makes a broker look like an older or compatible one, which closes the connection at a newer request.
  *
  * @param newest - the highest version, by the key of the request
  */
-export async function limitVersions(
-  port: number,
-  newest: Readonly<Record<number, number>>,
-): Promise<Disposable & { port: number }> {
-  const server = createServer((client) => {
-    const broker = connect(port, "127.0.0.1");
-    const versionRequests = new Set<number>();
-    forward(client, broker, (request) => {
-      const [key, version] = [request.readInt16BE(0), request.readInt16BE(2)];
-      if (version > (newest[key] ?? Infinity)) broker.destroy();
-      if (key === API_VERSIONS && version === 0) versionRequests.add(request.readInt32BE(4));
-    });
-    forward(broker, client, (response) => {
-      if (!versionRequests.has(response.readInt32BE(0))) return;
-      // After the correlation id, the error code and the count, each entry has a key and its two bounds.
-      for (let at = 10; at < response.length; at += 6)
-        response.writeInt16BE(newest[response.readInt16BE(at)] ?? response.readInt16BE(at + 4), at + 4);
-    });
+export function limitVersions(port: number, newest: Readonly<Record<number, number>>): Promise<Relay> {
+  return relay(port, ({ key, version }, response) => {
+    // After the correlation id, the error code and the count, each entry has a key and its two bounds.
+    for (let at = 10; key === API_VERSIONS && version === 0 && at < response.length; at += 6)
+      response.writeInt16BE(newest[response.readInt16BE(at)] ?? response.readInt16BE(at + 4), at + 4);
+    return version <= (newest[key] ?? Infinity);
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return { port: (server.address() as AddressInfo).port, [Symbol.dispose]: () => void server.close() };
 }
