@@ -7,11 +7,27 @@ import type { Journal, JournalEntry } from "./journal.ts";
 const DIGITS = 16;
 /** An entry can be a megabyte, so pages are short. */
 const PAGE_ENTRIES = 32;
+/** Appends share a transaction up to these sizes, which every store that takes the largest entry accepts. */
+const SHARED = { appends: 32, bytes: 256 * 1024 } as const;
+
+interface Append {
+  readonly partition: string;
+  readonly entry: Uint8Array;
+  readonly at: number;
+}
+
+/** Appends that begin together. `succeeded` is false if one has the wrong number, and then none is written. */
+interface Group {
+  readonly appends: Append[];
+  bytes: number;
+  readonly succeeded: Promise<boolean>;
+}
 
 /** A journal in a Concord store. Each partition has a key for each entry and a key with its end. */
 export class ConcordJournal implements Journal {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
+  #group: Group | undefined;
 
   constructor(store: KeyValueStore, prefix: string) {
     this.#store = store;
@@ -19,18 +35,12 @@ export class ConcordJournal implements Journal {
   }
 
   async append(partition: string, entry: Uint8Array, at?: number): Promise<number> {
-    const end = this.endKey(partition);
     for (;;) {
-      const number = at ?? (await this.end(partition));
-      const { succeeded } = await this.#store.txn(
-        {
-          if: [number === 0 ? when.missing(end) : when.value(end, String(number))],
-          then: [op.put(this.entryKey(partition, number), entry), op.put(end, String(number + 1))],
-        },
-        // Entries are encrypted, so they do not compress.
-        { compress: false },
-      );
-      if (succeeded) return number;
+      const append = { partition, entry, at: at ?? (await this.end(partition)) };
+      const group = this.#join(append);
+      if (await group.succeeded) return append.at;
+      // Another partition's append may have been the cause.
+      if (group.appends.length > 1 && (await this.#write([append]))) return append.at;
       if (at !== undefined)
         throw new ConcordError(
           "CONCORD_CONDITION_FAILED",
@@ -64,6 +74,37 @@ export class ConcordJournal implements Journal {
   async trim(partition: string, before: number): Promise<void> {
     if (before > 0)
       await this.#store.delete({ from: this.entryKey(partition, 0), to: this.entryKey(partition, before) });
+  }
+
+  #join(append: Append): Group {
+    let group = this.#group;
+    const fits = ({ appends, bytes }: Group): boolean =>
+      appends.length < SHARED.appends &&
+      bytes + append.entry.length <= SHARED.bytes &&
+      appends.every(({ partition }) => partition !== append.partition);
+    if (group === undefined || !fits(group)) {
+      const appends: Append[] = [];
+      const succeeded = Promise.resolve().then(() => {
+        if (this.#group?.appends === appends) this.#group = undefined;
+        return this.#write(appends);
+      });
+      this.#group = group = { appends, bytes: 0, succeeded };
+    }
+    group.appends.push(append);
+    group.bytes += append.entry.length;
+    return group;
+  }
+
+  async #write(appends: readonly Append[]): Promise<boolean> {
+    const conditions = appends.map(({ partition, at }) =>
+      at === 0 ? when.missing(this.endKey(partition)) : when.value(this.endKey(partition), String(at)),
+    );
+    const then = appends.flatMap(({ partition, entry, at }) => [
+      op.put(this.entryKey(partition, at), entry),
+      op.put(this.endKey(partition), String(at + 1)),
+    ]);
+    // Entries are encrypted, so they do not compress.
+    return (await this.#store.txn({ if: conditions, then }, { compress: false })).succeeded;
   }
 
   /** Ends early if compaction overtakes the watch. */

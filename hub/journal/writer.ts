@@ -1,3 +1,4 @@
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { ConcordError } from "../../common/errors.ts";
 import type { Journal } from "./journal.ts";
 
@@ -9,6 +10,16 @@ const ATOMIC_BYTES = 1200 * 1024;
 
 /** A new owner appends this entry without records. The next append of any former owner then has the wrong number. */
 export const FENCE: Uint8Array = Uint8Array.of(FORMAT);
+
+/** The number of writers in this process that have entries to append. */
+let busyWriters = 0;
+let gathering: Promise<void> | undefined;
+
+/**
+ * Resolves for all writers at once, when the requests of this iteration of the event loop have added their records.
+ * Their entries are then fewer, and the journal can write them together.
+ */
+const gathered = (): Promise<void> => (gathering ??= nextIteration().then(() => (gathering = undefined)));
 
 export interface WriterListener {
   /** Runs for each entry, before the writes that wait for it continue. */
@@ -106,7 +117,10 @@ export class JournalWriter {
   }
 
   async #drain(): Promise<void> {
+    busyWriters += 1;
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
+      // A writer that is alone has nothing to wait for.
+      if (busyWriters > 1) await gathered();
       if (batch === this.#open) this.#open = undefined;
       const entry = Buffer.concat(batch.parts.splice(0));
       try {
@@ -115,12 +129,13 @@ export class JournalWriter {
         const error = cause instanceof Error ? cause : new Error(String(cause));
         for (const each of this.#queue) each.settle(error);
         this.#listener.failed(error);
-        return;
+        break;
       }
       this.#queue.shift();
       this.#listener.appended(batch.at, entry);
       batch.settle();
     }
+    busyWriters -= 1;
   }
 }
 
