@@ -1,7 +1,7 @@
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import type { Retry } from "../connectors/connector.ts";
-import { type Engine, type ForPerson, isLive, type Person, type Row, rowAt } from "../history/internal.ts";
+import { type Engine, type ForPerson, isLive, type Person, type Row, rowAt, rowInMemory } from "../history/internal.ts";
 import type { Accounts, ActiveAccount } from "./accounts/accounts.ts";
 import type { Task } from "./queue/backlog.ts";
 import type { Backlogs } from "./queue/backlogs.ts";
@@ -62,7 +62,8 @@ export const OTHER_HUBS_MS = 2000;
 
 /** Returns the message that a task points to, or undefined if it was deleted or its person erased. */
 export async function rowFor(person: Person, { personId, position }: Pointer): Promise<Row | undefined> {
-  const row = person.key?.id === personId ? await rowAt(person, position) : undefined;
+  if (person.key?.id !== personId) return undefined;
+  const row = rowInMemory(person, position) ?? (await rowAt(person, position));
   return row !== undefined && isLive(row) ? row : undefined;
 }
 

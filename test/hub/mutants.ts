@@ -14,7 +14,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a response before the append",
     file: "hub/history/partition/runner.ts",
-    find: "!this.#people.services.settings.sync)",
+    find: "!settings.sync)",
     replace: "true)",
     foundBy: rule("acknowledged only after the journal has it"),
   },
@@ -133,8 +133,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a read returns changes that are not durable",
     file: "hub/history/partition/runner.ts",
-    find: "await read(person);\n      await person.settled();",
-    replace: "await read(person);",
+    find: 'if (kind === "read") await person.settled();',
+    replace: "",
     foundBy: rule("see only what is durable"),
   },
   {
@@ -274,8 +274,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a task ignores that its person was erased",
     file: "hub/delivery/context.ts",
-    find: "person.key?.id === personId ?",
-    replace: "person.key !== undefined ?",
+    find: "person.key?.id !== personId",
+    replace: "person.key === undefined",
     foundBy: delivery("sending", "cancels what waits"),
   },
   {

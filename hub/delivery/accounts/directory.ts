@@ -35,6 +35,10 @@ export const personAt = ({ name, connector }: ActiveAccount, address: string): s
  */
 export const spellingRowsOf = (number: string): string[] => [`spelling 1 ${number}`, `spelling 2 ${number}`];
 
+/** Returns whether a channel keeps this address as it was typed, and it may be a number with separators. */
+export const isSpelled = ({ connector }: ActiveAccount, address: string): boolean =>
+  connector.address === undefined && !/^\+?\w*$/.test(address) && /[+＋]/.test(address);
+
 /** Maps each address of a person to their single history. */
 export class Directory {
   readonly #engine: Engine;
@@ -83,7 +87,8 @@ export class Directory {
   async link(account: ActiveAccount, person: string, addresses: readonly string[]): Promise<void> {
     for (const name of new Set(addresses.map((address) => personAt(account, address))))
       if (name !== person && (await this.#known(name)) === undefined) await this.#save(name, person);
-    for (const address of addresses) await this.#noteSpelling(account, person, address);
+    for (const address of addresses)
+      if (isSpelled(account, address)) await this.#noteSpelling(account, person, address);
   }
 
   /**
@@ -91,7 +96,7 @@ export class Directory {
    * messages go there, because the person's replies do.
    */
   async learn(account: ActiveAccount, person: string, address: string, aliases: readonly string[]): Promise<void> {
-    await this.#noteSpelling(account, person, address);
+    if (isSpelled(account, address)) await this.#noteSpelling(account, person, address);
     const [first, ...others] = aliases.filter((alias) => alias !== address);
     if (first === undefined) return;
     const replying = await this.#known(personAt(account, first));
@@ -175,7 +180,6 @@ export class Directory {
 
   /** Lets `Names` find a person whose channel keeps a number as it was typed, such as `+49 151 23456789`. */
   async #noteSpelling(account: ActiveAccount, person: string, address: string): Promise<void> {
-    if (account.connector.address !== undefined || /^\+?\w*$/.test(address) || !/[+＋]/.test(address)) return;
     const digits = digitsOf(toAscii(address));
     if (digits === undefined) return;
     for (const name of spellingRowsOf(personAt(account, digits))) {

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { Readable } from "node:stream";
+import { setImmediate } from "node:timers";
 import { LRUCache } from "lru-cache";
 import type { Agent, Dispatcher } from "undici";
 import { invalidArgument } from "../../../common/errors.ts";
@@ -48,7 +49,8 @@ export class HttpClient {
   readonly #guard: AddressGuard;
   readonly #proxy: Proxy | undefined;
   readonly #targets = new LRUCache<string, Target>({ max: CACHED_TARGETS, memoMethod: targetOf });
-  #agent: Promise<Agent> | undefined;
+  #loading: Promise<Agent> | undefined;
+  #agent: Agent | undefined;
 
   constructor(options: AddressOptions & ProxyOptions) {
     this.#guard = new AddressGuard(options);
@@ -66,18 +68,22 @@ export class HttpClient {
    * makes progress. A very long body is truncated.
    */
   async request(request: HttpRequest, context: CallContext): Promise<HttpResponse> {
-    const agent = await (this.#agent ??= agentOf(this.#guard, this.#proxy));
+    const agent = this.#agent ?? (await this.#load());
     const call = new Call(this.#targets.memo(request.url), request, context, false);
-    await call.start(agent);
-    const text = decoder.decode(await call.content());
+    call.start(agent);
+    while (!call.isComplete) await call.progress();
+    await afterPolling();
+    const text = decoder.decode(call.content);
     return { status: call.status, headers: call.headers, text, json: parseJson(text) };
   }
 
   /** Streams the response. The timeout applies to each chunk. */
   async open(request: HttpRequest, context: CallContext): Promise<OpenResponse> {
-    const agent = await (this.#agent ??= agentOf(this.#guard, this.#proxy));
+    const agent = this.#agent ?? (await this.#load());
     const call = new Call(this.#targets.memo(request.url), request, context, true);
-    await call.start(agent);
+    call.start(agent);
+    while (call.status === 0) await call.progress();
+    await afterPolling();
     return { status: call.status, headers: call.headers, body: call.stream(), discard: () => call.discard() };
   }
 
@@ -91,8 +97,27 @@ export class HttpClient {
 
   /** Aborts the requests that are still running. */
   async close(): Promise<void> {
-    await (await this.#agent)?.destroy();
+    await (await this.#loading)?.destroy();
   }
+
+  async #load(): Promise<Agent> {
+    return (this.#agent = await (this.#loading ??= agentOf(this.#guard, this.#proxy)));
+  }
+}
+
+let polled: Promise<void> | undefined;
+
+/**
+ * Resolves when the event loop has read all sockets that are ready. The callers then take each of their next steps
+ * together, so the processor still has the code of that step in its caches.
+ */
+function afterPolling(): Promise<void> {
+  return (polled ??= new Promise((resolve) =>
+    setImmediate(() => {
+      polled = undefined;
+      resolve();
+    }),
+  ));
 }
 
 /** Creates the connection pool. Undici is loaded only for the first request, so that a hub starts sooner. */
@@ -156,8 +181,15 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
     if (context.signal !== undefined) cancelOnAbort(context.signal, this);
   }
 
-  /** Resolves when the status and the headers have arrived. */
-  async start(agent: Agent): Promise<void> {
+  get isComplete(): boolean {
+    return this.#isEnded && this.#failure === undefined;
+  }
+
+  get content(): Buffer {
+    return (this.#chunks.length === 1 ? this.#chunks[0] : undefined) ?? Buffer.concat(this.#chunks);
+  }
+
+  start(agent: Agent): void {
     const { method, json, form, headers: given = {} } = this.#request;
     const { origin, path, credentials } = this.#target;
     const headers: Record<string, string> = { "user-agent": USER_AGENT };
@@ -166,24 +198,28 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
       if (json !== undefined) headers["content-type"] = "application/json";
       for (const [name, value] of Object.entries(given)) headers[name.toLowerCase()] = value;
       if (this.#context.account?.origin === origin) Object.assign(headers, this.#context.account.headers);
-      const text = json === undefined ? this.#request.body : JSON.stringify(json);
-      const body = form === undefined ? (text ?? null) : await this.#multipart(form, headers);
-      if (!this.#isEnded) agent.dispatch({ origin, path, method, headers, body }, this);
+      const dispatch = (body: string | Uint8Array | Readable | null): void => {
+        if (!this.#isEnded) agent.dispatch({ origin, path, method, headers, body }, this);
+      };
+      if (form === undefined) dispatch((json === undefined ? this.#request.body : JSON.stringify(json)) ?? null);
+      else
+        this.#multipart(form, headers)
+          .then(dispatch)
+          .catch((error: unknown) => this.#end(error as Error));
     } catch (error) {
       this.#end(error as Error);
     }
-    while (this.status === 0) await this.#progress();
   }
 
-  async content(): Promise<Buffer> {
-    while (!this.#isEnded || this.#failure !== undefined) await this.#progress();
-    return (this.#chunks.length === 1 ? this.#chunks[0] : undefined) ?? Buffer.concat(this.#chunks);
+  /** Resolves when more of the response has arrived, and rejects if the call has failed. */
+  progress(): Promise<void> {
+    return this.#failure === undefined ? new Promise((wake) => (this.#wake = wake)) : Promise.reject(this.#failure);
   }
 
   async *stream(): AsyncGenerator<Uint8Array> {
     try {
       while (this.#bytes > 0 || !this.#isEnded || this.#failure !== undefined) {
-        if (this.#bytes === 0) await this.#progress();
+        if (this.#bytes === 0) await this.progress();
         this.#bytes = 0;
         const chunks = this.#chunks.splice(0);
         this.#controller?.resume();
@@ -243,10 +279,6 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
     const cause = error.code === "UND_ERR_SOCKET" ? "the connection was closed" : codeOf(error);
     if (error instanceof UnreachableError) this.#fail(error.message);
     else this.#fail(`did not respond (${cause}). Check the URL, and that the server is running`);
-  }
-
-  #progress(): Promise<void> {
-    return this.#failure === undefined ? new Promise((wake) => (this.#wake = wake)) : Promise.reject(this.#failure);
   }
 
   #fail(problem: string): void {

@@ -19,6 +19,7 @@ import {
   STORAGE_CODES,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
+import { isSpelled } from "../accounts/directory.ts";
 import { type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, type Pointer, pointerTo, retryAfter, rowFor } from "../context.ts";
 import type { Paces } from "../queue/pace.ts";
@@ -50,7 +51,7 @@ export class Sender {
   readonly #progress: ForPerson<News, Message | undefined>;
   readonly #addStranded: (pseudonym: string) => Promise<boolean>;
 
-  /** @param addStranded - returns true if it may have added earlier messages of the person to the queue */
+  /** @param addStranded - after a restore, returns true if it may have added earlier messages to the queue */
   constructor(context: Context, paces: Paces, addStranded: (pseudonym: string) => Promise<boolean>) {
     this.#addStranded = addStranded;
     this.#context = context;
@@ -88,7 +89,8 @@ export class Sender {
   }
 
   async #run(name: string, task: Task): Promise<Outcome> {
-    if (await this.#addStranded(task.pseudonym)) return { result: "skipped", more: true };
+    const wasRestored = this.#context.engine.restoredAt !== 0;
+    if (wasRestored && (await this.#addStranded(task.pseudonym))) return { result: "skipped", more: true };
     if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
     const message = await this.#context.engine.runner.read(task.pseudonym, (person) =>
       outgoingFor(this.#context, person, task),
@@ -142,7 +144,8 @@ export class Sender {
       part: message.part,
       channelId,
     } as const;
-    await this.#persistently(() => this.#learn(account, message, response));
+    if ((response.aliases?.length ?? 0) > 0 || response.movedTo !== undefined || isSpelled(account, message.address))
+      await this.#persistently(() => this.#learn(account, message, response));
     const { status } = (await this.#persistently(() => this.#record(task, { ...progress, sent }))) ?? {};
     const isHeld = holdMs !== undefined && channelId !== undefined && status === progress.status;
     return { result: "done", more, limits, hold: isHeld ? { id: channelId, ms: holdMs } : undefined };
@@ -232,8 +235,14 @@ async function outgoingFor({ queues }: Context, person: Person, task: Task): Pro
   const reference = referenceTo(person.existingKey, task.pseudonym, task.position);
   const quoted = message.replyTo === undefined ? undefined : await findRow(person, message.replyTo);
   const original = quoted !== undefined && isLive(quoted) ? messageOf(quoted) : undefined;
-  const deleted = quoted !== undefined && original === undefined && { deletedChannelId: messageOf(quoted).channelId };
-  return { ...message, address: message.address ?? "", part: partsOf(message).length, original, ...deleted, reference };
+  const outgoing = Object.assign(message, {
+    address: message.address ?? "",
+    part: partsOf(message).length,
+    original,
+    reference,
+  });
+  if (quoted === undefined || original !== undefined) return outgoing;
+  return { ...outgoing, deletedChannelId: messageOf(quoted).channelId };
 }
 
 const problemOfUnknown = ({ code = "none", detail = "no description" }: Failure): string =>

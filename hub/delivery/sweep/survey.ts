@@ -55,11 +55,9 @@ export class Survey {
     throw new ConcordError("CONCORD_UNHEALTHY", message);
   }
 
-  /** Reads one person now, so that no message overtakes a stranded one. Returns whether that was necessary. */
+  /** After a restore, reads one person now, so that no message overtakes a stranded one. Returns whether it had to. */
   async before(pseudonym: string): Promise<boolean> {
-    const { engine, backlogs } = this.#context;
-    if (engine.restoredAt === 0) return false;
-    const backlog = backlogs.of(pseudonym);
+    const backlog = this.#context.backlogs.of(pseudonym);
     if (this.#isDone(backlog) || this.#early.get(backlog)?.has(pseudonym) === true) return false;
     if (await this.#isRecorded(backlog)) return false;
     await this.#read(pseudonym);

@@ -2,9 +2,9 @@ import { createSecretKey, hkdfSync, type KeyObject, randomBytes } from "node:cry
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { hmac } from "../../../common/hmac.ts";
 import type { Compare, DeleteOperation, TxnOperation } from "../../../node/contract/operations.ts";
 import { decrypt, encrypt } from "./cipher.ts";
-import { hmac } from "./hmac.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 
 /** The length of a person's pseudonym and of a history's id. */

@@ -170,6 +170,8 @@ function matching<Schema extends TSchema>(what: string, schema: Schema, value: u
   }
 }
 
+const ORDINARY_FIELD = { enumerable: true, writable: true, configurable: true } as const;
+
 /** Copies the values of one request as `JSON.stringify` would, but rejects whatever that would change silently. */
 class JsonCopier {
   #bytes = 0;
@@ -185,7 +187,7 @@ class JsonCopier {
     this.#bytes += 2 + (typeof value === "string" ? Buffer.byteLength(value) : 0);
     if (this.#bytes > LIMITS.requestBytes)
       throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);
-    if (typeof value === "string" && /\p{Cs}/u.test(value))
+    if (typeof value === "string" && !value.isWellFormed())
       throw this.#invalidArgument(
         "contains half a surrogate pair. Split text between characters, or use toWellFormed()",
       );
@@ -199,8 +201,17 @@ class JsonCopier {
     if (kind !== "Object") throw this.#invalidArgument(`is ${kind}, which JSON cannot represent. Convert it first`);
     const { toJSON } = value as { readonly toJSON?: unknown };
     if (typeof toJSON === "function") return this.#part("toJSON()", toJSON.call(value));
-    const fields = Object.entries(value as object).filter(([, field]) => field !== undefined);
-    return Object.fromEntries(fields.map(([key, field]) => [this.#value(key) as string, this.#part(key, field)]));
+    const copy: Record<string, unknown> = {};
+    for (const key of Object.keys(value as object)) {
+      const field = (value as Record<string, unknown>)[key];
+      if (field === undefined) continue;
+      this.#value(key);
+      const part = this.#part(key, field);
+      // Assigning to `__proto__` would change the prototype instead of adding a field.
+      if (key === "__proto__") Object.defineProperty(copy, key, { value: part, ...ORDINARY_FIELD });
+      else copy[key] = part;
+    }
+    return copy;
   }
 
   #part(step: string | number, value: unknown): unknown {

@@ -75,15 +75,18 @@ export class People {
   }
 
   async use<Result>(pseudonym: string, work: (person: Person) => Promise<Result>): Promise<Result> {
-    const number = this.services.hubs.partitionOf(pseudonym);
-    const partition = this.#ifRunning(number) ?? (await this.running(number));
-    const person = partition.acquire(pseudonym);
+    const person = await this.acquire(pseudonym);
     try {
-      await person.load();
       return await work(person);
     } finally {
-      partition.release(person);
+      person.partition.release(person);
     }
+  }
+
+  /** Like `running`, but returns undefined instead of waiting or failing. */
+  ifRunning(number: number): Partition | undefined {
+    const partition = this.#slots.get(number)?.partition;
+    return !this.#isStopped && partition?.isRunning === true ? partition : undefined;
   }
 
   /** @throws ConcordError that `isMoved` recognizes, if this process does not own the partition */
@@ -103,11 +106,6 @@ export class People {
     this.#isStopped = true;
     await Promise.allSettled([...this.#slots.values()].flatMap(({ opening }) => opening ?? []));
     await Promise.all(this.partitions.map((partition) => partition.stop(closedError())));
-  }
-
-  #ifRunning(number: number): Partition | undefined {
-    const partition = this.#slots.get(number)?.partition;
-    return !this.#isStopped && partition?.isRunning === true ? partition : undefined;
   }
 
   async #open(slot: Slot): Promise<Partition> {

@@ -46,7 +46,8 @@ export class ReadAhead {
     for (const { id, conversation, position, changed, status, origin, mark, json } of rows) {
       // A file's own row would keep its whole block in memory.
       copies.set(position, { id, conversation, position, changed, status, origin, mark, json });
-      if ((size += ROW_BYTES + json.length) >= shareBytes) break;
+      // Measuring a text also joins the pieces from which it was built, which would take more memory.
+      if ((size += ROW_BYTES + Buffer.byteLength(json)) >= shareBytes) break;
     }
     if (size > 0) this.#people.set(pseudonym, { files, rows: copies }, { size });
   }

@@ -10,7 +10,8 @@ import { removeReleased } from "./writes.ts";
 
 /** Work on one person's history. It can be called at any hub, and runs at the person's owner. */
 export type ForPerson<Args, Result> = (pseudonym: string, args: Args, signal?: AbortSignal) => Promise<Result>;
-type Work<Args, Result> = (person: Person, args: Args, signal?: AbortSignal) => Promise<Result>;
+type Work<Args, Result> = (person: Person, args: Args, signal?: AbortSignal) => Result | Promise<Result>;
+type Step<Result> = (person: Person) => Result | Promise<Result>;
 
 /** Up to this many requests for one person run without taking turns. */
 const BURST_WRITES = 4;
@@ -60,48 +61,18 @@ export class Runner {
   }
 
   /** Like `read` and `write`, this fails unless this hub owns the person. */
-  async use<Result>(pseudonym: string, work: (person: Person) => Promise<Result>): Promise<Result> {
-    if (this.#stopped !== undefined) throw closedError();
-    this.#running += 1;
-    try {
-      return await this.#people.use(pseudonym, work);
-    } finally {
-      this.#running -= 1;
-      this.#noteIdle();
-    }
+  use<Result>(pseudonym: string, work: Step<Result>): Promise<Result> {
+    return this.#run("use", pseudonym, work);
   }
 
   /** Runs a read, and resolves when everything that it saw is durable. */
-  read<Result>(pseudonym: string, read: (person: Person) => Promise<Result>): Promise<Result> {
-    return this.use(pseudonym, async (person) => {
-      const result = await read(person);
-      await person.settled();
-      return result;
-    });
+  read<Result>(pseudonym: string, read: Step<Result>): Promise<Result> {
+    return this.#run("read", pseudonym, read);
   }
 
   /** Runs a write under the person's lock, and resolves when it is durable. */
-  write<Result>(pseudonym: string, write: (person: Person) => Promise<Result>): Promise<Result> {
-    return this.use(pseudonym, async (person) => {
-      // Backpressure comes first and has its own queue, so that writes keep their order while flushes continue.
-      if (person.admitting.isLocked || isBurst(person) || this.#flusher.isBehind(person.partition))
-        await person.admitting.run(async () => {
-          // A long queue of writes would otherwise pass the check together, and then run as one step.
-          if (isBurst(person)) await person.writing.run(() => personTurn(person.pseudonym));
-          await this.#flusher.admit(person.partition, person);
-        });
-      const startOffset = person.partition.writer.offset;
-      let result: Result;
-      try {
-        result = await person.writing.run(() => write(person));
-      } catch (error) {
-        // A rejection reveals the state of the history too.
-        await person.settled();
-        throw error;
-      }
-      await this.finishWrite(person, startOffset, !this.#people.services.settings.sync);
-      return result;
-    });
+  write<Result>(pseudonym: string, write: Step<Result>): Promise<Result> {
+    return this.#run("write", pseudonym, write);
   }
 
   /**
@@ -136,6 +107,50 @@ export class Runner {
 
   checkNoneLost(): void {
     if (this.#lostWrite !== undefined) throw unknownOutcome(this.#lostWrite);
+  }
+
+  /** The three kinds share one function, because every send runs three of them, and each asynchronous call allocates a frame. */
+  async #run<Result>(kind: "use" | "read" | "write", pseudonym: string, work: Step<Result>): Promise<Result> {
+    if (this.#stopped !== undefined) throw closedError();
+    const { hubs, settings } = this.#people.services;
+    let person: Person | undefined;
+    this.#running += 1;
+    try {
+      const number = hubs.partitionOf(pseudonym);
+      const partition = this.#people.ifRunning(number) ?? (await this.#people.running(number));
+      person = partition.acquire(pseudonym);
+      await person.load();
+      if (kind !== "write") {
+        const result = await work(person);
+        if (kind === "read") await person.settled();
+        return result;
+      }
+      if (person.admitting.isLocked || isBurst(person) || this.#flusher.isBehind(partition)) await this.#admit(person);
+      const startOffset = partition.writer.offset;
+      let result: Result;
+      try {
+        result = await person.writing.run(work.bind(undefined, person));
+      } catch (error) {
+        // A rejection reveals the state of the history too.
+        await person.settled();
+        throw error;
+      }
+      await this.finishWrite(person, startOffset, !settings.sync);
+      return result;
+    } finally {
+      person?.partition.release(person);
+      this.#running -= 1;
+      this.#noteIdle();
+    }
+  }
+
+  /** Backpressure has its own queue, so that writes keep their order while flushes continue. */
+  #admit(person: Person): Promise<void> {
+    return person.admitting.run(async () => {
+      // A long queue of writes would otherwise pass the check together, and then run as one step.
+      if (isBurst(person)) await person.writing.run(() => personTurn(person.pseudonym));
+      await this.#flusher.admit(person.partition, person);
+    });
   }
 
   #noteIdle(): void {

@@ -41,11 +41,11 @@ export async function appendMessages(
 ): Promise<Appended> {
   if (inputs.length === 0) return { messages: [], added: 0 };
   // An unknown person has no attachments. Checking first keeps a rejected request from creating a key.
-  const completed = async (given: MessageInput, index: number, newBefore: number): Promise<MessageInput> => {
-    if (isByPerson) await checkNoDotSegments(person, given);
-    const input = given.files === undefined ? given : await withAttachments(person, given);
-    return accept === undefined ? input : await accept(input, index, newBefore);
-  };
+  const accepted = accept ?? ((input: MessageInput) => input);
+  const completed = (given: MessageInput, index: number, newBefore: number): MessageInput | Promise<MessageInput> =>
+    isByPerson || given.files !== undefined
+      ? checkedAgainst(person, given, isByPerson).then((input) => accepted(input, index, newBefore))
+      : accepted(given, index, newBefore);
   if (person.key === undefined) {
     for (const [index, input] of inputs.entries()) await completed(input, index, index);
     if (isDryRun === true) return { messages: [], added: 0 };
@@ -143,6 +143,11 @@ function identityOf(
 /** Returns the message that an earlier attempt has added with the same key and content, whatever its id. */
 const storedWith = ({ id, origin, tag }: Keyed, rows: ReadonlyMap<string, Row>): Row | undefined =>
   rows.get(id)?.origin === origin ? rows.get(id) : rows.get(tag);
+
+async function checkedAgainst(person: Person, input: MessageInput, isByPerson: boolean): Promise<MessageInput> {
+  if (isByPerson) await checkNoDotSegments(person, input);
+  return withAttachments(person, input);
+}
 
 /** Completes each reference to an attachment with its name, type and size. */
 async function withAttachments(person: Person, input: MessageInput): Promise<MessageInput> {

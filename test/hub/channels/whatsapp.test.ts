@@ -63,6 +63,14 @@ test("a number gets its plus sign only if it is known to be international", asyn
   expect(hub.mock.texts("919876543210")).toHaveLength(2);
 });
 
+test.each([false, true])("a number can become known as international later (flushed: %s)", async (isFlushed) => {
+  const hub = await start();
+  for (const to of [ANN, ANN, `+${ANN}`]) await hub.settle(to, { text: "Hello" });
+  if (isFlushed) await hub.engine.flush();
+  await hub.settle(ANN, { text: "Again" });
+  expect(hub.mock.sent.map(({ to }) => to)).toEqual([ANN, ANN, `+${ANN}`, `+${ANN}`]);
+});
+
 test("an unknown error fails one message, but pauses the account if many conversations get it", async () => {
   const hub = await start();
   const account = () => hub.delivery.accounts.get("shop");

@@ -1,5 +1,6 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { ParquetFiles } from "../../../hub/history/parquet/files.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { FAULTS, ignore } from "../model/rig.ts";
@@ -80,6 +81,44 @@ test.each(["restart", "crash"] as const)("a backlog survives a flush and a %s, i
   expect(rig.channel.texts("ann")).toEqual(numbers.slice(0, 13).map(String));
   expect(app.events("shop:ann").map(({ data }) => data.changed - 1)).toEqual(numbers);
   await until(async () => (await rig.checkpoint(), rig.storage.store.count({ prefix: "hub/data/tasks/" }))).toBe(0);
+});
+
+describe("a backlog in a file", () => {
+  /** Resolves when the first of five messages is at the channel, and the others have been read ahead. */
+  async function draining() {
+    const rig = await DeliveryRig.open(MANUAL);
+    const repair = rig.channel.fault("hang", ALWAYS);
+    const messages = await rig.sendMany(5, () => ({ to: "ann" }));
+    await until(() => rig.channel.requests.length).toBe(1);
+    await rig.engine.flush();
+    const reads = vi.spyOn(ParquetFiles.prototype, "content");
+    onTestFinished(() => reads.mockRestore());
+    repair();
+    const release = rig.channel.hold();
+    await rig.restart();
+    await until(() => rig.channel.requests.length).toBe(2);
+    return { rig, ids: messages.map(({ id }) => id), reads, release };
+  }
+
+  test("is sent without asking for the file again", async () => {
+    const { rig, reads, release } = await draining();
+    // The survey of a new history reads the file too, but only at the first start.
+    reads.mockClear();
+    release();
+    await rig.drained();
+    expect(rig.channel.texts("ann")).toEqual(["0", "1", "2", "3", "4"]);
+    expect(reads).not.toHaveBeenCalled();
+  });
+
+  test.each([true, false])("is sent as it was last edited (flushed again: %s)", async (isFlushed) => {
+    const { rig, ids, release } = await draining();
+    await rig.engine.update("shop:ann", ids[1]!, { text: "edited" });
+    await rig.engine.delete("shop:ann", ids[2]!);
+    if (isFlushed) await rig.engine.flush();
+    release();
+    await rig.drained();
+    expect(rig.channel.texts("ann")).toEqual(["0", "edited", "3", "4"]);
+  });
 });
 
 test("the journal keeps a flushed message until its task is saved", async () => {
