@@ -110,7 +110,7 @@ export class Concord extends Store {
    *
    * await using store = await Concord.open({ memory: true });
    * await store.put("greeting", "hello");
-   * console.log(store.get("greeting")?.text()); // hello
+   * console.log(store.getText("greeting")); // hello
    * ```
    */
   static async open(options: OpenOptions): Promise<Concord> {

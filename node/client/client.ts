@@ -11,16 +11,17 @@ import {
   type RequestOptions,
   type StoreBackend,
 } from "./store/backend.ts";
-import { type Bytes, checkedOptions, checkedRequest, checkedWatch } from "./store/checks.ts";
+import { type Bytes, checkedOptions, checkedRequest, checkedWatch, optionsOf } from "./store/checks.ts";
 import { bound, CONVERTERS, lenientOptions } from "./store/lenient.ts";
 import { RANGE_OPTIONS } from "./store/operations.ts";
+import { GET_OPTIONS, type GetOptions } from "./store/reads.ts";
 import type { Row } from "./store/row.ts";
 import { KeyValueStore } from "./store/store.ts";
 
 // The console runs this file and its imports in browsers, so none of them may depend on Node.js.
 
 /** In version 0.1.0, `get` passed its options on to an eventual `list`. */
-const GET_OPTIONS = { ...RANGE_OPTIONS, minRevision: true, maxStalenessMs: true, ...REQUEST_OPTIONS } as const;
+const LENIENT_GET_OPTIONS = { ...RANGE_OPTIONS, minRevision: true, maxStalenessMs: true, ...REQUEST_OPTIONS } as const;
 
 /** A client of a cluster, connected to one member at a time. See `connect`. */
 export class Client extends KeyValueStore {
@@ -43,8 +44,14 @@ export class Client extends KeyValueStore {
    * this client has already seen.
    */
   async get(key: Bytes, options: RequestOptions & { readonly revision?: number } = {}): Promise<Row | undefined> {
-    const given = lenientOptions("get", options, GET_OPTIONS, { ...CONVERTERS, revision: bound });
+    const given = lenientOptions("get", options, LENIENT_GET_OPTIONS, { ...CONVERTERS, revision: bound });
     return (await this.list({ key }, { ...given, consistency: "eventual" }))[0];
+  }
+
+  /** Like `get`, but returns only the value, as text. */
+  async getText(key: Bytes, options: GetOptions = {}): Promise<string | undefined> {
+    const given = optionsOf("getText", options, GET_OPTIONS);
+    return (await this.listText({ key }, { ...given, consistency: "eventual" }))[0]?.value;
   }
 
   /** Returns the status of the connected member. */

@@ -24,6 +24,8 @@ export function checkStore(store: Store): void {
     for (const slot of leaf.keys.slots) {
       invariant(previous === 0 || store.keys.compareSlots(previous, slot) < 0, "Keys are out of order");
       previous = slot;
+      const hinted = store.hints.headOf(store.keys.read(slot));
+      invariant(hinted === 0 || hinted === store.keys.head(slot), "A key's hint is not its newest version");
       const checked = checkKey(store, slot);
       versions += checked.versions;
       weight += checked.weight;

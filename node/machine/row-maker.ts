@@ -1,5 +1,5 @@
 import type { Bytes, KeyValue } from "../contract/operations.ts";
-import { contentTypeText } from "./content-type.ts";
+import { ContentTypes } from "./content-type.ts";
 import { ByteArena } from "./tables/byte-arena.ts";
 import type { KeyTable } from "./tables/keys.ts";
 import type { Slab } from "./tables/slab.ts";
@@ -15,6 +15,7 @@ interface Tables {
 export class RowMaker {
   readonly #tables: Tables;
   readonly #arena = new ByteArena();
+  readonly #types = new ContentTypes();
 
   constructor(tables: Tables) {
     this.#tables = tables;
@@ -53,7 +54,7 @@ export class RowMaker {
 
   #rowOf(version: number, key: Bytes, value: Bytes, compressed: boolean): KeyValue {
     const { versions } = this.#tables;
-    const row = {
+    const row: { -readonly [Field in keyof KeyValue]: KeyValue[Field] } = {
       key,
       value,
       createRevision: versions.createRevision(version),
@@ -61,12 +62,8 @@ export class RowMaker {
       version: versions.version(version),
       lease: versions.lease(version),
     };
-    if (versions.typeLength(version) === 0 && !compressed) return row;
-    const type = versions.contentType(version);
-    return {
-      ...row,
-      ...(type.length === 0 ? {} : { contentType: contentTypeText(type) }),
-      ...(compressed ? { compressed } : {}),
-    };
+    if (versions.typeLength(version) > 0) row.contentType = this.#types.textOf(versions.contentType(version));
+    if (compressed) row.compressed = true;
+    return row;
   }
 }

@@ -4,6 +4,7 @@ import type { Budget } from "./budget.ts";
 import { plainLength } from "./compressed-value.ts";
 import { type FolderPage, type FolderRead, readFolder } from "./folder.ts";
 import type { Store, View } from "./store.ts";
+import type { ValueReader } from "./tables/key-hints.ts";
 import type { Pin } from "./tables/pins.ts";
 import type { QueueView } from "./tables/queues.ts";
 import { isInSpan, type SlotWalk, type Span, walkSpan } from "./tables/slot-walk.ts";
@@ -55,6 +56,11 @@ export class Rows {
   /** Includes keys that have no row in the view. */
   walk(view: View, span: Span): SlotWalk {
     return walkSpan(view.root, this.#store.keys, span);
+  }
+
+  /** A shortcut to the current value of most keys. If it returns undefined, use `Machine.get`. */
+  peek<T>(key: Bytes, read: ValueReader<T>): T | undefined {
+    return this.#store.peek(key, read);
   }
 
   /** Counts the current rows in a span, in O(log n). */

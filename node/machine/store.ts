@@ -12,7 +12,7 @@ import { RowMaker } from "./row-maker.ts";
 import { KEY_OVERHEAD_BYTES, LEASE_BYTES, ROW_END_BYTES, VERSION_OVERHEAD_BYTES } from "./sizes.ts";
 import { STAMP_GRAIN_MS } from "./stamp-grain.ts";
 import { Sweeper } from "./sweeper.ts";
-import { KeyHints } from "./tables/key-hints.ts";
+import { KeyHints, type ValueReader } from "./tables/key-hints.ts";
 import { KeyTable } from "./tables/keys.ts";
 import { Leases } from "./tables/leases.ts";
 import { type Pin, Pins } from "./tables/pins.ts";
@@ -56,6 +56,7 @@ function viewOf(root: Node, revision: number, writer = false, counted = true): V
 export class Store {
   readonly keys: KeyTable;
   readonly versions: VersionTable;
+  readonly hints: KeyHints;
   readonly slab = new Slab();
   readonly leases = new Leases();
   readonly ends = new RowEnds();
@@ -84,8 +85,9 @@ export class Store {
   constructor(decompress: Decompress, pageBytesMax?: number) {
     this.splitPages = new SplitPages(pageBytesMax);
     this.decompress = decompress;
-    this.keys = new KeyTable(this.slab, new KeyHints());
     this.versions = new VersionTable(this.slab);
+    this.hints = new KeyHints(this.slab, this.versions);
+    this.keys = new KeyTable(this.slab, this.hints);
     this.changes = new ChangeLog(this.versions);
     this.queues = new Queues(this.slab, this.keys, this.versions);
     this.tree = new Tree(this.keys, (slot) => this.isLive(slot), bytesOfKey.bind(undefined, this));
@@ -256,19 +258,24 @@ export class Store {
 
   /** Version of a key that the view shows; 0 for none. */
   versionOf(view: View, slot: number): number {
-    let version = slot === 0 ? 0 : this.versions.newestAt(this.keys.head(slot), view.revision);
-    if (view.changes !== ALL_CHANGES) version = this.versions.beforeChange(version, view.revision, view.changes);
-    return version !== 0 && !this.versions.isTombstone(version) ? version : 0;
+    return slot === 0 ? 0 : this.#visible(view, this.keys.head(slot));
   }
 
   /** Version of `key` that the view shows; 0 for none. */
   find(view: View, key: Bytes): number {
-    const slot = this.keys.hinted(key);
-    // The version is read before the key is compared, so that the two cache misses overlap.
-    const version = this.versionOf(view, slot);
-    if (version !== 0 && this.keys.compare(slot, key) === 0) return version;
-    // A key that was compacted away and put again has two slots for a while. At most one has a version in the view.
-    return this.versionOf(view, findKey(view.root, this.keys, key));
+    const head = this.hints.headOf(key);
+    return head === 0 ? this.versionOf(view, findKey(view.root, this.keys, key)) : this.#visible(view, head);
+  }
+
+  /** Reads a key's committed value without looking at its version. Undefined means that `find` has to decide. */
+  peek<T>(key: Bytes, read: ValueReader<T>): T | undefined {
+    return this.#writerEpoch === 0 ? this.hints.readHead(key, read) : undefined;
+  }
+
+  #visible(view: View, head: number): number {
+    let version = this.versions.newestAt(head, view.revision);
+    if (view.changes !== ALL_CHANGES) version = this.versions.beforeChange(version, view.revision, view.changes);
+    return version !== 0 && !this.versions.isTombstone(version) ? version : 0;
   }
 
   /** Returns a version as a row with copied bytes. A compressed value stays compressed. */

@@ -16,6 +16,7 @@ import type { AccessObject, Actor } from "../machine/access/objects.ts";
 import type { Command, Member, Outcome, ChangeEvent, ReadOperation } from "../machine/commands.ts";
 import type { Idempotency, Lease, Machine, ReadResult } from "../machine/machine.ts";
 import type { ByteArena } from "../machine/tables/byte-arena.ts";
+import type { ValueReader } from "../machine/tables/key-hints.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { Eventually } from "./eventually.ts";
 import type { Inspector } from "./inspection/inspector.ts";
@@ -261,6 +262,8 @@ export interface NodeApi {
   isWarmingUp(): boolean;
   /** Synchronous local read of one key. The key of the row is `key` itself. */
   getLocal(key: Uint8Array, revision?: number, arena?: ByteArena): ReadResult;
+  /** A shortcut to the current value of most keys. If it returns undefined, use `getLocal`. */
+  peekLocal<T>(key: Uint8Array, read: ValueReader<T>): T | undefined;
   /** Revision of the write with this idempotency key digest, or undefined if this member has no record of it. */
   writeRevision(key: Uint8Array): number | undefined;
   /** Resolves when a local read is linearizable. */

@@ -4,6 +4,7 @@ import type { Command, Member as MemberRow, Outcome, ReadOperation } from "../ma
 import { isClientWrite } from "../machine/command-kind.ts";
 import { type Lease, Machine, type ReadResult } from "../machine/machine.ts";
 import type { ByteArena } from "../machine/tables/byte-arena.ts";
+import type { ValueReader } from "../machine/tables/key-hints.ts";
 import { currentRequest } from "../observability/channels.ts";
 import type { NodeHandle } from "../observability/events.ts";
 import type { NodeActivity } from "./node-activity.ts";
@@ -191,6 +192,10 @@ export class ConcordNode implements NodeApi {
     const row = result.reply.rows[0];
     if (row?.compressed !== true) return result;
     return { ...result, reply: { ...result.reply, rows: [decompressRow(row)] } };
+  }
+
+  peekLocal<T>(key: Uint8Array, read: ValueReader<T>): T | undefined {
+    return this.#replica().machine.rows.peek(key, read);
   }
 
   watch(request: WatchRequest, onWake?: () => void): Watch {

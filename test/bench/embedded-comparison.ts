@@ -18,8 +18,16 @@ export interface EmbeddedOptions {
   readonly stores?: RegExp;
 }
 
-/** Each store is compared with the Concord before it, whose values have the same kind of buffer. */
-const SUBJECTS: readonly SubjectName[] = ["concord", "lmdb", "classic-level", "concord pooled", "lmdb pooled"];
+/** Each store is compared with the Concord before it, whose values have the same form. */
+const SUBJECTS: readonly SubjectName[] = [
+  "concord",
+  "lmdb",
+  "classic-level",
+  "concord text",
+  "lmdb text",
+  "concord pooled",
+  "lmdb pooled",
+];
 
 /** Prints a row for each load and store, and returns their medians in keys per second. */
 export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<string, Map<SubjectName, number>>> {
@@ -61,9 +69,9 @@ function loadsOf({ keys, seconds }: EmbeddedOptions): Record<string, Load> {
   };
 }
 
-/** Pooled buffers make no difference to writes. */
+/** The form in which values are read makes no difference to writes. */
 function takesPart(name: SubjectName, load: Load): boolean {
-  return load.kind !== "put" || !name.endsWith("pooled");
+  return load.kind !== "put" || !name.includes(" ");
 }
 
 /** The stores take turns, so that a disturbance of the machine affects all of them. The first round warms them up. */
@@ -89,7 +97,7 @@ function report(label: string, measured: ReadonlyMap<SubjectName, Measured[]>): 
     const rates = results.map(({ perSecond }) => perSecond);
     const cpuUs = results.map((each) => each.cpuUs);
     const median = quantile(rates, 0.5);
-    const own = medians.get(name.endsWith("pooled") ? "concord pooled" : "concord");
+    const own = medians.get(name.replace(/^\S+/, "concord") as SubjectName);
     const figures = [median, Math.min(...rates), Math.max(...rates)].map((rate) => rate.toFixed(0));
     const ratio = own === undefined ? "" : (own / median).toFixed(2);
     printRow(label, name, [...figures, quantile(cpuUs, 0.5).toFixed(2), ratio]);

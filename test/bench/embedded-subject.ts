@@ -6,7 +6,7 @@ import { forSeconds, inFlight } from "./hub/timing.ts";
 
 // One store of `npm run bench -- embedded`, in a process of its own, so that no other store's garbage slows it down.
 
-export type SubjectName = "concord" | "lmdb" | "classic-level" | "concord pooled" | "lmdb pooled";
+export type SubjectName = `${"concord" | "lmdb"}${"" | " text" | " pooled"}` | "classic-level";
 export type Load = { readonly seconds: number } & (
   | { readonly kind: "get" | "list"; readonly keys: number }
   | { readonly kind: "put"; readonly keys: number; readonly inFlight: number }
@@ -19,17 +19,17 @@ export interface Measured {
 
 interface Subject {
   fill(keys: readonly string[]): unknown;
-  get(key: string): Uint8Array | undefined;
+  get(key: string): Uint8Array | string | undefined;
   list(from: string): Promise<readonly unknown[]> | readonly unknown[];
   /** Resolves when the write is durable. */
   put(key: string): Promise<unknown>;
 }
 
 interface Lmdb {
-  get(key: string): Uint8Array | undefined;
+  get(key: string): Uint8Array | string | undefined;
   getRange(range: { start: string; limit: number }): Iterable<unknown>;
-  put(key: string, value: Uint8Array): Promise<unknown>;
-  putSync(key: string, value: Uint8Array): void;
+  put(key: string, value: Uint8Array | string): Promise<unknown>;
+  putSync(key: string, value: Uint8Array | string): void;
   transactionSync(work: () => void): void;
 }
 
@@ -44,26 +44,26 @@ const KEY_ENDS = Array.from({ length: 1000 }, (_, at) => String(at).padStart(3, 
 const keyOf = (number: number): string =>
   `${KEY_STARTS[Math.floor(number / 1000)] ?? ""}${KEY_ENDS[number % 1000] ?? ""}`;
 
-async function openConcord(dataDir: string, pooledBuffers: boolean): Promise<Subject> {
+async function openConcord(dataDir: string, values: "bytes" | "text" | "pooled"): Promise<Subject> {
   const built = new URL("../../dist/library/index.js", import.meta.url).href;
   const { Concord, op } = (await import(built)) as typeof Library;
-  const store = await Concord.open({ dataDir, quotaBytes: 8 * 1024 ** 3, pooledBuffers });
+  const store = await Concord.open({ dataDir, quotaBytes: 8 * 1024 ** 3, pooledBuffers: values === "pooled" });
   return {
     fill: (keys) => store.txn({ then: keys.map((key) => op.put(key, VALUE)) }),
-    get: (key) => store.get(key)?.value,
-    list: (from) => store.list({ from, to: KEY_END }, { limit: PAGE }),
+    get: values === "text" ? (key) => store.getText(key) : (key) => store.get(key)?.value,
+    list: (from) => store[values === "text" ? "listText" : "list"]({ from, to: KEY_END }, { limit: PAGE }),
     put: (key) => store.put(key, VALUE),
   };
 }
 
-function openLmdb(directory: string, encoding: object): Subject {
+function openLmdb(directory: string, encoding: object, value: Uint8Array | string = VALUE): Subject {
   const { open } = createRequire(import.meta.url)("lmdb") as { open: (options: object) => Lmdb };
   const db = open({ path: join(directory, "db"), overlappingSync: false, ...encoding });
   return {
-    fill: (keys) => db.transactionSync(() => keys.forEach((key) => db.putSync(key, VALUE))),
+    fill: (keys) => db.transactionSync(() => keys.forEach((key) => db.putSync(key, value))),
     get: (key) => db.get(key),
     list: (start) => [...db.getRange({ start, limit: PAGE })],
-    put: (key) => db.put(key, VALUE),
+    put: (key) => db.put(key, value),
   };
 }
 
@@ -78,9 +78,11 @@ const POOLING_ENCODER = {
 };
 
 const OPEN: Record<SubjectName, (directory: string) => Promise<Subject> | Subject> = {
-  concord: (directory) => openConcord(directory, false),
-  "concord pooled": (directory) => openConcord(directory, true),
+  concord: (directory) => openConcord(directory, "bytes"),
+  "concord text": (directory) => openConcord(directory, "text"),
+  "concord pooled": (directory) => openConcord(directory, "pooled"),
   lmdb: (directory) => openLmdb(directory, { encoding: "binary" }),
+  "lmdb text": (directory) => openLmdb(directory, { encoding: "string" }, VALUE.toString()),
   "lmdb pooled": (directory) => openLmdb(directory, { encoder: POOLING_ENCODER }),
   async "classic-level"(directory) {
     const db = new ClassicLevel<string, Uint8Array>(directory, { valueEncoding: "view" });

@@ -276,6 +276,8 @@ export class LocalNode implements NodeApi {
     return this.machine.get(key, revision);
   }
 
+  readonly peekLocal: NodeApi["peekLocal"] = (key, read) => this.machine.rows.peek(key, read);
+
   barrier(): Promise<void> {
     if (this.situation.state === "waiting") return Promise.reject(new ConcordError("CONCORD_WAITING"));
     return this.situation.leaderless ? Promise.reject(new ConcordError("CONCORD_NO_LEADER")) : Promise.resolve();

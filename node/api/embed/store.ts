@@ -1,11 +1,5 @@
 import { ConcordError, STATUS_OK } from "../../../common/errors.ts";
-import {
-  type BackendResponse,
-  type BackendOptions,
-  type BackendWatch,
-  REQUEST_OPTIONS,
-  type StoreBackend,
-} from "../../client/store/backend.ts";
+import type { BackendResponse, BackendOptions, BackendWatch, StoreBackend } from "../../client/store/backend.ts";
 import {
   type Bytes,
   bytesOf,
@@ -19,9 +13,11 @@ import {
   checkedInteger,
 } from "../../client/store/checks.ts";
 import { bound, lenientOptions } from "../../client/store/lenient.ts";
-import { OWNED, Row, utf8Of } from "../../client/store/row.ts";
+import { GET_OPTIONS, type GetOptions } from "../../client/store/reads.ts";
+import { OWNED, Row, utf8Of, valueText } from "../../client/store/row.ts";
 import { KeyValueStore } from "../../client/store/store.ts";
 import { warnOnce } from "../../client/store/warnings.ts";
+import type { KeyValue } from "../../contract/operations.ts";
 import type { SessionRequest, WatchRequest } from "../../contract/wire/types.ts";
 import type { SavedBackup } from "../../contract/saved-backup.ts";
 import type { ByteArena } from "../../machine/tables/byte-arena.ts";
@@ -38,14 +34,13 @@ import { withCause } from "./failure.ts";
 import { LocalWatch, rejectedWatch } from "./local-watch.ts";
 import type { EmbeddedMetrics } from "./metrics.ts";
 import { isProposed, WriteRetries } from "./retries.ts";
+import { KeyBuffer, textBetween } from "./text.ts";
 import { problemOf } from "../http/problem.ts";
 import { RequestEvents } from "../request-events.ts";
 
 /** The embedding program has all permissions, since it could read the disk anyway. */
 const OWNER: Principal = { kind: "admin", name: "embedding program" };
 
-/** `get` accepts the remote client's request options too, although a local read never waits. */
-const GET_OPTIONS = { revision: true, ...REQUEST_OPTIONS } as const;
 const GET_CONVERTERS = { revision: bound };
 
 /** Options of `Store.backup`. */
@@ -81,6 +76,7 @@ export class Store extends KeyValueStore {
   readonly #node: NodeApi;
   readonly #parts: StoreParts;
   readonly #events: RequestEvents;
+  readonly #keyBuffer = new KeyBuffer();
   #metrics: Promise<EmbeddedMetrics> | undefined;
 
   protected constructor(node: NodeApi, parts: StoreParts) {
@@ -101,20 +97,47 @@ export class Store extends KeyValueStore {
     const request = this.#events.begin("embed", "get");
     try {
       const revision = options === undefined ? 0 : lenientOptions("get", options, GET_OPTIONS, GET_CONVERTERS).revision;
-      const { arena, failure } = this.#parts;
-      if (failure.aborted)
-        warnOnce("get reads from a store that has failed, so its data is stale. Handle store.failed");
+      const { arena } = this.#parts;
+      this.#warnIfFailed();
       // The row keeps these bytes as its key.
       const bytes = typeof key === "string" ? utf8Of(key, arena) : new Uint8Array(bytesOf(key));
-      const result = this.#node.getLocal(bytes, checkedInteger("revision", revision ?? 0), arena);
-      const reply = result.ok && result.reply.type === "range" ? result.reply : responseOf(result, "range").reply;
-      const row = reply.rows[0];
+      const row = this.#find(bytes, revision ?? 0, arena);
       request.end(STATUS_OK);
       return row === undefined ? undefined : new Row(row, OWNED);
     } catch (error) {
       request.end(problemOf(error).status);
       throw error;
     }
+  }
+
+  /** Like `get`, but returns only the value, as `Row.text` decodes it. This is the fastest way to read a key. */
+  getText(key: Bytes, options?: GetOptions): string | undefined {
+    const request = this.#events.begin("embed", "get");
+    try {
+      const revision = options === undefined ? 0 : (optionsOf("getText", options, GET_OPTIONS).revision ?? 0);
+      this.#warnIfFailed();
+      const bytes = typeof key === "string" ? this.#keyBuffer.encode(key) : bytesOf(key);
+      let text = revision === 0 ? this.#node.peekLocal(bytes, textBetween) : undefined;
+      if (text === undefined) {
+        const row = this.#find(bytes, revision);
+        text = row && valueText(row.value);
+      }
+      request.end(STATUS_OK);
+      return text;
+    } catch (error) {
+      request.end(problemOf(error).status);
+      throw error;
+    }
+  }
+
+  #find(key: Uint8Array, revision: number, arena?: ByteArena): KeyValue | undefined {
+    const result = this.#node.getLocal(key, checkedInteger("revision", revision), arena);
+    return (result.ok && result.reply.type === "range" ? result.reply : responseOf(result, "range").reply).rows[0];
+  }
+
+  #warnIfFailed(): void {
+    if (this.#parts.failure.aborted)
+      warnOnce("get reads from a store that has failed, so its data is stale. Handle store.failed");
   }
 
   status(): NodeInfo {
@@ -222,8 +245,8 @@ class LocalBackend implements StoreBackend {
     const open = this.#events.begin("embed", request.type === "range" ? "read" : request.type);
     try {
       const checked = checkedOptions(options);
-      const settings =
-        request.type === "range" || request.type === "query" ? { arena: this.#arena, ...checked } : checked;
+      const keepsRows = (request.type === "range" || request.type === "query") && options.borrowsRows !== true;
+      const settings = keepsRows ? { arena: this.#arena, ...checked } : checked;
       const signal = (): AbortSignal => settings.signal ?? new AbortController().signal;
       const context = { services: this.#services, principal: OWNER, version: VERSION, signal };
       const valid = checkedRequest(request);

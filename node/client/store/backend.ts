@@ -19,7 +19,10 @@ export interface RequestOptions {
 
 export const REQUEST_OPTIONS: Names<RequestOptions> = { signal: true, timeoutMs: true };
 
-export type BackendOptions = RequestSettings & Pick<RequestOptions, "signal">;
+export interface BackendOptions extends RequestSettings, Pick<RequestOptions, "signal"> {
+  /** The caller does not keep the bytes of the rows, so they may share buffers even if `StoreBackend.rows` is set. */
+  readonly borrowsRows?: boolean;
+}
 
 export interface BackendResponse {
   readonly revision: number;

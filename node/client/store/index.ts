@@ -9,6 +9,7 @@ export type { ConditionOptions } from "./conditions.ts";
 export { op, when, type PutOptions, type RangeOptions, type Selection } from "./operations.ts";
 export { Row, type Change, type WatchedChange } from "./row.ts";
 export { KeyValueStore, type History, type HistoryOptions } from "./store.ts";
+export type { TextRow } from "./text-reads.ts";
 export type { Transaction } from "./transaction.ts";
 export type { ConsumedBatch, ConsumeOptions } from "./consume.ts";
 export type { Diff, Difference, DiffOptions, Reverted, RevertOptions } from "./differences.ts";
@@ -28,7 +29,7 @@ export type {
 export type { AddOptions, FailedJob, Queue } from "./queue.ts";
 export type { Job, JobHandler, WorkOptions } from "./queue-worker.ts";
 export type { SchemaIssue, SchemaOption, StandardSchema, TypeBoxValidator } from "./schema.ts";
-export type { CountOptions, ListOptions, Page, PageOptions, QueryOptions } from "./reads.ts";
+export type { CountOptions, GetOptions, ListOptions, Page, PageOptions, QueryOptions } from "./reads.ts";
 export type { CutOption, ReadMode, WriteOptions } from "./settings.ts";
 export type { Updated, UpdateOptions, Updater } from "./update.ts";
 export type { Watching, WatchOptions } from "./watching.ts";

@@ -10,6 +10,7 @@ import type { Row, WatchedChange } from "./row.ts";
 import { documentText, JsonCodec, type SchemaOption, storedJson } from "./schema.ts";
 import { READ_MODE, type ReadMode, WRITE_OPTIONS, type WriteOptions } from "./settings.ts";
 import type { KeyValueStore } from "./store.ts";
+import type { TextRow } from "./text-reads.ts";
 import type { Updated, UpdateOptions } from "./update.ts";
 import type { WatchOptions } from "./watching.ts";
 import type { WhereOption } from "./where.ts";
@@ -103,7 +104,7 @@ export class JsonView<T, Input = T> {
 
   /** Like `get`, but also returns metadata, such as the `modRevision` that `ifRevision` needs. */
   async read(key: string, options?: ReadMode): Promise<JsonEntry<T> | undefined> {
-    const row = await this.#store.read(this.#fullKey(key), optionsOf("read", options, READ_MODE));
+    const [row] = await this.#store.listText({ key: this.#fullKey(key) }, optionsOf("read", options, READ_MODE));
     return row === undefined ? undefined : this.#entryOf(row);
   }
 
@@ -116,13 +117,16 @@ export class JsonView<T, Input = T> {
     const { onInvalid, ...query } = optionsOf("list", options, LIST_OPTIONS);
     if (onInvalid !== undefined && typeof onInvalid !== "function")
       throw unexpected("onInvalid", onInvalid, "a function");
+    const selection = { prefix: this.prefix };
+    // `onInvalid` receives the bytes of a value, which need not be text.
+    const rows = onInvalid ? this.#store.list(selection, query) : this.#store.listText(selection, query);
     const entries = [];
-    for (const row of await this.#store.list({ prefix: this.prefix }, query)) {
+    for (const row of await rows) {
       try {
         entries.push(await this.#entryOf(row));
       } catch (error) {
         if (onInvalid === undefined || !isInvalidValue(error)) throw error;
-        onInvalid(error, row);
+        onInvalid(error, row as Row);
       }
     }
     return entries;
@@ -222,7 +226,7 @@ export class JsonView<T, Input = T> {
     return undefined;
   }
 
-  async #entryOf(row: Row): Promise<JsonEntry<T>> {
+  async #entryOf(row: Row | TextRow): Promise<JsonEntry<T>> {
     const { createRevision, modRevision, version, lease, ttlMs } = row;
     const value = await this.#codec.decode(row);
     return { key: row.key.slice(this.prefix.length), value, createRevision, modRevision, version, lease, ttlMs };

@@ -100,6 +100,7 @@ export function lenientOptions<T extends object>(
   converters: Converters = CONVERTERS,
 ): Partial<T> {
   if (options === undefined || options === null) return {};
+  if (needsNoChange(options, names, converters)) return options;
   if (typeof options !== "object" || Array.isArray(options) || isBytes(options)) {
     ignored(`The last argument of ${what}`, `an object such as { ${Object.keys(names)[0] ?? ""}: … }`);
     return {};
@@ -109,30 +110,36 @@ export function lenientOptions<T extends object>(
     const [converter, value] = [converters[name], given[name]];
     return converter === undefined || value === undefined ? value : converter(name, value);
   };
-  const hasOthers = warnOfOthers(what, given, names);
-  // A class instance can have options as inherited getters, which `Object.keys` does not list.
-  const isPlain = Object.getPrototypeOf(given) === Object.prototype;
-  if (!hasOthers && isPlain && Object.keys(given).every((name) => convert(name) === given[name])) return options;
+  warnOfOthers(what, given, names);
   const known = Object.keys(names).filter((name) => name in given);
   return Object.fromEntries(known.map((name) => [name, convert(name)])) as Partial<T>;
+}
+
+/** Nearly every call passes this test, so it allocates nothing. */
+function needsNoChange(options: object, names: Readonly<Record<string, unknown>>, converters: Converters): boolean {
+  // A class instance can have options as inherited getters, which are not enumerable.
+  if (Object.getPrototypeOf(options) !== Object.prototype) return false;
+  for (const name in options) {
+    if (names[name] !== true) return false;
+    const value = (options as Readonly<Record<string, unknown>>)[name];
+    const converter = converters[name];
+    if (converter !== undefined && value !== undefined && converter(name, value) !== value) return false;
+  }
+  return true;
 }
 
 /**
  * Warns about the fields of an object that are not in `names`.
  *
- * @returns whether there are any
  * @throws ConcordError `CONCORD_INVALID_ARGUMENT` for `where`: ignoring it would read or change keys that it excludes.
  */
-export function warnOfOthers(what: string, given: object, names: Readonly<Record<string, true>>): boolean {
-  let hasOthers = false;
+export function warnOfOthers(what: string, given: object, names: Readonly<Record<string, true>>): void {
   for (const name of Object.keys(given)) {
     if (Object.hasOwn(names, name)) continue;
-    hasOthers = true;
     const value = (given as Readonly<Record<string, unknown>>)[name];
     if (value === undefined) continue;
     if (LIKE_WHERE.test(name)) throw unknownName(what, name, value, names);
     const shortName = name.slice(0, NAME_DISPLAYED_MAX);
     warnOnce(`${what} does not accept "${shortName}", so it was ignored${alternatives(shortName, names)}`);
   }
-  return hasOthers;
 }

@@ -1,8 +1,8 @@
 import { ConcordError, ERROR_TABLE } from "../../../common/errors.ts";
-import type { SortTarget } from "../../contract/operations.ts";
+import type { KeyValue, SortTarget } from "../../contract/operations.ts";
 import type { Explanation, QueryRequest } from "../../contract/wire/query-types.ts";
 import { type ReadLevel, SORT_ORDERS, SORT_TARGETS } from "../../contract/wire/types.ts";
-import { send, type BackendResponse, type StoreBackend } from "./backend.ts";
+import { send, type BackendResponse, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { flagOf, type Names, oneOf, textOf, unexpected } from "./checks.ts";
 import { getOf, keyRange, RANGE_OPTIONS, type RangeOptions, type Selection } from "./operations.ts";
 import { FIRST_PAGE } from "./pages.ts";
@@ -11,6 +11,9 @@ import { type CutOption, READ_MODE, type ReadMode, readOptions } from "./setting
 import { warnOfSkipped } from "./skipped.ts";
 import { type Path, type WhereOption, whereText } from "./where.ts";
 import { fromBase64, toBase64Url } from "../../../common/base64.ts";
+
+/** Options of `getText`. */
+export interface GetOptions extends RequestOptions, Pick<RangeOptions, "revision"> {}
 
 export interface ListOptions extends ReadMode, RangeOptions, CutOption {}
 
@@ -38,8 +41,8 @@ export interface PageOptions extends QueryOptions {
 export interface CountOptions extends ReadMode, WhereOption, Pick<RangeOptions, "revision"> {}
 
 /** Rows, with the revision and consistency at which they were read. */
-export interface Page {
-  readonly rows: readonly Row[];
+export interface Page<R = Row> {
+  readonly rows: readonly R[];
   /**
    * The number of matching keys in the selection, including those beyond the limit. A page in key order that was read
    * with `where`, `cursor` or `explain` counts only its own keys.
@@ -62,6 +65,7 @@ export interface Page {
   readonly stalenessMs: number | undefined;
 }
 
+export const GET_OPTIONS: Names<GetOptions> = { revision: true, ...REQUEST_OPTIONS };
 export const QUERY_OPTIONS: Names<QueryOptions> = {
   ...RANGE_OPTIONS,
   where: true,
@@ -72,15 +76,42 @@ export const QUERY_OPTIONS: Names<QueryOptions> = {
 export const PAGE_OPTIONS: Names<PageOptions> = { ...QUERY_OPTIONS, countOnly: true, explain: true };
 export const COUNT_OPTIONS: Names<CountOptions> = { where: true, revision: true, ...READ_MODE };
 
-/** A read that uses no query feature is sent as a range, which members of every release support. */
+/** The form in which a read returns its rows. */
+export interface RowForm<R> {
+  /** See `BackendOptions.borrowsRows`. */
+  readonly borrowsRows: boolean;
+  rowOf(row: KeyValue, backend: StoreBackend): R;
+}
+
+const BYTE_ROWS: RowForm<Row> = { borrowsRows: false, rowOf: (row, backend) => new Row(row, backend.rows) };
+
 export function readPage(backend: StoreBackend, selection: Selection, options: PageOptions): Promise<Page> {
-  return isRange(options) ? range(backend, selection, options) : query(backend, selection, options);
+  return readPageAs(BYTE_ROWS, backend, selection, options);
+}
+
+/** A read that uses no query feature is sent as a range, which members of every release support. */
+export function readPageAs<R>(
+  form: RowForm<R>,
+  backend: StoreBackend,
+  selection: Selection,
+  options: PageOptions,
+): Promise<Page<R>> {
+  return isRange(options) ? range(form, backend, selection, options) : query(form, backend, selection, options);
+}
+
+export function readAll(backend: StoreBackend, selection: Selection, options: QueryOptions): Promise<Row[]> {
+  return readAllAs(BYTE_ROWS, backend, selection, options);
 }
 
 /** Reads all pages, up to the limit. */
-export async function readAll(backend: StoreBackend, selection: Selection, options: QueryOptions): Promise<Row[]> {
+export async function readAllAs<R>(
+  form: RowForm<R>,
+  backend: StoreBackend,
+  selection: Selection,
+  options: QueryOptions,
+): Promise<R[]> {
   const limit = options.limit ?? 0;
-  let page = await readPage(backend, selection, options);
+  let page = await readPageAs(form, backend, selection, options);
   const rows = [...page.rows];
   let { unread } = page;
   while (page.more && (limit === 0 || rows.length < limit)) {
@@ -89,7 +120,7 @@ export async function readAll(backend: StoreBackend, selection: Selection, optio
       const message = `${count} keys match, but only the first ${rows.length} can be returned in this order; set a limit, or sort by key`;
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", message);
     }
-    page = await query(backend, selection, { ...options, cursor, limit: limit === 0 ? 0 : limit - rows.length });
+    page = await query(form, backend, selection, { ...options, cursor, limit: limit === 0 ? 0 : limit - rows.length });
     for (const row of page.rows) rows.push(row);
     unread += page.unread;
   }
@@ -113,13 +144,18 @@ function isRange(options: PageOptions): options is PageOptions & RangeOptions {
   return where === undefined && (cursor ?? undefined) === undefined && !flagOf(explain);
 }
 
-async function range(backend: StoreBackend, selection: Selection, options: PageOptions & RangeOptions): Promise<Page> {
+async function range<R>(
+  form: RowForm<R>,
+  backend: StoreBackend,
+  selection: Selection,
+  options: PageOptions & RangeOptions,
+): Promise<Page<R>> {
   const request = getOf(selection, options, options.countOnly ?? false);
-  const response = await send(backend, "range", request, readOptions(options));
+  const response = await send(backend, "range", request, readOptions(options, form.borrowsRows));
   const { rows, count, more } = response.reply;
   const last = more && request.sortTarget === "key" ? rows.at(-1) : undefined;
   return {
-    rows: rows.map((row) => new Row(row, backend.rows)),
+    rows: rows.map((row) => form.rowOf(row, backend)),
     count,
     more,
     unread: 0,
@@ -129,7 +165,12 @@ async function range(backend: StoreBackend, selection: Selection, options: PageO
   };
 }
 
-async function query(backend: StoreBackend, selection: Selection, options: PageOptions): Promise<Page> {
+async function query<R>(
+  form: RowForm<R>,
+  backend: StoreBackend,
+  selection: Selection,
+  options: PageOptions,
+): Promise<Page<R>> {
   const { key, rangeEnd } = keyRange(selection);
   const start = startOf(options);
   const request: QueryRequest = {
@@ -146,12 +187,14 @@ async function query(backend: StoreBackend, selection: Selection, options: PageO
     countOnly: options.countOnly ?? false,
     explain: options.explain ?? false,
   };
-  const response = await send(backend, "query", request, readOptions(options)).catch((error: unknown) => {
-    throw request.countOnly || request.sortBy !== "key" ? withAdvice(error) : error;
-  });
+  const response = await send(backend, "query", request, readOptions(options, form.borrowsRows)).catch(
+    (error: unknown) => {
+      throw request.countOnly || request.sortBy !== "key" ? withAdvice(error) : error;
+    },
+  );
   const { rows, count, looked, unread, cursor, readRevision, explanation } = response.reply;
   return {
-    rows: rows.map((row) => new Row(row, backend.rows)),
+    rows: rows.map((row) => form.rowOf(row, backend)),
     count,
     more: cursor !== undefined || (!request.countOnly && count > rows.length),
     looked,

@@ -53,9 +53,9 @@ export class Row {
     return keyText(this.keyBytes);
   }
 
-  /** The value as UTF-8 text. */
+  /** The value as UTF-8 text, without a leading byte order mark. Invalid bytes become replacement characters. */
   text(): string {
-    return decoder.decode(this.value);
+    return valueText(this.value);
   }
 
   /**
@@ -64,15 +64,7 @@ export class Row {
    * @throws SyntaxError that names the key, if the value is not JSON.
    */
   json(): unknown {
-    try {
-      return JSON.parse(this.text());
-    } catch (cause) {
-      const problem =
-        this.value.length < this.valueBytes ? "was truncated by keysOnly or valueBytesMax" : "is not valid JSON";
-      throw new SyntaxError(`The value of ${JSON.stringify(this.key)} ${problem}: ${(cause as Error).message}`, {
-        cause,
-      });
-    }
+    return parsedValue(this.text(), this, this.value.length < this.valueBytes);
   }
 
   /**
@@ -98,6 +90,20 @@ export class Row {
     const cut = { valueBytes: value.length < valueBytes ? valueBytes : undefined };
     const fields = { ...text, ...cut, createRevision, modRevision, version, lease, ttlMs, contentType };
     return printed(this.constructor.name, fields, { ...options, depth }, inspect);
+  }
+}
+
+export function valueText(bytes: Uint8Array): string {
+  return decoder.decode(bytes);
+}
+
+/** @throws SyntaxError that names the key, if the text is not JSON. */
+export function parsedValue(text: string, row: Pick<Row, "key">, isTruncated: boolean): unknown {
+  try {
+    return JSON.parse(text);
+  } catch (cause) {
+    const problem = isTruncated ? "was truncated by keysOnly or valueBytesMax" : "is not valid JSON";
+    throw new SyntaxError(`The value of ${JSON.stringify(row.key)} ${problem}: ${(cause as Error).message}`, { cause });
   }
 }
 

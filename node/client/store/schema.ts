@@ -1,7 +1,8 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { type Names, optionsOf } from "./checks.ts";
 import { exactJson } from "./exact-json.ts";
-import type { Row } from "./row.ts";
+import { parsedValue, type Row } from "./row.ts";
+import type { TextRow } from "./text-reads.ts";
 
 /**
  * The part of Standard Schema v1 (standardschema.dev) that this library uses; zod, valibot and ArkType implement it. It
@@ -81,7 +82,7 @@ export class JsonCodec<T> {
   }
 
   /** @throws ConcordError `CONCORD_VALUE_INVALID` */
-  async decode(row: Row): Promise<T> {
+  async decode(row: Row | TextRow): Promise<T> {
     const result = await this.#validate(storedJson(row));
     if ("value" in result) return result.value;
     const message = `The value of ${JSON.stringify(row.key)} does not match the schema: ${listed(result.issues)}`;
@@ -95,15 +96,19 @@ export function documentText(key: string, value: unknown): string {
 }
 
 /** @throws ConcordError `CONCORD_VALUE_INVALID` */
-export function storedJson(row: Row): unknown {
+export function storedJson(row: Row | TextRow): unknown {
   try {
-    return row.json();
+    return "json" in row ? row.json() : parsedValue(row.value, row, false);
   } catch (error) {
     throw invalidValue(row, (error as SyntaxError).message, [{ path: "", message: "not valid JSON" }]);
   }
 }
 
-function invalidValue({ key, modRevision }: Row, message: string, issues: readonly SchemaIssue[]): ConcordError {
+function invalidValue(
+  { key, modRevision }: Row | TextRow,
+  message: string,
+  issues: readonly SchemaIssue[],
+): ConcordError {
   const details = { key, modRevision, issues };
   return new ConcordError("CONCORD_VALUE_INVALID", `${message}. Replace or delete the key`, { details });
 }

@@ -41,9 +41,9 @@ export const READ_MODE: Names<ReadMode> = {
 };
 export const READ_OPTIONS: Names<ReadMode & CutOption> = { ...READ_MODE, valueBytesMax: true };
 
-export function readOptions(options: ReadMode & CutOption): BackendOptions {
+export function readOptions(options: ReadMode & CutOption, borrowsRows = false): BackendOptions {
   const { consistency, minRevision, maxStalenessMs, valueBytesMax, timeoutMs, signal } = options;
-  return { level: consistency, minRevision, maxStalenessMs, valueBytesMax, timeoutMs, signal };
+  return { level: consistency, minRevision, maxStalenessMs, valueBytesMax, timeoutMs, signal, borrowsRows };
 }
 
 export function writeOptions({ idempotencyKey, compress, timeoutMs, signal }: WriteOptions): BackendOptions {

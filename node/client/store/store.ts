@@ -1,7 +1,7 @@
 import type { OperationReply } from "../../contract/operations.ts";
 import type { IndexStatus } from "../../contract/wire/query-types.ts";
-import type { SessionReply, SessionRequest } from "../../contract/wire/types.ts";
-import { send, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
+import type { SessionRequest } from "../../contract/wire/types.ts";
+import { send, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type Bytes, bytesOf, leaseIdOf, optionsOf, signalOf } from "./checks.ts";
 import { CONDITION_OPTIONS, conditionalWrite, type ConditionOptions, hasCondition } from "./conditions.ts";
 import {
@@ -31,6 +31,7 @@ import {
   COUNT_OPTIONS,
   type CountOptions,
   countRows,
+  type GetOptions,
   type Page,
   PAGE_OPTIONS,
   type PageOptions,
@@ -49,6 +50,7 @@ import {
   type WriteOptions,
   writeOptions,
 } from "./settings.ts";
+import { listText, pageText, readText, type TextRow } from "./text-reads.ts";
 import { partsOf, type Transaction } from "./transaction.ts";
 import { update, type Updated, type UpdateOptions, type Updater } from "./update.ts";
 import { watching, type Watching, type WatchOptions } from "./watching.ts";
@@ -99,6 +101,24 @@ export abstract class KeyValueStore implements AsyncDisposable {
     return readPage(this.#backend, selection, lenientOptions("page", options, PAGE_OPTIONS));
   }
 
+  /** Like `get`, but returns only the value, as `Row.text` decodes it. This is faster, because it allocates no buffer. */
+  abstract getText(key: Bytes, options?: GetOptions): string | undefined | Promise<string | undefined>;
+
+  /** Like `read`, but returns only the value, as text. */
+  readText(key: Bytes, options: ReadMode & CutOption = {}): Promise<string | undefined> {
+    return readText(this.#backend, key, options);
+  }
+
+  /** Like `list`, but the values are text. */
+  listText(selection: Selection, options: QueryOptions = {}): Promise<TextRow[]> {
+    return listText(this.#backend, selection, options);
+  }
+
+  /** Like `page`, but the values are text. */
+  pageText(selection: Selection, options: PageOptions = {}): Promise<Page<TextRow>> {
+    return pageText(this.#backend, selection, options);
+  }
+
   /**
    * Reads a page of the keys and subfolders directly below a prefix. Keys that the caller may not read are excluded.
    */
@@ -108,8 +128,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
 
   /** Counts the keys in a selection, or only those that match `where`. */
   async count(selection: Selection, options: CountOptions = {}): Promise<number> {
-    const given = optionsOf("count", options, COUNT_OPTIONS);
-    return countRows(this.#backend, selection, given);
+    return countRows(this.#backend, selection, optionsOf("count", options, COUNT_OPTIONS));
   }
 
   /**
@@ -142,7 +161,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    *
    * await using store = await Concord.open({ memory: true });
    * await store.put("session/7", "ann", { ttlMs: 60_000 });
-   * console.log(store.get("session/7")?.text()); // ann
+   * console.log(store.getText("session/7")); // ann
    * ```
    */
   async put(
@@ -155,7 +174,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     if (hasCondition(given)) return { revision: (await conditionalWrite(this.#backend, put, given)).revision };
     const where = whereText(given.where);
     const request: SessionRequest = where === "" ? put : { type: "putWhere", put, where };
-    const { revision } = await this.#request("put", request, writeOptions(given));
+    const { revision } = await send(this.#backend, "put", request, writeOptions(given));
     return { revision };
   }
 
@@ -168,7 +187,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   async merge(key: Bytes, patch: object | string, options: MergeOptions = {}): Promise<{ readonly revision: number }> {
     const given = optionsOf("merge", options, MERGE_OPTIONS);
-    const { revision } = await this.#request("put", mergeOf(key, patch, given), writeOptions(given));
+    const { revision } = await send(this.#backend, "put", mergeOf(key, patch, given), writeOptions(given));
     return { revision };
   }
 
@@ -193,7 +212,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
     options: WriteOptions = {},
   ): Promise<{ readonly revision: number; readonly sum: bigint }> {
     const settings = writeOptions(optionsOf("add", options, WRITE_OPTIONS));
-    const { revision, reply } = await this.#request("add", op.add(key, delta), settings);
+    const { revision, reply } = await send(this.#backend, "add", op.add(key, delta), settings);
     return { revision, sum: reply.sum };
   }
 
@@ -204,7 +223,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
    */
   async touch(key: Bytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
     const settings = writeOptions(lenientOptions("touch", options, WRITE_OPTIONS));
-    return (await this.#request("touch", op.touch(key, ttlMs), settings)).reply.touched;
+    return (await send(this.#backend, "touch", op.touch(key, ttlMs), settings)).reply.touched;
   }
 
   /**
@@ -247,7 +266,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
       success: success ?? [],
       failure: failure ?? [],
     } as const;
-    const { revision, reply } = await this.#request("txn", operation, settings);
+    const { revision, reply } = await send(this.#backend, "txn", operation, settings);
     return { revision, succeeded: reply.succeeded, replies: reply.replies };
   }
 
@@ -292,7 +311,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   /** Lists the indexes, with their state at the responding member. */
   async indexes(options: RequestOptions = {}): Promise<readonly IndexStatus[]> {
     const settings = optionsOf("indexes", options, REQUEST_OPTIONS);
-    return (await this.#request("indexes", { type: "indexes" }, settings)).reply.indexes;
+    return (await send(this.#backend, "indexes", { type: "indexes" }, settings)).reply.indexes;
   }
 
   /**
@@ -317,11 +336,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
 
   /** Discards the history before `revision`; reads at older revisions then fail. */
   async compact(revision: number, options: WriteOptions = {}): Promise<void> {
-    await this.#request(
-      "compact",
-      { type: "compact", revision },
-      writeOptions(lenientOptions("compact", options, WRITE_OPTIONS)),
-    );
+    const settings = writeOptions(lenientOptions("compact", options, WRITE_OPTIONS));
+    await send(this.#backend, "compact", { type: "compact", revision }, settings);
   }
 
   /** Grants a lease with a TTL of `ttlSeconds` (at least 2). Each renewal restarts the TTL. */
@@ -337,8 +353,8 @@ export abstract class KeyValueStore implements AsyncDisposable {
 
   /** Lists the ids of all leases. */
   async leases(options: RequestOptions = {}): Promise<readonly bigint[]> {
-    return (await this.#request("leases", { type: "leases" }, lenientOptions("leases", options, REQUEST_OPTIONS))).reply
-      .ids;
+    const settings = lenientOptions("leases", options, REQUEST_OPTIONS);
+    return (await send(this.#backend, "leases", { type: "leases" }, settings)).reply.ids;
   }
 
   /**
@@ -392,7 +408,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   /** Returns the leader of an election, or undefined if there is none. Linearizable. */
   async leader(name: string, options: RequestOptions = {}): Promise<Leader | undefined> {
     const settings = lenientOptions("leader", options, REQUEST_OPTIONS);
-    const { row } = (await this.#request("leader", { type: "leader", name: queueName(name) }, settings)).reply;
+    const { row } = (await send(this.#backend, "leader", { type: "leader", name: queueName(name) }, settings)).reply;
     return row === undefined ? undefined : new Leader(row);
   }
 
@@ -411,7 +427,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   async writeRevision(idempotencyKey: Bytes, options: RequestOptions = {}): Promise<number | undefined> {
     const key = bytesOf(idempotencyKey, "idempotencyKey");
     const settings = lenientOptions("writeRevision", options, REQUEST_OPTIONS);
-    return (await this.#request("writeRevision", { type: "writeRevision", key }, settings)).reply.writtenAt;
+    return (await send(this.#backend, "writeRevision", { type: "writeRevision", key }, settings)).reply.writtenAt;
   }
 
   /**
@@ -425,13 +441,5 @@ export abstract class KeyValueStore implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
-  }
-
-  #request<T extends SessionReply["type"]>(
-    type: T,
-    request: SessionRequest,
-    options: BackendOptions,
-  ): ReturnType<typeof send<T>> {
-    return send(this.#backend, type, request, options);
   }
 }

@@ -1,38 +1,70 @@
 import { expect, test } from "vitest";
 import { bytes, Fixture, put, remove } from "../../../test/model/machine-fixture.ts";
-import { hashOfKey, KeyHints } from "./key-hints.ts";
-import { KeyTable } from "./keys.ts";
-import { Slab } from "./slab.ts";
+import { Store } from "../store.ts";
+import { hashOfKey } from "./key-hints.ts";
 
-const keyOf = (number: number) => bytes(`key/${number}`);
+const keyOf = (number: number) => bytes(`key/${100_000_000 + number}`);
+const hashOf = (number: number) => hashOfKey(keyOf(number), 0, keyOf(number).length);
+const textOf = (memory: Uint8Array, start: number, end: number) => Buffer.from(memory.subarray(start, end)).toString();
 
-test("nearly all keys have a hint, and freeing a slot removes its hint", () => {
-  const table = new KeyTable(new Slab(), new KeyHints());
-  const slots = Array.from({ length: 50_000 }, (_, at) => table.add(keyOf(at)));
-  const hinted = slots.map((_, at) => table.hinted(keyOf(at)));
-  expect(hinted.filter((slot, at) => slot === slots[at]).length).toBeGreaterThan(0.97 * slots.length);
+function write(store: Store, numbers: readonly number[], value: string | undefined): void {
+  store.begin();
+  for (const number of numbers)
+    if (value === undefined) store.remove(keyOf(number));
+    else store.put(keyOf(number), bytes(`${value} ${number}`), 0n);
+  store.commit();
+}
 
-  for (const slot of slots) table.free(slot);
-  expect(slots.filter((_, at) => table.hinted(keyOf(at)) !== 0)).toEqual([]);
-  const reused = slots.map((_, at) => table.add(keyOf(-1 - at)));
-  expect(reused.filter((slot, at) => table.hinted(keyOf(-1 - at)) === slot).length).toBeGreaterThan(
-    0.97 * slots.length,
-  );
+/** Returns the keys that have an entry, and checks that each entry is current. */
+function hinted(store: Store, numbers: readonly number[], value: string): number[] {
+  const found = numbers.filter((number) => store.hints.headOf(keyOf(number)) !== 0);
+  expect(found.filter((number) => store.peek(keyOf(number), textOf) !== `${value} ${number}`)).toEqual([]);
+  return found;
+}
+
+test("nearly all keys have an entry, which follows their writes and ends when they are swept", () => {
+  const store = new Store(() => undefined);
+  const numbers = Array.from({ length: 25_000 }, (_, at) => at);
+  for (const value of ["first", "second"]) {
+    write(store, numbers, value);
+    expect(hinted(store, numbers, value).length).toBeGreaterThan(0.99 * numbers.length);
+  }
+  write(store, numbers, undefined);
+  expect(numbers.filter((number) => store.peek(keyOf(number), textOf) !== undefined)).toEqual([]);
+  write(store, [-1], "last");
+  store.compact(store.revision);
+  while (!store.sweep(1000));
+  expect(hinted(store, numbers, "none")).toEqual([]);
+  write(store, numbers, "again");
+  expect(hinted(store, numbers, "again").length).toBeGreaterThan(0.99 * numbers.length);
 });
 
-test("a full bucket skips further keys", () => {
-  const hints = new KeyHints();
-  const hashes = Array.from({ length: 100 }, (_, at) => (at + 1) << 20);
-  for (const [at, hash] of hashes.entries()) hints.add(hash, at + 1);
-  expect(hashes.map((hash) => hints.find(hash)).filter(Boolean)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
+test("the keys beyond a full bucket are found in the tree", () => {
+  const store = new Store(() => undefined);
+  const numbers: number[] = [];
+  for (let number = 0; numbers.length < 20; number += 1) if (hashOf(number) % 1024 === 0) numbers.push(number);
+  for (const value of ["first", "second"]) {
+    write(store, numbers, value);
+    expect(hinted(store, numbers, value)).toEqual(numbers.slice(0, 16));
+  }
+  expect(numbers.filter((number) => store.find(store.committed, keyOf(number)) === 0)).toEqual([]);
+});
+
+test("peek does not show a write before its commit", () => {
+  const store = new Store(() => undefined);
+  write(store, [1], "committed");
+  store.begin();
+  store.put(keyOf(1), bytes("staged"), 0n);
+  expect(store.peek(keyOf(1), textOf)).toBeUndefined();
+  store.commit();
+  expect(store.peek(keyOf(1), textOf)).toBe("staged");
 });
 
 test("keys with the same hash are both found", () => {
   const seen = new Map<number, number>();
-  const hashOf = (number: number) => hashOfKey(keyOf(number), 0, keyOf(number).length);
   let second = 0;
   while (!seen.has(hashOf(second))) seen.set(hashOf(second), second++);
-  const names = [seen.get(hashOf(second)), second].map((number) => `key/${number}`);
+  const names = [seen.get(hashOf(second))!, second].map((number) => `key/${100_000_000 + number}`);
   const at = new Fixture();
   const valueOf = (name: string) => at.machine.get(bytes(name));
   at.apply(put(names[0]!, "first"));

@@ -1,66 +1,129 @@
+import type { Bytes } from "../../contract/operations.ts";
 import { lastingMemory } from "./lasting-memory.ts";
+import { offsetOf, type Slab } from "./slab.ts";
+import type { VersionTable } from "./versions.ts";
+
+/** Converts a part of the store's memory. It must neither change the bytes nor keep them. */
+export type ValueReader<T> = (bytes: Uint8Array, start: number, end: number) => T;
 
 /**
- * Maps the hash of a key to its slot, so that a read of one key need not descend the tree, where nearly every step is a
- * cache miss. It is only a hint: a key whose bucket is full is left out, so colliding keys cannot slow anything down.
+ * Maps a key to its newest version, so that a read of one key need not descend the tree, where nearly every step is a
+ * cache miss. An entry also has the addresses of the key and the value, so a read waits for memory only twice: for the
+ * entry, and then for everything else at once (adr/0054). An entry is always current, but a key whose bucket is full has
+ * none, so colliding keys cannot slow anything down.
  *
- * A bucket is one cache line with pairs of a hash and a slot. The table doubles by splitting one segment of buckets after
- * the other (linear hashing), so it never pauses for long and leaves no garbage.
+ * The table doubles by splitting one segment of buckets after the other (linear hashing), so it never pauses for long
+ * and leaves no garbage.
  */
 export class KeyHints {
+  readonly #slab: Slab;
+  readonly #versions: VersionTable;
   readonly #segments = [newSegment()];
   /** The number of segments before the current doubling. The first ones are already split. */
   #base = 1;
   #count = 0;
 
-  /** Returns a slot that was added with this hash, or 0. It may belong to another key. */
-  find(hash: number): number {
-    const words = this.#segmentOf(hash);
-    for (let at = bucketOf(hash), end = at + BUCKET_WORDS; at < end; at += 2)
-      if (words[at] === hash) return words[at + 1] as number;
-    return 0;
+  constructor(slab: Slab, versions: VersionTable) {
+    this.#slab = slab;
+    this.#versions = versions;
   }
 
-  add(hash: number, slot: number): void {
+  /** Returns the newest version of a key, or 0 if it has no entry. Only the tree can prove that a key is absent. */
+  headOf(key: Bytes): number {
+    const hash = hashOfKey(key, 0, key.length);
+    const words = this.#segmentOf(hash);
+    const at = candidateOf(words, hash, key.length);
+    if (at < 0) return 0;
+    const head = words[at + HEAD] as number;
+    this.#versions.prefetch(head);
+    return this.#isOf(words, at, key) ? head : 0;
+  }
+
+  /** Reads the newest value of a key. Returns undefined if the key has no entry, is deleted or is stored compressed. */
+  readHead<T>(key: Bytes, read: ValueReader<T>): T | undefined {
+    const hash = hashOfKey(key, 0, key.length);
+    const words = this.#segmentOf(hash);
+    const at = candidateOf(words, hash, key.length);
+    if (at < 0 || words[at + VALUE_LENGTH] === UNREADABLE || !this.#isOf(words, at, key)) return undefined;
+    const address = words[at + VALUE_ADDRESS] as number;
+    const start = offsetOf(address);
+    return read(this.#slab.bytesAt(address), start, start + (words[at + VALUE_LENGTH] as number));
+  }
+
+  /** Compares the key of an entry, while its value is already on the way from memory. */
+  #isOf(words: Uint32Array, at: number, key: Bytes): boolean {
+    const length = words[at + VALUE_LENGTH] as number;
+    if (length !== UNREADABLE) this.#slab.prefetch(words[at + VALUE_ADDRESS] as number, length);
+    return this.#slab.compare(words[at + KEY_ADDRESS] as number, key.length, key) === 0;
+  }
+
+  /** Records that the newest version of the key at an address is no longer `before`. A head of 0 removes its entry. */
+  set(address: number, length: number, before: number, head: number): void {
+    if (length > KEY_BYTES_MAX) return;
     const splits = this.#segments.length - this.#base;
     if (this.#count >= this.#base * SEGMENT_KEYS + splits * KEYS_PER_SPLIT) this.#split();
+    const hash = hashOfKey(this.#slab.bytesAt(address), offsetOf(address), offsetOf(address) + length);
     const words = this.#segmentOf(hash);
-    for (let at = bucketOf(hash), end = at + BUCKET_WORDS; at < end; at += 2) {
-      if (words[at + 1] !== 0) continue;
-      words[at] = hash;
-      words[at + 1] = slot;
-      this.#count += 1;
+    let at = before === 0 ? -1 : search(words, hash, KEY_ADDRESS, address);
+    if (at < 0) at = search(words, hash, HEAD, 0);
+    if (at < 0) return;
+    this.#count += Number(head !== 0) - Number(words[at + HEAD] !== 0);
+    if (head === 0) {
+      words.fill(0, at, at + ENTRY_WORDS);
       return;
     }
-  }
-
-  remove(hash: number, slot: number): void {
-    const words = this.#segmentOf(hash);
-    for (let at = bucketOf(hash), end = at + BUCKET_WORDS; at < end; at += 2) {
-      if (words[at + 1] !== slot) continue;
-      words[at] = words[at + 1] = 0;
-      this.#count -= 1;
-      return;
-    }
+    words[at + TAG] = tagOf(hash, length);
+    words[at + KEY_ADDRESS] = address;
+    words[at + HEAD] = head;
+    const versions = this.#versions;
+    const isPlain = !versions.isTombstone(head) && !versions.isCompressed(head);
+    words[at + VALUE_ADDRESS] = versions.valueAddress(head);
+    words[at + VALUE_LENGTH] = isPlain ? versions.valueLength(head) : UNREADABLE;
   }
 
   #segmentOf(hash: number): Uint32Array {
-    const index = (hash >>> BUCKET_BITS) & (2 * this.#base - 1);
+    const index = (hash >>> LENGTH_BITS) & (2 * this.#base - 1);
     return this.#segments[index < this.#segments.length ? index : index - this.#base] as Uint32Array;
   }
 
-  /** One more bit of the hash selects the pairs that move, each to the same position in a new segment. */
+  /** One more bit of the hash selects the entries that move, each to the same position in a new segment. */
   #split(): void {
     const old = this.#segments[this.#segments.length - this.#base] as Uint32Array;
     const added = newSegment();
-    for (let at = 0; at < SEGMENT_WORDS; at += 2) {
-      if ((((old[at] as number) >>> BUCKET_BITS) & this.#base) === 0) continue;
-      added[at] = old[at] as number;
-      added[at + 1] = old[at + 1] as number;
-      old[at] = old[at + 1] = 0;
+    const bit = this.#base << LENGTH_BITS;
+    for (let entry = 0; entry < SEGMENT_WORDS; entry += ENTRY_WORDS) {
+      if (((old[entry + TAG] as number) & bit) === 0) continue;
+      for (let at = entry; at < entry + ENTRY_WORDS; at += 1) {
+        added[at] = old[at] as number;
+        old[at] = 0;
+      }
     }
     if (this.#segments.push(added) === 2 * this.#base) this.#base *= 2;
   }
+}
+
+/** Returns the position of the first entry that may belong to a key with this hash and length, or -1. */
+function candidateOf(words: Uint32Array, hash: number, length: number): number {
+  return length === 0 || length > KEY_BYTES_MAX ? -1 : search(words, hash, TAG, tagOf(hash, length));
+}
+
+/**
+ * Returns the position of an entry in the bucket of a hash whose field has this value, or -1. Each hash starts at its
+ * own entry, so most searches read one cache line.
+ */
+function search(words: Uint32Array, hash: number, field: number, value: number): number {
+  const bucket = (hash & (BUCKETS - 1)) * BUCKET_ENTRIES;
+  const first = hash >>> (HASH_BITS - BUCKET_ENTRY_BITS);
+  for (let step = 0; step < BUCKET_ENTRIES; step += 1) {
+    const at = (bucket + ((first + step) & (BUCKET_ENTRIES - 1))) * ENTRY_WORDS;
+    if (words[at + field] === value) return at;
+  }
+  return -1;
+}
+
+/** The key's length replaces the low bits of the hash, which the bucket implies. A key is never empty, so a tag is never 0. */
+function tagOf(hash: number, length: number): number {
+  return (hash & ~KEY_BYTES_MAX) | length;
 }
 
 /** FNV-1a, with the finalizer of MurmurHash3, because both the segment and the bucket need well-mixed bits. */
@@ -73,20 +136,28 @@ export function hashOfKey(bytes: Uint8Array, from: number, end: number): number 
   return (hash ^ (hash >>> 16)) >>> 1;
 }
 
-function bucketOf(hash: number): number {
-  return (hash & BUCKET_MASK) * BUCKET_WORDS;
-}
-
 function newSegment(): Uint32Array {
   return new Uint32Array(lastingMemory(SEGMENT_WORDS * Uint32Array.BYTES_PER_ELEMENT));
 }
 
-const BUCKET_WORDS = 16;
-/** Segments of 256 KiB are few enough for their array objects to stay in the cache. */
-const BUCKET_BITS = 12;
-const BUCKET_MASK = (1 << BUCKET_BITS) - 1;
-const SEGMENT_WORDS = BUCKET_WORDS << BUCKET_BITS;
-/** The table doubles when it is half full. About one key in a hundred then finds no free pair in its bucket. */
-const SEGMENT_KEYS = SEGMENT_WORDS / 4;
+const TAG = 0;
+const KEY_ADDRESS = 1;
+const HEAD = 2;
+const VALUE_ADDRESS = 3;
+const VALUE_LENGTH = 4;
+const ENTRY_WORDS = 5;
+/** The length of a tombstone or a compressed value. No value is this long. */
+const UNREADABLE = 2 ** 31 - 1;
+const HASH_BITS = 31;
+const BUCKET_ENTRY_BITS = 4;
+const BUCKET_ENTRIES = 1 << BUCKET_ENTRY_BITS;
+/** The buckets of a segment. Segments of 320 KiB are few enough for their array objects to stay in the cache. */
+const BUCKETS = 1024;
+const LENGTH_BITS = 11;
+/** The length of a longer key does not fit into a tag. */
+const KEY_BYTES_MAX = (1 << LENGTH_BITS) - 1;
+const SEGMENT_WORDS = BUCKETS * BUCKET_ENTRIES * ENTRY_WORDS;
+/** The table doubles when it is five eighths full. About one key in two hundred then finds no free entry. */
+const SEGMENT_KEYS = (BUCKETS * BUCKET_ENTRIES * 5) / 8;
 /** Spreads the splits of one doubling over many writes. */
-const KEYS_PER_SPLIT = 256;
+const KEYS_PER_SPLIT = 128;

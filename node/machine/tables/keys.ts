@@ -1,5 +1,5 @@
 import type { Bytes } from "../../contract/operations.ts";
-import { hashOfKey, type KeyHints } from "./key-hints.ts";
+import type { KeyHints } from "./key-hints.ts";
 import { lastingMemory } from "./lasting-memory.ts";
 import { offsetOf, type Slab } from "./slab.ts";
 
@@ -41,7 +41,6 @@ export class KeyTable {
     words[at + HEAD] = 0;
     words[at + LENGTH] = key.length;
     words[at + WEIGHT] = 0;
-    this.#hints?.add(hashOfKey(key, 0, key.length), slot);
     this.#count += 1;
     this.#bytes += key.length;
     return slot;
@@ -50,20 +49,13 @@ export class KeyTable {
   /** Frees the key's bytes and slot. The caller must ensure that the slot is no longer referenced. */
   free(slot: number): void {
     const length = this.length(slot);
-    const address = this.address(slot);
-    const offset = offsetOf(address);
-    this.#hints?.remove(hashOfKey(this.#slab.bytesAt(address), offset, offset + length), slot);
-    this.#slab.free(address, length);
+    if (this.head(slot) !== 0) this.setHead(slot, 0);
+    this.#slab.free(this.address(slot), length);
     this.#bytes -= length;
     const at = (slot & CHUNK_MASK) * SLOT_WORDS;
     this.#chunk(slot).fill(0, at, at + SLOT_WORDS);
     this.#free.push(slot);
     this.#count -= 1;
-  }
-
-  /** Returns a slot that probably has this key, or 0. Only the tree can prove that a key is absent: see `KeyHints`. */
-  hinted(key: Bytes): number {
-    return this.#hints?.find(hashOfKey(key, 0, key.length)) ?? 0;
   }
 
   /** A copy of the key. */
@@ -124,6 +116,7 @@ export class KeyTable {
   }
 
   setHead(slot: number, version: number): void {
+    this.#hints?.set(this.address(slot), this.length(slot), this.head(slot), version);
     this.#chunk(slot)[(slot & CHUNK_MASK) * SLOT_WORDS + HEAD] = version;
   }
 

@@ -12,10 +12,14 @@ import { lastingMemory } from "./lasting-memory.ts";
  */
 export class Slab {
   readonly #chunks: (Chunk | undefined)[] = [undefined];
+  /** The bytes of each chunk. A large slab has too many `Chunk` objects for the processor's cache. */
+  readonly #bytes: Uint8Array[] = [NOTHING];
   readonly #freeChunks: number[] = [];
   readonly #classes: SizeClass[] = SIZES.map(() => ({ current: 0, partial: [] }));
   readonly #pool: Uint8Array[] = [];
   #reservedBytes = 0;
+  /** Keeps the compiler from removing the loads of `prefetch`. */
+  prefetched = 0;
 
   /** Bytes in use by chunks, free blocks in them included. */
   get reservedBytes(): number {
@@ -79,12 +83,23 @@ export class Slab {
 
   /** Returns the block's chunk (see `offsetOf`), for loops that must not allocate. Valid until the next change. */
   bytesAt(address: number): Uint8Array {
-    return address === 0 ? NOTHING : this.#chunk(address).bytes;
+    return this.#bytes[address >>> CHUNK_SHIFT] as Uint8Array;
+  }
+
+  /** Loads the start of a block into the cache. Nothing depends on the result, so the processor need not wait for it. */
+  prefetch(address: number, length: number): void {
+    if (length === 0) return;
+    const bytes = this.bytesAt(address);
+    const start = offsetOf(address);
+    const last = start + Math.min(length, PREFETCHED_BYTES_MAX) - 1;
+    let loaded = bytes[last] as number;
+    for (let at = start; at < last; at += CACHE_LINE_BYTES) loaded ^= bytes[at] as number;
+    this.prefetched = loaded;
   }
 
   /** Compares a block with `other` as raw bytes. */
   compare(address: number, length: number, other: Bytes): number {
-    const { bytes } = this.#chunk(address);
+    const bytes = this.bytesAt(address);
     const offset = offsetOf(address);
     const common = Math.min(length, other.length);
     for (let i = 0; i < common; i += 1) {
@@ -133,6 +148,7 @@ export class Slab {
   #reserve(bytes: Uint8Array, sizeClass: number): number {
     const index = this.#freeChunks.pop() ?? this.#chunks.length;
     if (index >= CHUNKS_MAX) throw new InvariantError("The slab has reached its maximum size of 32 GiB");
+    this.#bytes[index] = bytes;
     this.#chunks[index] = {
       bytes,
       buffer: bytes.buffer,
@@ -149,6 +165,7 @@ export class Slab {
 
   #drop(index: number, chunk: Chunk): void {
     this.#chunks[index] = undefined;
+    this.#bytes[index] = NOTHING;
     this.#freeChunks.push(index);
     this.#reservedBytes -= chunk.bytes.length;
     if (chunk.bytes.length === CHUNK_BYTES && this.#pool.length < POOL_CHUNKS_MAX) this.#pool.push(chunk.bytes);
@@ -198,6 +215,9 @@ const CHUNKS_MAX = 2 ** (32 - CHUNK_SHIFT);
 const SHARED_BYTES_MAX = 65_536;
 const NO_BLOCK = 0xffff_ffff;
 const COPY_LOOP_MAX = 32;
+const CACHE_LINE_BYTES = 64;
+/** The processor itself fetches the rest of a longer block ahead of a sequential read. */
+const PREFETCHED_BYTES_MAX = 256;
 /** Maximum number of empty chunks kept for reuse. */
 const POOL_CHUNKS_MAX = 16;
 const NOTHING = new Uint8Array(0);

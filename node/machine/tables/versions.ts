@@ -31,6 +31,8 @@ export interface VersionFields {
 export class VersionTable {
   /** Total number of versions freed. */
   freed = 0;
+  /** Keeps the compiler from removing the loads of `prefetch`. */
+  prefetched = 0;
   readonly #slab: Slab;
   readonly #chunks: VersionChunk[] = [];
   readonly #free: number[] = [];
@@ -109,6 +111,13 @@ export class VersionTable {
     this.#count -= 1;
   }
 
+  /** Like `Slab.prefetch`. A slot usually spans two cache lines, so this loads both of its ends. */
+  prefetch(slot: number): void {
+    const { words } = this.#chunk(slot);
+    const at = 2 * SLOT_NUMBERS * (slot & CHUNK_MASK);
+    this.prefetched = ((words[at] as number) ^ (words[at + FLAGS] as number)) & BYTE_MASK;
+  }
+
   isUsed(slot: number): boolean {
     return slot > 0 && slot < this.#next && (this.#word(slot, FLAGS) & USED) !== 0;
   }
@@ -184,8 +193,12 @@ export class VersionTable {
   contentType(slot: number): Uint8Array {
     const length = this.typeLength(slot);
     if (length === 0) return EMPTY;
-    const value = this.valueLength(slot);
-    return this.#slab.read(this.valueAddress(slot), value + length).subarray(value);
+    const address = this.valueAddress(slot);
+    const bytes = this.#slab.bytesAt(address);
+    const start = offsetOf(address) + this.valueLength(slot);
+    const type = new Uint8Array(length);
+    for (let i = 0; i < length; i += 1) type[i] = bytes[start + i] as number;
+    return type;
   }
 
   /** A copy of the value. */
