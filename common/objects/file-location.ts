@@ -1,11 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { createReadStream } from "node:fs";
+import * as fs from "node:fs";
 import { link, lstat, mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, relative, resolve } from "node:path";
-import { buffer } from "node:stream/consumers";
+import { promisify } from "node:util";
 import { type Folder, type Guard, type BackupLocation, locationError } from "./location.ts";
 
-const READ_BYTES = 1 << 20;
+/** A read starts small, because allocating the largest chunk takes longer than reading a small file. */
+const READ_BYTES = { first: 1 << 14, most: 1 << 20 } as const;
 /** A partial file that has not grown for this long belongs to a process that was killed. */
 const ABANDONED_MS = 60_000;
 /** File systems round modification times down by up to this much. */
@@ -135,10 +136,11 @@ async function listFiles(path: string): Promise<string[]> {
 
 async function readEnd(path: string, bytes: number): Promise<Uint8Array> {
   try {
-    // One handle gives the size and the bytes of the same file, even if a rename replaces it meanwhile.
-    await using file = await open(path, "r");
-    const { size } = await file.stat();
-    return await buffer(file.createReadStream({ start: Math.max(0, size - bytes), autoClose: false }));
+    // One descriptor gives the size and the bytes of the same file, even if a rename replaces it meanwhile.
+    await using file = await openToRead(path);
+    const { size } = await fstat(file.descriptor);
+    const end = Buffer.allocUnsafeSlow(Math.min(size, bytes));
+    return end.subarray(0, await fill(file, end, size - end.length));
   } catch (cause) {
     throw locationError(`Cannot read the file "${path}"`, cause);
   }
@@ -154,10 +156,45 @@ async function makeDirectory(path: string): Promise<void> {
 
 async function* readFile(path: string): AsyncGenerator<Uint8Array> {
   try {
-    yield* createReadStream(path, { highWaterMark: READ_BYTES }) as AsyncIterable<Uint8Array>;
+    await using file = await openToRead(path);
+    for (let size: number = READ_BYTES.first; ; size = Math.min(8 * size, READ_BYTES.most)) {
+      const chunk = Buffer.allocUnsafeSlow(size);
+      const length = await fill(file, chunk);
+      if (length > 0) yield chunk.subarray(0, length);
+      if (length < size) return;
+    }
   } catch (cause) {
     throw locationError(`Cannot read the file "${path}"`, cause);
   }
+}
+
+const [openDescriptor, fstat, readInto, close] = [
+  promisify(fs.open),
+  promisify(fs.fstat),
+  promisify(fs.read),
+  promisify(fs.close),
+];
+
+interface OpenFile extends AsyncDisposable {
+  readonly descriptor: number;
+}
+
+/** Unlike a descriptor, a `FileHandle` raises an error when it is collected, as it is after an abandoned download. */
+async function openToRead(path: string): Promise<OpenFile> {
+  const descriptor = await openDescriptor(path, "r");
+  return { descriptor, [Symbol.asyncDispose]: () => close(descriptor) };
+}
+
+/** Reads until the buffer is full or the file ends, and returns the number of bytes. A pipe has no positions. */
+async function fill({ descriptor }: OpenFile, buffer: Buffer, position?: number): Promise<number> {
+  let length = 0;
+  while (length < buffer.length) {
+    const from = position === undefined ? null : position + length;
+    const { bytesRead } = await readInto(descriptor, buffer, length, buffer.length - length, from);
+    if (bytesRead === 0) break;
+    length += bytesRead;
+  }
+  return length;
 }
 
 async function syncDirectory(path: string): Promise<void> {

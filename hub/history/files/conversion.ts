@@ -1,3 +1,4 @@
+import { Mutex } from "../../../common/concurrency.ts";
 import type { ConversionReport } from "../model/schema.ts";
 import { observed } from "../model/telemetry.ts";
 import { convertInWorker } from "../parquet/encoder.ts";
@@ -10,6 +11,9 @@ import { removeLeftovers } from "./flush.ts";
 
 // Converts files to format 2. A converted file has the same name and exactly the same rows, and replaces the old one
 // atomically. So a reader, a backup or a restart may see either of them, and no progress needs to be recorded.
+
+/** Files are encoded one at a time, so that a flush never waits for more than one of them. */
+const encoding = new Mutex();
 
 /** The result of converting at most one file of a person. */
 interface Step {
@@ -76,7 +80,7 @@ async function convert(person: Person, file: StoredFile): Promise<Step> {
   const { format, bytes: old, summary } = await files.verified(key, file);
   if (format > 1) return {};
   return observed(logger, "convert", async (tally) => {
-    const bytes = await convertInWorker({ name: file.name, bytes: old, key: key.cipher });
+    const bytes = await encoding.run(() => convertInWorker({ name: file.name, bytes: old, key: key.cipher }));
     person.partition.checkRunning();
     const { hasLeftovers } = person;
     person.hasLeftovers = true;

@@ -37,9 +37,16 @@ const COMPACT: Readonly<Record<string, Partial<ColumnSource>>> = {
   origin: RANDOM,
 };
 
-/** A column without values stays uncompressed, because a call to zstd takes longer than the rest of its encoding. */
-const compact = (column: ColumnSource): ColumnSource =>
-  column.data.some((value) => value !== null) ? { ...column, ...COMPACT[column.name] } : column;
+/** A call to zstd takes longer than the rest of a small column's encoding, so short columns stay uncompressed. */
+const COMPRESSED_CHARACTERS_MIN = 512;
+
+function compact(column: ColumnSource): ColumnSource {
+  let characters = 0;
+  const lengthOf = (value: unknown): number =>
+    typeof value === "string" ? value.length : value === null ? 0 : COMPRESSED_CHARACTERS_MIN;
+  const isLong = column.data.some((value) => (characters += lengthOf(value)) >= COMPRESSED_CHARACTERS_MIN);
+  return { ...column, ...COMPACT[column.name], ...(!isLong && { codec: "UNCOMPRESSED" }) };
+}
 
 /** Encodes one file. All its rows belong to one person, so compression never mixes the messages of two. */
 export function encodeFile(
