@@ -11,14 +11,18 @@ const execute = promisify(execFile);
 export const hasPython = (): boolean =>
   spawnSync("python3", ["-c", "import ensurepip, sys; assert sys.version_info >= (3, 11)"]).status === 0;
 
-/** A temporary virtual environment with `requests` and a client that is generated from an OpenAPI document. */
+/** A temporary virtual environment, with given packages or with `requests` and a client that is generated from an OpenAPI document. */
 export class PythonClient implements Disposable {
   readonly #folder = mkdtempSync(join(tmpdir(), "concord-python-"));
 
+  async install(requirements: readonly string[]): Promise<void> {
+    await execute("python3", ["-m", "venv", join(this.#folder, "venv")]);
+    await this.#run("pip", ["install", "--quiet", "--no-compile", ...requirements]);
+  }
+
   /** Any warning of the generator is an error, because each one means a missing function or type. */
   async generate(documentUrl: string): Promise<void> {
-    await execute("python3", ["-m", "venv", join(this.#folder, "venv")]);
-    await this.#run("pip", ["install", "--quiet", "--no-compile", ...REQUIREMENTS]);
+    await this.install(REQUIREMENTS);
     const flags = ["--url", documentUrl, "--output-path", "client", "--fail-on-warning"];
     await this.#run("openapi-python-client", ["generate", ...flags]);
   }
@@ -34,7 +38,7 @@ export class PythonClient implements Disposable {
   }
 
   async #run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
-    const PATH = [join(this.#folder, "venv/bin"), process.env["PATH"]].join(delimiter);
+    const PATH = [join(this.#folder, "venv/bin"), env["PATH"] ?? process.env["PATH"]].join(delimiter);
     return (await execute(program, args, { cwd: this.#folder, env: { ...process.env, ...env, PATH } })).stdout;
   }
 }

@@ -20,6 +20,7 @@ import { QUEUE_BYTES as PERSON_QUEUE_BYTES } from "../../hub/history/follow/foll
 import { LIMITS } from "../../hub/history/model/limits.ts";
 import { STORE_SETTINGS } from "../../hub/history/open.ts";
 import { settingsOf } from "../../hub/history/model/options.ts";
+import { DECOMPRESSED_BYTES_MAX } from "../../hub/history/parquet/compression.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
 import { JOURNAL_BYTES, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";
 import { DEFAULT_LIMITS as SQL_LIMITS } from "../../hub/history/sql/runner.ts";
@@ -85,6 +86,11 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
           "Each partition has an equal share. Further writes wait for a flush, and those of people with several waiting " +
           "changes wait a little earlier. While flushes fail, they are rejected with `CONCORD_UNHEALTHY`.",
         metrics: ["concord_hub_journal_bytes", "concord_hub_waiting_people"],
+      },
+      {
+        what: "Decompressed size of a Parquet file",
+        bound: bytesText(DECOMPRESSED_BYTES_MAX),
+        beyond: "The history never writes a larger one, and reports it as `CONCORD_STORAGE_DAMAGED`.",
       },
       {
         what: "Partitions",

@@ -4,6 +4,7 @@ import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { hasKafka } from "../../support/kafka.ts";
+import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
 import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
 import { failover, LEADERS_CHANGED, SENDS_RESUMED } from "./failover.ts";
@@ -13,13 +14,14 @@ import { missingForQueue } from "./peers.ts";
 import { file, followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
-// npm run bench -- hub [--quick] [--dir=DIRECTORY] [--steady-seconds=SECONDS] [SECTION...]
+// npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [SECTION...]
 // docs/hub/performance.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     quick: { type: "boolean", default: false },
+    corpus: { type: "string" },
     dir: { type: "string", default: tmpdir() },
     "steady-seconds": { type: "string" },
   },
@@ -127,6 +129,10 @@ const SECTIONS: Record<string, Section> = {
   people: {
     measure: () => scaled(SIZES.people, (subject, people) => run(subject, ["fill", "person"], { people })),
     checks: (small, large) => grows(small, large, STEADY),
+  },
+  bytes: {
+    measure: () => inDirectory((directory) => bytesAtRest(directory, options.corpus)),
+    checks: (...histories) => histories.map((each) => ["bytes vs. plain Parquet", each[BYTES_RATIO], 2, 1]),
   },
   post: {
     measure: async () => ({ hub: await inDirectory((directory) => post(directory, SIZES.calls, SIZES.seconds)) }),

@@ -15,6 +15,7 @@ export interface Sample {
   readonly id?: string;
   readonly conversation: string;
   readonly role: string;
+  readonly time?: string;
   readonly text: string;
 }
 

@@ -139,6 +139,11 @@ export class Load {
     this.clients.isPatient = this.#isStormy = isStormy;
   }
 
+  /** The number of messages whose request a hub has confirmed. */
+  get confirmedWrites(): number {
+    return [...new Set(this.#byMark.values())].filter(({ confirmedMs }) => confirmedMs !== undefined).length;
+  }
+
   lifeOf(pid: number): Life {
     if (!this.#lives.has(pid)) this.#lives.set(pid, {});
     return this.#lives.get(pid)!;

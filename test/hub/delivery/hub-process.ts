@@ -13,6 +13,8 @@ export interface ProcessOptions {
   readonly log?: number | undefined;
   /** Variables in addition to those of this process. */
   readonly env?: Readonly<Record<string, string>> | undefined;
+  /** The executable, if it is not that of this checkout. */
+  readonly command?: string | undefined;
 }
 
 /** Runs a `concord` server on loopback. It can be stopped and started again, with the same port and data. */
@@ -21,6 +23,8 @@ export class ServerProcess implements AsyncDisposable {
   readonly url: string;
   /** The command line of the next start. */
   readonly words: string[];
+  /** The executable of the next start. */
+  command: string;
   readonly #options: ProcessOptions;
   #child: ChildProcess | undefined;
   #exited: Promise<unknown> | undefined;
@@ -29,6 +33,7 @@ export class ServerProcess implements AsyncDisposable {
     this.port = port;
     this.url = `http://127.0.0.1:${port}`;
     this.words = [...words];
+    this.command = options.command ?? COMMAND;
     this.#options = options;
   }
 
@@ -47,7 +52,7 @@ export class ServerProcess implements AsyncDisposable {
   /** Resolves when the server is ready. */
   async start(): Promise<void> {
     const { log = "ignore", env } = this.#options;
-    const child = spawn(process.execPath, [COMMAND, ...this.words], {
+    const child = spawn(process.execPath, [this.command, ...this.words], {
       stdio: ["ignore", log, log],
       env: { ...process.env, ...env },
     });

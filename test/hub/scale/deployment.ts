@@ -22,6 +22,8 @@ export interface DeploymentOptions {
   readonly history?: "folder" | "bucket" | { readonly location: string };
   /** Puts a proxy in front of every server, so that `network` can cut it off. */
   readonly proxies?: boolean;
+  /** The executable with which the hubs first start, if it is not that of this checkout. */
+  readonly command?: string;
   /** Further flags and variables for every hub. */
   readonly flags?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
@@ -78,6 +80,7 @@ export class Deployment implements AsyncDisposable {
     const hub: HubProcess = new HubProcess(port, join(this.#options.directory, name), all, {
       log: this.#log(name),
       env: this.env,
+      command: this.#options.command,
     });
     hub.authorization = `Bearer ${this.rootToken}`;
     this.hubs.push(this.#parts.use(hub));

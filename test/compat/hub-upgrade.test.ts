@@ -1,0 +1,94 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { HUB_ENV, Load } from "../hub/delivery/chaos-load.ts";
+import { COMMAND, type HubProcess } from "../hub/delivery/hub-process.ts";
+import { Deployment } from "../hub/scale/deployment.ts";
+import { formatsIn } from "../support/hub/file-formats.ts";
+import { checkOut } from "./released/checkout.ts";
+import { until } from "./released/program.ts";
+import { Release } from "./released/release.ts";
+
+// Current hubs in one cluster with those of the real release 0.2.0, which reads only file format 1.
+
+const TIMEOUT_MS = 900_000;
+const REJECTION = "The history has format 3, but this version reads format 2. Upgrade Concord";
+const root = mkdtempSync(join(tmpdir(), "concord-hub-upgrade-"));
+let released: string;
+
+beforeAll(() => {
+  released = join(checkOut(new Release("0.2.0"), join(root, "release")), "node/cli/concord.js");
+}, TIMEOUT_MS);
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+function folder(name: string): string {
+  mkdirSync(join(root, name));
+  return join(root, name);
+}
+
+async function expectRejected(hub: HubProcess, log: string): Promise<void> {
+  hub.command = released;
+  await expect(hub.start()).rejects.toThrow("exited before it was ready");
+  expect(readFileSync(log, "utf8")).toContain(REJECTION);
+}
+
+test("hubs are upgraded, rolled back and converted under load", { timeout: TIMEOUT_MS }, async ({ annotate }) => {
+  await using parts = new AsyncDisposableStack();
+  const directory = folder("upgraded");
+  const history = join(directory, "history");
+  const flags = ["--flush-after=1s", "--partitions=6"];
+  const { hubs } = parts.use(await Deployment.start({ directory, flags, hubs: 3, env: HUB_ENV, command: released }));
+  const [first, second, third] = hubs as [HubProcess, HubProcess, HubProcess];
+  const load = await Load.open(parts, hubs, { seed: 1, rate: 15, directory });
+  const confirmed = (): number => load.confirmedWrites;
+  const progress = async (): Promise<void> => {
+    const goal = confirmed() + 40;
+    await until(() => Promise.resolve(confirmed() >= goal));
+  };
+  const install = async (hub: HubProcess, command: string): Promise<void> => {
+    await load.stop(hub, "SIGTERM");
+    hub.command = command;
+    await hub.start();
+    await progress();
+  };
+  const formatAt = async (hub: HubProcess) => (await hub.json<{ fileFormat: number }>("GET", "status")).fileFormat;
+
+  load.clients.isPatient = true;
+  await load.period("Upgrade", async () => {
+    await progress();
+    await install(first, COMMAND);
+    await install(second, COMMAND);
+    await expect(first.json("POST", "convert")).rejects.toThrow(`cannot read file format 2: ${third.url} (0.2.0)`);
+    await install(third, COMMAND);
+    await install(second, released);
+    await install(second, COMMAND);
+    expect(await formatAt(first)).toBe(1);
+
+    const interrupted = first.json("POST", "convert").catch(() => undefined);
+    await until(async () => (await formatAt(second)) === 2);
+    await load.stop(first, "SIGKILL");
+    await interrupted;
+    await expectRejected(first, join(directory, "hub1.log"));
+    first.command = COMMAND;
+    await first.start();
+    await progress();
+    expect(await second.json("POST", "convert")).toMatchObject({ fileFormat: 2, damagedFiles: [] });
+    await progress();
+  });
+  const { figures, violations } = await load.finish({ periods: {}, faults: [] });
+  expect(violations).toEqual([]);
+  expect(await Promise.all(hubs.map(formatAt))).toEqual([2, 2, 2]);
+  for (const hub of hubs) await hub.stop("SIGTERM");
+  expect(formatsIn(history)).toEqual([2]);
+  await annotate(`${confirmed()} confirmed writes, 0 violations, ${JSON.stringify(figures)}`);
+});
+
+test("a hub of 0.2.0 does not join a history that a current hub has created", { timeout: TIMEOUT_MS }, async () => {
+  const directory = folder("new");
+  await using deployment = await Deployment.start({ directory, hubs: 2 });
+  const [first, second] = deployment.hubs as [HubProcess, HubProcess];
+  await second.stop("SIGTERM");
+  await expectRejected(second, join(directory, "hub2.log"));
+  expect(await first.json("GET", "status")).toMatchObject({ fileFormat: 2, hubs: [{ url: first.url }] });
+});

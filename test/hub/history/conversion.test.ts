@@ -1,0 +1,114 @@
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { expect, test } from "vitest";
+import { openBackup } from "../../../hub/history/backup/open.ts";
+import { verifyBackup } from "../../../hub/history/backup/verify.ts";
+import { formatsIn, parquetPathsIn, useFormat1 } from "../../support/hub/file-formats.ts";
+import { HubCluster } from "../cluster/rig.ts";
+import { FAULTS, isInjected, Rig } from "../model/rig.ts";
+
+const PEOPLE = ["ann", "bob"];
+
+/** Opens a history of format 1, in which each person has two files and a message that is only in the journal. */
+async function openOld() {
+  const rig = await Rig.open();
+  await useFormat1(rig.store);
+  await rig.restart();
+  for (const id of ["a", "b", "c"]) {
+    await rig.engine.flush();
+    for (const person of PEOPLE) await rig.engine.append(person, [{ id, text: `${id} of ${person}` }]);
+  }
+  const lists = () => Promise.all(PEOPLE.map(async (person) => (await rig.engine.list(person)).items));
+  const history = join(rig.directory, "history");
+  return { rig, history, lists, before: await lists(), [Symbol.asyncDispose]: () => rig[Symbol.asyncDispose]() };
+}
+
+test("a history keeps format 1 until it is converted, and its files then keep their names and messages", async () => {
+  await using old = await openOld();
+  const { rig, history } = old;
+  expect([rig.engine.status().fileFormat, formatsIn(history)]).toEqual([1, [1]]);
+  const paths = parquetPathsIn(history);
+  const original = readFileSync(paths[0]!);
+  expect(await rig.engine.convert()).toMatchObject({ fileFormat: 2, files: 4, damagedFiles: [] });
+  expect([parquetPathsIn(history), formatsIn(history)]).toEqual([paths, [2]]);
+  await rig.restart();
+  expect([rig.engine.status().fileFormat, formatsIn(history)]).toEqual([2, [2]]);
+  expect(await rig.engine.append("ann", [{ id: "a", text: "a of ann" }])).toMatchObject({ added: 0 });
+
+  // A file from an earlier backup can take the place of a converted one.
+  writeFileSync(paths[0]!, original);
+  await rig.restart();
+  expect(await old.lists()).toEqual(old.before);
+  expect(await rig.engine.convert()).toMatchObject({ files: 1 });
+});
+
+test.each(FAULTS)("a conversion can be repeated after the fault: %s", async (fault) => {
+  await using old = await openOld();
+  const { rig, history } = old;
+  for (const write of [/^store\.txn/, /^folder\.write/]) {
+    rig.arm(fault, 0, write);
+    await expect(rig.engine.convert()).rejects.toSatisfy(isInjected);
+    await rig.calm();
+    expect(await old.lists()).toEqual(old.before);
+  }
+  const folder = dirname(parquetPathsIn(history)[0]!);
+  writeFileSync(join(folder, ".1-1-1.parquet.0a1b2c3d.partial"), "PAR1");
+  await rig.restart();
+  await rig.engine.convert();
+  expect(formatsIn(history)).toEqual([2]);
+  expect(readdirSync(folder).filter((name) => !name.endsWith(".parquet"))).toEqual([]);
+  expect(await old.lists()).toEqual(old.before);
+});
+
+test("an erasure, an edit and a backup can begin while files are being converted", async () => {
+  await using old = await openOld();
+  const { rig, history } = old;
+  const { engine, directory } = rig;
+  const held = rig.hold(/^folder\.write .*\.parquet/);
+  const converting = engine.convert();
+  await held.reached;
+  await engine.update("bob", "a", { text: "edited" });
+  const backup = join(directory, "backup");
+  const others = [engine.erase("ann"), engine.flush(), engine.backup(backup)];
+  held.release();
+  await Promise.all([converting, ...others]);
+  await rig.restart();
+  const [ann, bob] = await old.lists();
+  expect([ann, bob!.map(({ text }) => text)]).toEqual([[], ["c of bob", "b of bob", "edited"]]);
+  expect([parquetPathsIn(history).length, formatsIn(history)]).toEqual([3, [2]]);
+  const encryptionKeyFile = join(directory, "encryption.key");
+  await using opened = await openBackup({ backup, encryptionKeyFile, prefix: "hub/", env: {} });
+  expect((await verifyBackup(opened)).verification).toMatchObject({ decrypted: true, problems: [] });
+});
+
+test("a damaged file is named and left as it is, and the others are converted", async () => {
+  await using old = await openOld();
+  const [path = ""] = parquetPathsIn(old.history);
+  const cut = readFileSync(path).subarray(10);
+  writeFileSync(path, cut);
+  const damagedFiles = [`messages/${basename(dirname(path))}/${basename(path)}`];
+  expect(await old.rig.engine.convert()).toMatchObject({ files: 3, damagedFiles });
+  expect(readFileSync(path)).toEqual(cut);
+});
+
+test("hubs switch together, and only when all of them read format 2", async () => {
+  const cluster = await HubCluster.open();
+  await (await cluster.join()).close();
+  await useFormat1(cluster.store);
+  const hubs = [await cluster.join(), await cluster.join()];
+  const history = join(cluster.directory, "history");
+  const write = async () => {
+    for (const hub of hubs) await hub.engine.append(hub.own(), [{ text: "Hello" }]);
+    await hubs[0]!.engine.flush();
+  };
+  const older = "hub/data/cluster/hubs/older";
+  await cluster.store.put(older, JSON.stringify({ version: "0.2.0", reads: 2, state: "starting" }));
+  await expect(hubs[0]!.engine.convert()).rejects.toMatchObject({ code: "CONCORD_MEMBERS_TOO_OLD" });
+  await write();
+  expect(formatsIn(history)).toEqual([1]);
+
+  await cluster.store.delete(older);
+  expect(await hubs[0]!.engine.convert()).toMatchObject({ files: 2 });
+  await write();
+  expect([formatsIn(history), hubs.map(({ engine }) => engine.status().fileFormat)]).toEqual([[2], [2, 2]]);
+});
