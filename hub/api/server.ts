@@ -47,8 +47,12 @@ const COMMON_HEADERS = new Map([
   ["Content-Security-Policy", "sandbox; default-src 'none'"],
 ]);
 
-const STREAM_PATHS = ROUTES.filter(({ isStream }) => isStream).map(({ path }) => path.replace(/\{\w+\}/g, "[^/?]+"));
-const STREAM_URL = new RegExp(`^(${STREAM_PATHS.join("|")})(\\?|$)`);
+const urlsOf = (routes: readonly Route[]): RegExp =>
+  new RegExp(`^(${routes.map(({ path }) => path.replace(/\{\w+\}/g, "[^/?]+")).join("|")})(\\?|$)`);
+const STREAM_URL = urlsOf(ROUTES.filter(({ isStream }) => isStream));
+const ADDING_URL = urlsOf(ROUTES.filter(({ id }) => ["send", "append", "receiveHook"].includes(id)));
+/** A request that adds messages with a body of up to this size takes a short step, whatever the history holds. */
+const SHORT_BYTES = 2048;
 
 function messageClassOf(hasPeers: boolean): ServerOptions["IncomingMessage"] {
   return class extends IncomingMessage {
@@ -208,7 +212,8 @@ class Router {
     try {
       if (response.socket === null && !exchange.usage.multiplex()) request.socket.destroy();
       // The caller is not known yet. Requests with one token share a lane, and so do those without one.
-      await callerTurn(request.headers.authorization ?? "");
+      exchange.usage.size = isShort(request) ? "short" : "any";
+      await callerTurn(request.headers.authorization ?? "", exchange.usage.size === "short" ? "gathered" : "any");
       if (request.method === "GET" && request.socket.destroyed) throw cancelled();
       // A channel calls under the hub's public name, and sends no Origin. A page that posts always sends one.
       const isFromChannel = request.headers.origin === undefined && request.url.startsWith(HOOKS);
@@ -238,6 +243,9 @@ class Router {
     this.#running.delete(response);
   }
 }
+
+const isShort = ({ method, url, headers }: Request): boolean =>
+  method === "POST" && Number(headers["content-length"]) <= SHORT_BYTES && ADDING_URL.test(url);
 
 function routeOf({ method }: Request, response: ServerResponse, routes: readonly Route[]): Route {
   const route = routes.find((each) => each.method === (method === "HEAD" ? "GET" : method));

@@ -4,7 +4,7 @@ import { Lanes } from "../../history/model/lanes.ts";
 import { LIMITS } from "../../history/model/limits.ts";
 import { fitted, MEMORY_BYTES } from "../../history/model/memory.ts";
 import { ANONYMOUS, type Hold, Pool } from "../../history/model/pool.ts";
-import { callerTurn, stepTurn } from "../../history/model/turns.ts";
+import { callerTurn, type Size, stepTurn } from "../../history/model/turns.ts";
 import { overloaded } from "../overload.ts";
 import { isPerson } from "./caller-key.ts";
 import { CONNECTION_BYTES, Connections } from "./connections.ts";
@@ -71,6 +71,8 @@ export class Usage {
   caller = ANONYMOUS;
   /** The size of the body that is in memory. */
   bodyBytes = 0;
+  /** Whether the request may share its turns with others. */
+  size: Size = "any";
   /** Whether the handler has started, so that the request may have had an effect. */
   isHandling = false;
   readonly #holds = new Map<Pool, Hold>();
@@ -128,7 +130,7 @@ export class Usage {
         await sleep(UNREAD_CHECK_MS);
       }
     }
-    await callerTurn(this.caller);
+    await callerTurn(this.caller, this.size);
     if (this.#eviction !== undefined) throw this.#eviction;
   }
 

@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { beforeEach, expect, test, vi } from "vitest";
-import { callerTurn, noteConnection, personTurn } from "./turns.ts";
+import { callerTurn, noteConnection, personTurn, type Size } from "./turns.ts";
 
 // The clock advances only with the work, so no result depends on the machine's load.
 let nowMs = 0;
@@ -67,4 +67,17 @@ test("a lane that takes long steps waits while connections are being accepted", 
   }
   expect(hasRun).toBe(false);
   await next;
+});
+
+test("short requests of one lane take each stage together, in groups that leave turns for other lanes", async () => {
+  const order: string[] = [];
+  const run = async (lane: string, size: Size): Promise<void> => {
+    await callerTurn(lane, size);
+    order.push(lane.toUpperCase());
+    await Promise.resolve();
+    order.push(lane);
+  };
+  const short = Array.from({ length: 18 }, () => run("x", "gathered"));
+  await Promise.all([...short, run("x", "any"), run("x", "any"), run("y", "gathered")]);
+  expect(order.join("")).toBe(`${"X".repeat(16)}${"x".repeat(16)}YyXXxxXxXx`);
 });
