@@ -43,7 +43,7 @@ export function stepsFor(old: Message, { status, part, channelId, sent, error }:
   if (isFinal || rankOf(status) <= rankOf(old.status))
     return partsOf(message).length > parts.length ? [{ type: "updated", message }] : [];
   if (sent !== undefined) message.sent ??= sent;
-  delete message.error;
+  if (message.error !== undefined) delete message.error;
   if (status === "failed") return [{ type: status, message: { ...message, status, error: error ?? NO_CAUSE } }];
   // A receipt can overtake the response. Applications still get `message.sent` first.
   const statuses = old.status === "accepted" && status !== "sent" ? (["sent", status] as const) : [status];

@@ -344,7 +344,8 @@ export function parseJson(body: Uint8Array | string): unknown {
   const text = typeof body === "string" ? body : decoder.decode(body);
   try {
     // A reviver makes parsing several times slower, so it runs only if there may be such an integer.
-    return text === "" ? undefined : JSON.parse(text, /(?:^|[-\s:,[])\d{16}/.test(text) ? exactInteger : undefined);
+    const mayBeInexact = /\d{16}/.test(text) && /(?:^|[-\s:,[])\d{16}/.test(text);
+    return text === "" ? undefined : JSON.parse(text, mayBeInexact ? exactInteger : undefined);
   } catch {
     return undefined;
   }

@@ -138,11 +138,11 @@ export class Conversation {
     return upToMs === undefined;
   }
 
-  #advance(row: Row, { channelId, ...progress }: Progress, timeMs?: number): void {
+  #advance(row: Row, { status, error, channelId }: Progress, timeMs?: number): void {
     if (row.conversation !== this.#account.name || rankOf(row.status) < 0) return;
-    const news = { ...progress, channelId: isName(channelId) ? channelId : undefined, sent: timeOf(timeMs) };
+    const news = { status, error, channelId: isName(channelId) ? channelId : undefined, sent: timeOf(timeMs) };
     const message = commitProgress(this.#person, row, news);
-    this.receipts.push({ message, channelId: progress.status === "sent" ? undefined : channelId });
+    this.receipts.push({ message, channelId: status === "sent" ? undefined : channelId });
   }
 
   /** Returns the messages that the channel had by then and that lack the status, oldest first. */

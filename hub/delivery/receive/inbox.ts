@@ -123,6 +123,10 @@ export class Inbox {
     const owners = new Map<string | undefined, ActiveAccount | undefined>([[undefined, account]]);
     for (const { accountId } of events)
       if (!owners.has(accountId)) owners.set(accountId, this.#ownerOf(account, accountId, hook));
+    if ([...owners.values()].every((owner) => owner === account)) {
+      await this.ingest(account, { events, requests });
+      return;
+    }
     const byOwner = Map.groupBy(events, ({ accountId }) => owners.get(accountId));
     const unowned = (byOwner.get(undefined) ?? []).map((event) => forAccount(event, UNKNOWN_ACCOUNT));
     await Promise.all([
@@ -167,6 +171,12 @@ export class Inbox {
   }
 
   async #apply(account: ActiveAccount, events: readonly ChannelEvent[], sends: Sends): Promise<void> {
+    // Most hooks have one event, which needs no grouping.
+    if (events.length === 1 && events[0] !== undefined) {
+      const routed = await this.#route(account, events[0]);
+      await this.#applyFor(account, routed.person, [routed], sends);
+      return;
+    }
     for (let at = 0; at < events.length;) {
       if (at > 0) await personTurn(account.name);
       const slice = events.slice(at, at + SLICE_EVENTS);
@@ -202,8 +212,8 @@ export class Inbox {
     const pseudonym = this.#context.engine.pseudonymOf(name);
     const apply = routed.some(({ event }) => event.synced) ? this.#syncAtOwner : this.#applyAtOwner;
     const handled = await apply(pseudonym, { account: account.name, name, routed, sends });
+    if (handled >= routed.length) return;
     const events = routed.slice(handled).map(({ event }) => event);
-    if (events.length === 0) return;
     const responses = await gathered(this.#hasSends({ account: account.name, pseudonym, events }), OTHER_HUBS_MS);
     // The events are routed again, because a send that has just finished may have revealed an alias.
     await this.#apply(account, events, responses.includes(true) ? "elsewhere" : "here");
@@ -213,16 +223,12 @@ export class Inbox {
     const { engine, directory, accounts, queues, backlogs } = this.#context;
     const account = accounts.require(batch.account);
     const early: ChannelEvent[] = [];
+    const synced = routed.map(({ event }) => event).filter((event) => event.synced === true);
     let handled = 0;
     let isErased: (event: ChannelEvent) => boolean = () => false;
     const { receipts, lane } = await engine.runner.write(pseudonym, async (person) => {
       const conversation = new Conversation(person, name, account);
-      isErased = await erasedAmong(
-        engine,
-        account,
-        name,
-        routed.map(({ event }) => event),
-      );
+      if (synced.length > 0) isErased = await erasedAmong(engine, account, name, synced);
       for (const { event, reference } of routed) {
         // One receipt can cover thousands of messages.
         if (handled > 0) await personTurn(pseudonym);
@@ -248,13 +254,13 @@ export class Inbox {
     }
     const placed = routed.slice(0, handled).filter(({ event }) => !isUnplaced(event) && !isErased(event));
     const aliases = placed.flatMap(({ event }) => placeholderAliasOf(event) ?? []);
-    await mapInParallel(aliases, (alias) => directory.link(account, name, [alias]));
+    if (aliases.length > 0) await mapInParallel(aliases, (alias) => directory.link(account, name, [alias]));
     for (const { message, channelId } of receipts) {
       if (channelId !== undefined) queues.get(`send/${account.name}`).release(lane, channelId);
       const { status, error, traceparent } = message;
       const result = status === "failed" ? "failed" : "ok";
-      const report = { step: "receipt", target: account.name, durationMs: 0, traceparent } as const;
-      DELIVERIES.publish({ ...report, result, reason: error?.reason, code: error?.code });
+      const { reason, code } = error ?? {};
+      DELIVERIES.publish({ step: "receipt", target: account.name, durationMs: 0, traceparent, result, reason, code });
     }
     for (const event of early) queues.add(this.#deferred(account.name, pseudonym, event));
     if (early.length > 0) await backlogs.of(pseudonym).checkpoint();

@@ -33,11 +33,10 @@ export async function erasedAmong(
   { revocations }: Engine,
   account: ActiveAccount,
   person: string,
-  events: readonly ChannelEvent[],
+  synced: readonly ChannelEvent[],
 ): Promise<(event: ChannelEvent) => boolean> {
-  const synced = events.filter((event) => event.synced === true);
   const addresses = synced.flatMap(({ address, aliases = [] }) => (address ? [address, ...aliases] : []));
-  const names = new Set(synced.length === 0 ? [] : [person, ...addresses.map((each) => personAt(account, each))]);
+  const names = new Set([person, ...addresses.map((each) => personAt(account, each))]);
   const erasedMs = Math.max(0, ...(await Promise.all([...names].map((name) => revocations.lastErasureOf(name)(true)))));
   // The time of a notice is that of the sync, and not that of the data in it.
   return ({ synced: isSynced, kind, timeMs = 0 }) =>

@@ -45,3 +45,13 @@ test("the order of fields and explicit defaults do not make a retry a different 
   expect(canonicalText({ conversation: "default", content: { y: [1, 2], x: 1 }, text: "a" })).toBe(first);
   expect(canonicalText({ text: "a", content: { x: 1, y: [2, 1] } })).not.toBe(first);
 });
+
+test.each([
+  [
+    { text: "é\n", bulk: true, account: "a" },
+    '{"account":"a","bulk":true,"conversation":"default","status":"complete","text":"é\\n"}',
+  ],
+  [{ metadata: { b: 1, a: null } }, '{"conversation":"default","metadata":{"a":null,"b":1},"status":"complete"}'],
+] as const)("the canonical text of %j stays the same, because its digest is stored", (input, text) => {
+  expect(canonicalText(input)).toBe(text);
+});

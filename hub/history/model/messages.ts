@@ -41,7 +41,11 @@ export function withoutContent(message: Message): Message {
 
 /** Returns the same text for two inputs that mean the same, whatever the order of their fields. */
 export function canonicalText(input: MessageInput): string {
-  return JSON.stringify({ conversation: DEFAULT_CONVERSATION, status: "complete", ...input }, (_, value: unknown) =>
+  const fields: Record<string, unknown> = { conversation: DEFAULT_CONVERSATION, status: "complete", ...input };
+  // A list of names is faster than a replacer function, but would also filter the fields of nested objects.
+  if (Object.values(fields).every((value) => typeof value !== "object"))
+    return JSON.stringify(fields, Object.keys(fields).sort());
+  return JSON.stringify(fields, (_, value: unknown) =>
     typeof value === "object" && value !== null && !Array.isArray(value)
       ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
       : value,
