@@ -269,3 +269,20 @@ describe("the format of a log", () => {
     expect(store.format).toBe(2);
   });
 });
+
+it("large entries never wait for the next segment to be filled with zeros", async () => {
+  const disk = new SimDisk(new Prng("burst"), later);
+  const sizes = { segmentBytes: 1 << 20, firstSegmentBytes: 256 << 10, zeroSliceBytes: 4096 };
+  const store = createLog(disk.mount(), LOG_DIRECTORY, IDENTITY, sizes);
+  const hardState = { term: 1, vote: "", commit: 0 };
+  let stepsMax = 0;
+  for (let index = 1; index <= 150; index += 1) {
+    const { steps } = disk;
+    await append(store, { hardState, entries: [normal(index, 1, new Uint8Array(16_000).fill(1))] });
+    stepsMax = Math.max(stepsMax, disk.steps - steps);
+  }
+  expect(store.stats().segments).toBeGreaterThan(3);
+  // A segment has 256 slices, and the change to the next one takes a few steps.
+  expect(stepsMax).toBeLessThan(16);
+  await close(store);
+});

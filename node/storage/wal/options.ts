@@ -23,7 +23,7 @@ export interface WalOptions {
   readonly groupBytes?: number;
   /**
    * Segments are filled with zeros in slices of this many bytes, each synced alone, so that the log's own syncs never
-   * wait for long.
+   * wait for long. Several slices are written together while the log grows quickly.
    * @default 256 KiB
    */
   readonly zeroSliceBytes?: number;

@@ -16,6 +16,10 @@ type Job = (done: Done) => void;
 
 /** Name of a segment file under preparation. A leftover is removed when the log is opened. */
 export const PREPARING_NAME = "preparing.tmp";
+/** A segment is up to twice as large as the one before, and should be ready when that one is half full. */
+const ZEROS_PER_LOGGED_BYTE = 4;
+/** A write of zeros that has to catch up with the log covers up to this many slices. */
+const SLICES_MAX = 16;
 
 /**
  * Preallocates segments and recycles released ones, off the hot path and one small disk operation at a time.
@@ -32,6 +36,8 @@ export class SegmentPool {
   #nextBytes: number;
   /** Minimum size of the requested segment. */
   #bytesMin = 0;
+  /** The zeros that the segment under preparation should have by now. */
+  #zerosDue = 0;
   #ready: PreparedSegment | undefined;
   #requested = false;
   #taker: Taken | undefined;
@@ -78,6 +84,14 @@ export class SegmentPool {
     this.#recyclable = undefined;
     this.#run();
     return !this.#running && this.#removable.length === 0;
+  }
+
+  /**
+   * Speeds up the preparation in proportion to the log's growth. Each write takes an iteration of the event loop, so at
+   * one slice per write, large entries would fill a segment before the next is ready, and all writes would wait.
+   */
+  logged(bytes: number): void {
+    this.#zerosDue += ZEROS_PER_LOGGED_BYTE * bytes;
   }
 
   /** Ensures that a segment is being prepared or is ready. */
@@ -223,7 +237,9 @@ export class SegmentPool {
       return;
     }
     const generation = this.#generation + 1;
-    const zeros = new Uint8Array(Math.min(this.#settings.zeroSliceBytes, bytes));
+    const { zeroSliceBytes } = this.#settings;
+    const zeros = new Uint8Array(Math.min(SLICES_MAX * zeroSliceBytes, bytes));
+    this.#zerosDue = 0;
     const giveUp = (error: Error): void => this.#giveUp(file, preparing, error, done);
     const next = (position: number): void => {
       if (position >= bytes) {
@@ -234,9 +250,12 @@ export class SegmentPool {
         });
         return;
       }
-      file.writeAndSync([zeros.subarray(0, bytes - position)], position, (error) => {
+      const dueBytes = (this.#taker === undefined ? this.#zerosDue : bytes) - position;
+      const slices = Math.max(1, Math.ceil(dueBytes / zeroSliceBytes));
+      const written = zeros.subarray(0, Math.min(slices * zeroSliceBytes, bytes - position));
+      file.writeAndSync([written], position, (error) => {
         if (error !== undefined || this.#closed !== undefined) giveUp(error ?? new Error("Log is closed"));
-        else next(position + zeros.length);
+        else next(position + written.length);
       });
     };
     // An old header is zeroed along with the rest, which is safe while the file has no segment name.

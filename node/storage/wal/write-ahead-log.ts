@@ -337,6 +337,7 @@ export class WriteAheadLog implements LogStore {
       done(error);
     });
     this.#offset += bytes.length;
+    this.#pool.logged(bytes.length);
     this.#crc = crc;
   }
 
