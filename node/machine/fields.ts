@@ -179,6 +179,11 @@ export abstract class FieldReader {
     return this.#bytes.subarray(at, at + length);
   }
 
+  /** Passes over `length` bytes and returns their offset, for a caller that cannot afford a view of them. */
+  skip(length: number): number {
+    return this.#take(length);
+  }
+
   /** Reads a 4-byte length and returns a view of that many bytes. `max` guards against corrupt lengths. */
   bytes(max = Number.MAX_SAFE_INTEGER): Uint8Array {
     const length = this.u32();

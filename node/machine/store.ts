@@ -25,6 +25,9 @@ import { VersionTable } from "./tables/versions.ts";
 import { WriteRecords } from "./tables/write-records.ts";
 import { WriteSessions } from "./tables/write-sessions.ts";
 
+/** This takes about two milliseconds. */
+const HINTS_PER_SWEEP = 4_000;
+
 /** A reader's view: the keys under a root, as of a revision. */
 export interface View {
   readonly root: Node;
@@ -332,9 +335,10 @@ export class Store {
     this.changes.compact(revision);
   }
 
-  /** Continues the sweep unless a writer is active. Returns whether nothing is left to free. */
+  /** Continues the sweep and the hints of loaded keys, unless a writer is active. Returns whether nothing is left to free. */
   sweep(units: number): boolean {
     if (this.#writerEpoch !== 0) return false;
+    this.keys.addHints(HINTS_PER_SWEEP);
     const isDone = this.sweeper.sweep(units);
     this.#setCommitted(viewOf(this.tree.root, this.revision));
     return isDone;

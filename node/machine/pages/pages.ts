@@ -122,6 +122,8 @@ export class PageDecoder {
   /** Undefined until the head of the page is read. */
   #keysLeft: number | undefined;
   #versionsLeft = 0;
+  /** The page bytes of the key that is being decoded, so far. */
+  #weight = 0;
   /** The beginning of a key or version that continues in the next piece. */
   #pending: PageWriter | undefined;
 
@@ -139,7 +141,7 @@ export class PageDecoder {
    */
   push(piece: Bytes): void {
     const pending = (this.#pending ??= new PageWriter()).raw(piece);
-    const reader = new PageReader(pending.view(), this.#name);
+    const reader = new KeyPageReader(pending.view(), this.#name);
     let consumed = 0;
     try {
       while (this.#readNext(reader)) consumed = reader.offset;
@@ -159,7 +161,7 @@ export class PageDecoder {
    * @throws CorruptPageError
    */
   finish(piece: Bytes): number[] {
-    const reader = new PageReader(this.#pending?.raw(piece).view() ?? piece, this.#name);
+    const reader = new KeyPageReader(this.#pending?.raw(piece).view() ?? piece, this.#name);
     while (this.#readNext(reader));
     reader.end();
     // Copy to drop the spare capacity, because the leaf keeps this array for its lifetime.
@@ -170,7 +172,7 @@ export class PageDecoder {
    * Reads the head, a key or a version, and can be repeated if that is truncated.
    * @returns false at the end of the page
    */
-  #readNext(reader: PageReader): boolean {
+  #readNext(reader: KeyPageReader): boolean {
     if (this.#keysLeft === undefined) {
       reader.version(PAGE_FORMAT_VERSION);
       this.#keysLeft = reader.u32();
@@ -182,29 +184,42 @@ export class PageDecoder {
     return true;
   }
 
-  #readKey(reader: PageReader): void {
-    const { keys } = this.#store;
-    const key = reader.raw(reader.u32());
-    if (key.length === 0) reader.fail("has an empty key");
-    const previous = this.#slots.at(-1);
-    if (previous !== undefined && keys.compare(previous, key) >= 0) reader.fail("has keys out of order");
+  #readKey(reader: KeyPageReader): void {
+    const { keys, slab } = this.#store;
+    const length = reader.u32();
+    const from = reader.skip(length);
+    if (length === 0) reader.fail("has an empty key");
     this.#versionsLeft = reader.u32();
     if (this.#versionsLeft === 0) reader.fail("has a key without versions");
-    const slot = keys.add(key);
-    keys.addWeight(slot, PAGE_KEY_BYTES + key.length);
+    const slot = keys.addStored(slab.storeRange(reader.page, from, length), length);
+    const previous = this.#fields.key;
+    if (previous !== 0 && keys.compareSlots(previous, slot) >= 0) reader.fail("has keys out of order");
+    this.#weight = PAGE_KEY_BYTES + length;
     this.#slots.push(slot);
     this.#fields.key = slot;
     this.#fields.previous = 0;
   }
 
-  #readVersion(reader: PageReader): void {
+  #readVersion(reader: KeyPageReader): void {
     const { keys, versions } = this.#store;
     const fields = this.#fields;
     const version = readVersion(this.#store, this.#versionsLeft === 1, reader, this.#revisionBump, fields);
-    keys.setHead(fields.key, version);
-    keys.addWeight(fields.key, PAGE_VERSION_BYTES + versions.contentLength(version));
+    this.#weight += PAGE_VERSION_BYTES + versions.contentLength(version);
     fields.previous = version;
     this.#versionsLeft -= 1;
+    if (this.#versionsLeft > 0) return;
+    keys.setLoadedHead(fields.key, version);
+    keys.addWeight(fields.key, this.#weight);
+  }
+}
+
+/** Keys and values are copied through one view of the page, because a view of each would cost more than the copy. */
+class KeyPageReader extends PageReader {
+  readonly page: Buffer;
+
+  constructor(bytes: Bytes, what: string) {
+    super(bytes, what);
+    this.page = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   }
 }
 
@@ -223,9 +238,9 @@ const NO_FIELDS: VersionFields = {
 };
 
 function readVersion(
-  { versions, ends }: Store,
+  { versions, ends, slab }: Store,
   newest: boolean,
-  reader: PageReader,
+  reader: KeyPageReader,
   revisionBump: number,
   fields: Fields,
 ): number {
@@ -248,12 +263,14 @@ function readVersion(
   }
   const type = flags & CONTENT_TYPE ? reader.raw(reader.u8()) : EMPTY;
   if ((flags & CONTENT_TYPE) !== 0 && type.length === 0) reader.fail("has an empty content type");
-  const value = reader.raw(reader.u32());
+  const length = reader.u32();
+  const address = slab.storeRange(reader.page, reader.skip(length), length, type);
   const compressed = (flags & COMPRESSED) !== 0;
-  if (compressed && !isWithinLimits(value)) reader.fail("has a compressed value with an invalid size");
+  if (compressed && !isWithinLimits(slab.view(address, length)))
+    reader.fail("has a compressed value with an invalid size");
   if (modRevision < 2 + revisionBump) reader.fail(`has mod revision ${modRevision}`);
   if (tombstone) {
-    if (createRevision !== 0 || version !== 0 || lease !== 0n || value.length !== 0 || type.length !== 0)
+    if (createRevision !== 0 || version !== 0 || lease !== 0n || length !== 0 || type.length !== 0)
       reader.fail("has a tombstone with content");
   } else if (version < 1 || createRevision < 2 || (version === 1) !== (createRevision === modRevision))
     reader.fail(`has version ${version} with create revision ${createRevision} and mod revision ${modRevision}`);
@@ -273,7 +290,7 @@ function readVersion(
   fields.lease = lease;
   fields.tombstone = tombstone;
   fields.compressed = compressed;
-  return versions.add(fields, tombstone ? EMPTY : value, type);
+  return versions.addStored(fields, address, length, type.length);
 }
 
 function isWithinLimits(compressed: Bytes): boolean {

@@ -39,6 +39,24 @@ test("nearly all keys have an entry, which follows their writes and ends when th
   expect(hinted(store, numbers, "again").length).toBeGreaterThan(0.99 * numbers.length);
 });
 
+test("loaded keys get their entries from the sweep, also if they have changed meanwhile", () => {
+  const numbers = Array.from({ length: 10_000 }, (_, at) => at);
+  const store = new Store(() => undefined);
+  for (const number of numbers) {
+    const slot = store.keys.add(keyOf(number));
+    const fields = { key: slot, modRevision: 2, sub: number, createRevision: 2, version: 1, lease: 0n, previous: 0 };
+    const flags = { tombstone: false, compressed: false };
+    store.keys.setLoadedHead(slot, store.versions.add({ ...fields, ...flags }, bytes(`loaded ${number}`)));
+  }
+  expect(hinted(store, numbers, "loaded")).toEqual([]);
+  store.keys.free(1);
+  store.keys.setHead(2, store.keys.head(2));
+  for (let ticks = 0; ticks < 3; ticks += 1) store.sweep(1);
+  expect(hinted(store, numbers, "loaded").length).toBeGreaterThan(0.99 * numbers.length);
+  store.keys.free(2);
+  expect(hinted(store, [0, 1], "loaded")).toEqual([]);
+});
+
 test("the keys beyond a full bucket are found in the tree", () => {
   const store = new Store(() => undefined);
   const numbers: number[] = [];

@@ -12,6 +12,8 @@ export class KeyTable {
   readonly #chunks: Uint32Array[] = [];
   readonly #free: number[] = [];
   readonly #hints: KeyHints | undefined;
+  /** The slots up to this one may lack their hints. */
+  #unhinted = 0;
   #next = 1;
   #count = 0;
   #bytes = 0;
@@ -32,17 +34,22 @@ export class KeyTable {
   }
 
   add(key: Bytes): number {
+    return this.addStored(this.#slab.store(key), key.length);
+  }
+
+  /** Adds a key that is already in the slab, and takes over its block. */
+  addStored(address: number, length: number): number {
     const slot = this.#free.pop() ?? this.#next++;
     const index = slot >>> CHUNK_SHIFT;
     if (index === this.#chunks.length) this.#chunks.push(new Uint32Array(lastingMemory(CHUNK_BYTES)));
     const words = this.#chunks[index] as Uint32Array;
     const at = (slot & CHUNK_MASK) * SLOT_WORDS;
-    words[at + ADDRESS] = this.#slab.store(key);
+    words[at + ADDRESS] = address;
     words[at + HEAD] = 0;
-    words[at + LENGTH] = key.length;
+    words[at + LENGTH] = length;
     words[at + WEIGHT] = 0;
     this.#count += 1;
-    this.#bytes += key.length;
+    this.#bytes += length;
     return slot;
   }
 
@@ -118,6 +125,20 @@ export class KeyTable {
   setHead(slot: number, version: number): void {
     this.#hints?.set(this.address(slot), this.length(slot), this.head(slot), version);
     this.#chunk(slot)[(slot & CHUNK_MASK) * SLOT_WORDS + HEAD] = version;
+  }
+
+  /** Like `setHead`, but leaves the key's hint to `addHints`, so that a member starts sooner (adr/0056). */
+  setLoadedHead(slot: number, version: number): void {
+    this.#chunk(slot)[(slot & CHUNK_MASK) * SLOT_WORDS + HEAD] = version;
+    this.#unhinted = Math.max(this.#unhinted, slot);
+  }
+
+  /** Adds the hints of up to `count` loaded keys. */
+  addHints(count: number): void {
+    for (const last = Math.max(0, this.#unhinted - count); this.#unhinted > last; this.#unhinted -= 1) {
+      const head = this.head(this.#unhinted);
+      if (head !== 0) this.setHead(this.#unhinted, head);
+    }
   }
 
   /** Bytes that the key takes in a page, all its versions included. */

@@ -38,6 +38,18 @@ export class Slab {
     return address;
   }
 
+  /** Like `store`, for a range of a page. `set` would need a view, and copies into shared memory byte by byte. */
+  storeRange(source: Buffer, from: number, length: number, more: Bytes = NOTHING): number {
+    if (length + more.length === 0) return 0;
+    const address = this.#allocate(length + more.length);
+    const { bytes } = this.#chunk(address);
+    const offset = offsetOf(address);
+    if (length > COPY_LOOP_MAX) source.copy(bytes, offset, from, from + length);
+    else for (let i = 0; i < length; i += 1) bytes[offset + i] = source[from + i] as number;
+    if (more.length > 0) bytes.set(more, offset + length);
+    return address;
+  }
+
   /** Frees a block. `length` must be the length it was stored with. */
   free(address: number, length: number): void {
     if (length === 0) return;

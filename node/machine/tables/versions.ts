@@ -69,6 +69,11 @@ export class VersionTable {
 
   /** `contentType`: ASCII of at most 255 characters; empty for none. */
   add(fields: VersionFields, value: Bytes, contentType: Bytes = EMPTY): number {
+    return this.addStored(fields, this.#slab.store(value, contentType), value.length, contentType.length);
+  }
+
+  /** Adds a version whose value and content type are already in the slab, and takes over their block. */
+  addStored(fields: VersionFields, address: number, valueLength: number, typeLength: number): number {
     const slot = this.#free.pop() ?? this.#next++;
     const index = slot >>> CHUNK_SHIFT;
     if (index === this.#chunks.length) this.#chunks.push(newChunk());
@@ -80,19 +85,19 @@ export class VersionTable {
     leases[at + LEASE] = fields.lease;
     words[2 * at + KEY] = fields.key;
     words[2 * at + PREVIOUS] = fields.previous;
-    words[2 * at + ADDRESS] = this.#slab.store(value, contentType);
-    words[2 * at + LENGTH] = value.length;
+    words[2 * at + ADDRESS] = address;
+    words[2 * at + LENGTH] = valueLength;
     words[2 * at + SUB] = fields.sub;
     const step = fields.previous === 0 ? 0 : (this.#step(fields.previous) + 1) & BYTE_MASK;
     words[2 * at + FLAGS] =
       USED |
       (fields.tombstone ? TOMBSTONE : 0) |
       (fields.compressed ? COMPRESSED : 0) |
-      (contentType.length << TYPE_LENGTH_SHIFT) |
+      (typeLength << TYPE_LENGTH_SHIFT) |
       (step << STEP_SHIFT);
     if (step === WAYPOINT_STEP) this.#addWaypoint(slot);
     this.#count += 1;
-    this.#valueBytes += value.length + contentType.length;
+    this.#valueBytes += valueLength + typeLength;
     if (fields.compressed) this.#countCompressed(slot, 1);
     return slot;
   }

@@ -1,4 +1,5 @@
 import { readdir } from "node:fs/promises";
+import { setImmediate } from "node:timers/promises";
 import { type BatchOperation, ClassicLevel } from "classic-level";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Pace } from "../checkpoint-store.ts";
@@ -86,13 +87,14 @@ export class Database {
   /** Visits all rows in key order, in slices, letting other jobs run in between. */
   async scan(visit: (rows: readonly Row[]) => void, pace?: Pace): Promise<void> {
     const iterator = this.#opened.iterator({ fillCache: false, highWaterMarkBytes: SCAN_BYTES });
+    const read = (): Promise<[Uint8Array, Uint8Array][]> => this.#read(() => iterator.nextv(SCAN_ROWS));
     try {
-      for (;;) {
-        const rows = await this.#read(() => iterator.nextv(SCAN_ROWS));
-        if (rows.length === 0) return;
-        visit(rows.map(([key, value]) => [plain(key), plain(value)]));
+      for (let rows = await read(); rows.length > 0;) {
+        const slice = rows.map(([key, value]): Row => [plain(key), plain(value)]);
+        // LevelDB's thread reads and decompresses the next slice while this one is visited.
+        [rows] = await Promise.all([read(), setImmediate().then(() => visit(slice))]);
         if (pace === undefined) continue;
-        const bytes = rows.reduce((sum, [, value]) => sum + value.length, 0);
+        const bytes = slice.reduce((sum, [, value]) => sum + value.length, 0);
         await new Promise<void>((resolve) => pace(bytes, resolve));
       }
     } finally {

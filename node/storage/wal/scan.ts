@@ -103,14 +103,15 @@ function readGroup(bytes: Uint8Array, position: GroupPosition, first: boolean): 
 /** Classifies a zero sector where the next group would start: a clean end, a torn group or corruption. */
 function endAtZeros(bytes: Uint8Array, position: GroupPosition): SegmentEnd {
   const { offset } = position;
-  let torn = false;
+  // The rest of a segment is all zeros if it equals itself shifted by this zero sector, which takes one comparison.
+  if (Buffer.compare(bytes.subarray(offset, -SECTOR_BYTES), bytes.subarray(offset + SECTOR_BYTES)) === 0)
+    return { type: "clean", offset };
   for (let at = offset + SECTOR_BYTES; at < bytes.length; at += SECTOR_BYTES) {
     if (isZeroSector(bytes, at)) continue;
-    torn = true;
     if (typeof decodeGroupHeader(bytes, { ...position, offset: at }) !== "string")
       return damaged(offset, `Sector is all zeros, but a group follows at offset ${at}`);
   }
-  return { type: torn ? "torn" : "clean", offset };
+  return { type: "torn", offset };
 }
 
 /** Classifies a group whose header is intact but whose payload is not. */
