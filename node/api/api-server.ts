@@ -73,8 +73,6 @@ export interface ApiServerOptions {
   readonly process?: MemberProcess;
   /** Interval between session pings. A client that is silent for this long is disconnected. @default 15 s */
   readonly sessionPingMs?: number | undefined;
-  /** How long a session may lag behind its watches before they are ended. @default 10 s */
-  readonly sessionSlowMs?: number | undefined;
 }
 
 /** Grace period for in-flight calls when a node stops. */
@@ -82,7 +80,6 @@ const CLOSE_GRACE_MS = 1000;
 /** Time for newly accepted connections to reveal their protocol. */
 const DECIDE_MS = 100;
 const SESSION_PING_MS = 15_000;
-const SESSION_SLOW_MS = 10_000;
 /** Time for clients to close their connections after being told to. */
 const LINGER_MS = 250;
 /** How long an idle HTTP connection stays open for a request that may already be on its way. */
@@ -130,7 +127,6 @@ export class ApiServer {
       configuration,
       version: options.version,
       pingIntervalMs: options.sessionPingMs ?? SESSION_PING_MS,
-      slowMs: options.sessionSlowMs ?? SESSION_SLOW_MS,
       logger,
       events,
     });

@@ -9,6 +9,7 @@ import type { HeaderText } from "./http2/headers.ts";
 import type { Stream } from "./http2/stream.ts";
 import { WORK } from "./loop-share.ts";
 import { connectionStateOf } from "./open-connections.ts";
+import { UnreadBudget } from "./unread-output.ts";
 import { until } from "./until.ts";
 
 export interface Http2Handlers {
@@ -18,13 +19,14 @@ export interface Http2Handlers {
   readonly http: { begin(stream: Stream, headers: HeaderText, socket: Socket): void };
 }
 
+const WATCH_PATH = "/etcdserverpb.Watch/Watch";
 const STREAMS_PER_CONNECTION_MAX = 10_000;
 /** This leaves room for the limits of gRPC and HTTP, which reject a request with an explanation. */
 const HEADER_BYTES_MAX = 64 * 1024;
 /** Flow-control windows for each stream and for the whole connection. */
 const STREAM_WINDOW_BYTES = 256 * 1024;
 const CONNECTION_WINDOW_BYTES = 1024 * 1024;
-/** How often connections are checked. One that has not responded to a ping by the next check is closed. */
+/** How often connections are checked. An idle one that has not responded to a ping by the next check is closed. */
 export const KEEPALIVE_INTERVAL_MS = 30_000;
 /** An HTTP connection is closed after this many checks without a request, which is no sooner than over HTTP/1.1. */
 const IDLE_CHECKS_MAX = 4;
@@ -40,6 +42,7 @@ interface Usage {
 export class Http2Server {
   readonly #handlers: Http2Handlers;
   readonly #connections = new Map<Connection, Usage>();
+  readonly #unread = new UnreadBudget();
   readonly #keepalive: NodeJS.Timeout;
   #draining = false;
 
@@ -69,6 +72,7 @@ export class Http2Server {
         state.hasSentRequest = true;
         if (grpc !== undefined && isGrpc(headers) && headers[":method"] === "POST") {
           usage.hasGrpc = true;
+          if (headers[":path"] === WATCH_PATH) connection.limitUnread(this.#unread);
           connection.share.spend(WORK.call);
           grpc.begin(stream, headers, info, client);
         } else {

@@ -250,7 +250,7 @@ const LIMITS = {
     placeholder: "watches",
   }),
   maxSessionBufferBytes: integerSetting(
-    "Maximum data buffered for a slow session client. Above it, requests and watches pause, and watches are closed after 10 seconds",
+    "Maximum data buffered for a slow session client. Above it, requests and watches pause until the client has caught up",
     { minimum: 65_536, maximum: 1024 * 1024 * 1024, default: 4_194_304, placeholder: "size" },
   ),
   idempotencyTtl: text(

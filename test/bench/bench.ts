@@ -54,7 +54,13 @@ const GROUPS: Record<string, readonly Row[]> = {
   rest: putsAndGets("rest", [64]),
   client: putsAndGets("client", [64, 256]),
   watch: rows("watch", "put", [1, 16, 64]).map((row) => ({ ...row, watchers: 100 })),
+  crowd: [{ label: "watchers 10000", kind: "put", connections: 16, inFlight: 16, watchers: 10_000 }],
 };
+
+const USUAL_GROUPS = Object.keys(GROUPS).filter((name) => name !== "crowd");
+
+// The writers and the most watchers together exceed the default limit.
+process.env["CONCORD_MAX_CONNECTIONS"] = "11000";
 
 const timing = { rounds: Number(values.rounds), warmUpMs: 500, measureMs: 1000 * Number(values.seconds) };
 assert(
@@ -63,7 +69,7 @@ assert(
 );
 assert(timing.measureMs > 0, `--seconds is ${values.seconds}, expected a positive number`);
 const known = ["embedded", ...Object.keys(GROUPS), ...Object.keys(CURVES)];
-const usual = values.security ? ["put", "get"] : ["embedded", ...Object.keys(GROUPS), "latency"];
+const usual = values.security ? ["put", "get"] : ["embedded", ...USUAL_GROUPS, "latency"];
 const kinds = values.kinds?.split(",") ?? usual;
 for (const kind of kinds) assert(known.includes(kind), `--kinds has "${kind}", expected some of ${known.join(",")}`);
 const etcd = etcdBinary(values.security ? "none" : values.etcd);

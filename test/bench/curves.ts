@@ -36,8 +36,6 @@ export const CURVES: Record<string, (starts: Starts, timing: Timing) => Promise<
   },
 
   async clients(starts, timing) {
-    // The writers and the most watchers together exceed the default limit.
-    process.env["CONCORD_MAX_CONNECTIONS"] = "11000";
     const connections = await sweep(starts, timing, CLIENTS, (count) => ({
       label: `connections ${count}`,
       kind: "get",

@@ -77,9 +77,11 @@ export async function measureWatches(
       counts.push(watchers.take().then(({ total }) => ({ events: total, atMs: performance.now() })));
     });
     const [before = assert.fail(), after = assert.fail()] = await Promise.all(counts);
-    // A member disconnects a client that is too far behind to respond to its pings.
+    const endedAt = performance.now();
     const disconnected = load.watchers - (await sameCount(watchers));
-    if (disconnected > 0) console.log(`${subject.name} disconnected ${disconnected} of ${load.watchers} watchers`);
+    const catchUp = `the last one caught up after ${((performance.now() - endedAt) / 1000).toFixed(1)} s`;
+    if (disconnected > 0 || load.watchers >= REPORTED_WATCHERS)
+      console.log(`${subject.name} disconnected ${disconnected} of ${load.watchers} watchers, and ${catchUp}`);
     const perSecond = (1000 * (after.events - before.events)) / (after.atMs - before.atMs);
     return { ...puts, perSecond, serverUs: (puts.serverUs * puts.perSecond) / perSecond };
   } finally {
@@ -102,6 +104,8 @@ async function sameCount(watchers: Watchers): Promise<number> {
 /** Thousands of loopback sockets can exhaust the kernel's TCP memory, and a retransmission then takes up to 120 s. */
 const STALLED_MS = 150_000;
 const POLL_MS = 50;
+/** This many watchers fall behind the writers. */
+const REPORTED_WATCHERS = 1000;
 
 /** The medians of several rounds, with the lowest and highest rate. */
 export interface Median extends Measurement {

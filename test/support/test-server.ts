@@ -28,7 +28,7 @@ export interface TestServer {
 /** Starts the real API server on real sockets, in front of a `LocalNode`. */
 export async function startTestServer(
   options: Partial<ApiServerConfiguration> &
-    Pick<ApiServerOptions, "peerTls" | "consoleFolder" | "sessionPingMs" | "sessionSlowMs"> & {
+    Pick<ApiServerOptions, "peerTls" | "consoleFolder" | "sessionPingMs"> & {
       readonly tls?: TlsSource;
       readonly node?: LocalNode;
       readonly logger?: ApiServerOptions["logger"];
@@ -40,7 +40,6 @@ export async function startTestServer(
     logger = SILENT_LOGGER,
     node = new LocalNode(),
     sessionPingMs,
-    sessionSlowMs,
     consoleFolder,
     ...settings
   } = options;
@@ -76,7 +75,7 @@ export async function startTestServer(
       configFile: undefined,
       ...settings,
     },
-    { logger, tls, peerTls, version: "0.0.0-test", sessionPingMs, sessionSlowMs, consoleFolder },
+    { logger, tls, peerTls, version: "0.0.0-test", sessionPingMs, consoleFolder },
   );
   const { clientUrls, metricsUrls } = await server.open();
   const url = clientUrls[0]!;

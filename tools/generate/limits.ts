@@ -116,7 +116,7 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
       {
         what: "Unread output buffered per session",
         bound: ["maxSessionBufferBytes"],
-        beyond: "Requests and watches pause. After 10 seconds the watches end, with the revision to resume from.",
+        beyond: "Requests and watches pause. The watches then catch up from the history.",
         metrics: ["concord_session_buffered_bytes", SESSION_HITS],
       },
     ],

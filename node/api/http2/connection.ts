@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import { LoopShare, WORK } from "../loop-share.ts";
+import { type UnreadBudget, UnreadOutput } from "../unread-output.ts";
 import { CancelBudget } from "./cancel-budget.ts";
 import { type FrameListener, FrameReader } from "./frame-reader.ts";
 import { FrameWriter } from "./frame-writer.ts";
@@ -51,6 +52,7 @@ export class Connection {
   /** Streams that we reset. Frames that were already in flight on them are ignored. */
   readonly #reset = new Set<number>();
   readonly #window: Window;
+  #unread: UnreadOutput | undefined;
   /** The connection's send window, and the initial send window of new streams. */
   #outWindow = WINDOW_BYTES;
   #streamOutWindow = WINDOW_BYTES;
@@ -125,14 +127,21 @@ export class Connection {
     this.#end();
   }
 
-  /** Pings the client, or destroys the connection if it has been silent since the last ping. */
+  /** From now on, sends only as much ahead of the client as the budget allows, and waits for it however long it takes. */
+  limitUnread(budget: UnreadBudget): void {
+    this.#unread ??= new UnreadOutput(budget, (payload) => this.#writer.frame(FRAME.ping, FLAG.none, 0, payload));
+  }
+
+  /** Pings the client, or destroys the connection if it has been silent since the last ping without being behind. */
   ping(): void {
-    if (!this.#heard) {
+    const isBehind = this.#unread?.isBehind === true && this.#streams.size > 0;
+    if (!this.#heard && !isBehind) {
       this.destroy();
       return;
     }
     this.#heard = false;
-    this.#writer.numbers(FRAME.ping, 0, 0, 0);
+    if (this.#unread === undefined) this.#writer.numbers(FRAME.ping, 0, 0, 0);
+    else this.#unread.ping();
   }
 
   sendHeaders(stream: number, block: Buffer, last: boolean): void {
@@ -188,11 +197,12 @@ export class Connection {
   }
 
   get #sendableBytes(): number {
-    return this.#writer.waitingBytes >= SOCKET_BYTES_MAX ? 0 : this.#outWindow;
+    return this.#writer.waitingBytes >= SOCKET_BYTES_MAX || this.#unread?.hasSpace() === false ? 0 : this.#outWindow;
   }
 
   #sendData(stream: number, frame: Buffer): void {
     this.#outWindow -= frame.length;
+    this.#unread?.add(frame.length);
     this.#writer.frame(FRAME.data, FLAG.none, stream, frame);
   }
 
@@ -259,9 +269,7 @@ export class Connection {
       reset: (id) => this.#takeReset(id),
       settings: (settings) => this.#takeSettings(settings),
       ping: (payload) => this.#writer.frame(FRAME.ping, FLAG.ack, 0, payload),
-      pong: (payload) => {
-        if (this.#announced && payload.readUInt32BE(4) === SHUTDOWN_PING) this.close();
-      },
+      pong: (payload) => this.#takePong(payload),
       window: (id, bytes) => this.#takeWindow(id, bytes),
     };
   }
@@ -346,6 +354,15 @@ export class Connection {
     if (wider !== 0) for (const stream of this.#streams.all()) stream.widen(wider);
   }
 
+  #takePong(payload: Buffer): void {
+    if (this.#announced && payload.readUInt32BE(4) === SHUTDOWN_PING) {
+      this.close();
+      return;
+    }
+    this.#unread?.confirm(payload);
+    this.#sendWaiting();
+  }
+
   #takeWindow(id: number, bytes: number): void {
     if (bytes === 0) throw new ConnectionFault(REASON.protocol, "WINDOW_UPDATE increment is zero");
     if (id !== 0) {
@@ -376,6 +393,7 @@ export class Connection {
     if (this.#ended) return;
     this.#ended = true;
     for (const stream of this.#streams.all()) stream.close();
+    this.#unread?.close();
     this.#options.ended();
   }
 }

@@ -5,13 +5,14 @@ import type { Configuration } from "../../config/configuration.ts";
 import type { Exchange } from "../http/exchange.ts";
 import { requestInfo } from "../http/own-page.ts";
 import { presentedToken } from "../presented-token.ts";
+import { UnreadBudget } from "../unread-output.ts";
 import { until } from "../until.ts";
 import { checkHandshake, type Upgrade } from "./handshake.ts";
 import { Session, SESSION_LIMITS, type SessionLimit, type SessionOptions } from "./session.ts";
 
 export interface SessionApiOptions extends Omit<
   SessionOptions,
-  "connection" | "onLimit" | "limits" | "progressIntervalMs"
+  "connection" | "onLimit" | "limits" | "progressIntervalMs" | "unreadBudget"
 > {
   /** A session keeps its initial limits, because they were announced to its client. */
   readonly configuration: Pick<
@@ -47,6 +48,7 @@ export class SessionApi {
   readonly #server: WebSocketServer;
   readonly #options: SessionApiOptions;
   readonly #sessions = new Set<Session>();
+  readonly #unreadBudget = new UnreadBudget();
   #draining = false;
   readonly #limitHits = Object.fromEntries(SESSION_LIMITS.map((limit) => [limit, 0])) as Record<SessionLimit, number>;
 
@@ -123,6 +125,7 @@ export class SessionApi {
         bufferBytesMax: configuration.maxSessionBufferBytes,
       },
       progressIntervalMs: Math.min(configuration.watchProgressNotifyIntervalMs, PROGRESS_MAX_MS),
+      unreadBudget: this.#unreadBudget,
       onLimit,
     });
     this.#sessions.add(session);

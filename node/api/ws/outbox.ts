@@ -2,12 +2,12 @@ import type { WebSocket } from "ws";
 import { type ChangesHeader, writeChanges, writeServerMessage } from "../../contract/wire/responses.ts";
 import { WireWriter } from "../../contract/wire/fields.ts";
 import type { ServerMessage } from "../../contract/wire/types.ts";
+import { type UnreadBudget, UnreadOutput } from "../unread-output.ts";
 
 export interface OutboxOptions {
   /** Maximum buffered output. Above it, watches and requests are paused. */
   readonly bufferBytesMax: number;
-  /** How long a watch waits for buffer space before it is ended. */
-  readonly slowMs: number;
+  readonly unreadBudget: UnreadBudget;
   /** Called with true when the buffer fills, and with false when the client has caught up. */
   readonly onFull: (full: boolean) => void;
   /** Called when data was written to the network. */
@@ -24,6 +24,8 @@ const FRAME_BYTES = 64 * 1024;
 export class Outbox {
   readonly #socket: WebSocket;
   readonly #options: OutboxOptions;
+  /** Counts the changes of watches. */
+  readonly #unread: UnreadOutput;
   #writer: WireWriter | undefined;
   /** A frame is likely to be about as long as the previous one, and growing a buffer means allocating another. */
   #nextCapacity: number | undefined;
@@ -31,14 +33,22 @@ export class Outbox {
   readonly #onSent: (() => void)[] = [];
   #scheduled = false;
   #full = false;
-  #slow = false;
-  #slowTimer: NodeJS.Timeout | undefined;
-  #waiting: ((space: boolean) => void)[] = [];
+  /** The watches that wait for space, in the order of their turns. */
+  readonly #waiting = new Set<() => void>();
   #closed = false;
 
   constructor(socket: WebSocket, options: OutboxOptions) {
     this.#socket = socket;
     this.#options = options;
+    this.#unread = new UnreadOutput(options.unreadBudget, (payload) => {
+      this.flush();
+      socket.ping(payload);
+    });
+  }
+
+  /** Whether the client has not confirmed all changes that were sent to it. */
+  get isBehind(): boolean {
+    return this.#unread.isBehind;
   }
 
   get bufferedBytes(): number {
@@ -71,7 +81,19 @@ export class Outbox {
 
   /** @param changes - results of `encodeChanges` */
   pushChanges(header: ChangesHeader, changes: readonly WireWriter[]): void {
+    if (this.#closed) return;
+    for (const { length } of changes) this.#unread.add(length);
     this.#add((writer) => writeChanges(writer, header, changes));
+  }
+
+  ping(): void {
+    this.#unread.ping();
+  }
+
+  /** The client has responded to a ping. */
+  confirm(payload: Buffer): void {
+    this.#unread.confirm(payload);
+    this.#resumeWaiting();
   }
 
   #add(write: (writer: WireWriter) => void): void {
@@ -113,22 +135,24 @@ export class Outbox {
     }
   }
 
-  /** Resolves with true when there is buffer space, or with false if the client was too slow for too long. */
-  waitForSpace(): Promise<boolean> | true {
-    if (!this.#full) return true;
-    if (this.#slow || this.#closed) return Promise.resolve(false);
-    this.#slowTimer ??= setTimeout(() => {
-      this.#slow = true;
-      this.#release(false);
-    }, this.#options.slowMs).unref();
-    return new Promise((resolve) => this.#waiting.push(resolve));
+  /** Returns whether a watch may send changes now. If not, `resume` is called once it may. */
+  hasSpace(resume: () => void): boolean {
+    if (this.#isOpenForChanges()) return true;
+    this.#waiting.add(resume);
+    return false;
+  }
+
+  /** Forgets a watch that has ended. */
+  stopWaiting(resume: () => void): void {
+    this.#waiting.delete(resume);
   }
 
   close(): void {
     this.#closed = true;
     this.#writer = undefined;
     for (const each of this.#onSent.splice(0)) each();
-    this.#release(false);
+    this.#waiting.clear();
+    this.#unread.close();
   }
 
   #sent(): void {
@@ -137,16 +161,19 @@ export class Outbox {
     // Resume at half the limit, so that the session does not oscillate.
     if (!this.#full || this.bufferedBytes > this.#options.bufferBytesMax / 2) return;
     this.#full = false;
-    this.#slow = false;
     this.#options.onFull(false);
-    this.#release(true);
+    this.#resumeWaiting();
   }
 
-  #release(space: boolean): void {
-    clearTimeout(this.#slowTimer);
-    this.#slowTimer = undefined;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const resolve of waiting) resolve(space);
+  #isOpenForChanges(): boolean {
+    return !this.#full && this.#unread.hasSpace();
+  }
+
+  /** A watch that gets no turn stays at the front, so that a busy one cannot starve the others. */
+  #resumeWaiting(): void {
+    for (const resume of [...this.#waiting]) {
+      if (!this.#isOpenForChanges()) return;
+      if (this.#waiting.delete(resume)) resume();
+    }
   }
 }

@@ -16,13 +16,13 @@ export interface SessionWatchOptions extends WatchDeliveryOptions {
 
 /**
  * One watch of a session. It takes changes only when the client can accept them, so a slow client costs only a position
- * in the history. If the client stays slow, the watch ends with the revision to resume from.
+ * in the history, from which it catches up.
  */
 export class SessionWatch {
   readonly #delivery: WatchDelivery;
   readonly #outbox: Outbox;
   readonly #options: SessionWatchOptions;
-  #waitsForSpace = false;
+  readonly #resume = (): void => this.#delivery.resume();
   #ended = false;
 
   constructor(open: (onWake: () => void) => Watch, outbox: Outbox, options: SessionWatchOptions) {
@@ -32,7 +32,7 @@ export class SessionWatch {
     this.#delivery = new WatchDelivery(
       open,
       {
-        hasSpace: () => this.#hasSpace(),
+        hasSpace: () => outbox.hasSpace(this.#resume),
         changes: (batches, fragment) => {
           const revision = batches.at(-1)?.revision ?? 0;
           outbox.pushChanges({ id, revision, fragment }, batches.map(encodedOnce));
@@ -80,24 +80,11 @@ export class SessionWatch {
     return Math.max(this.#options.startRevision, this.#delivery.writtenRevision + 1);
   }
 
-  #hasSpace(): boolean {
-    const space = this.#outbox.waitForSpace();
-    if (space === true) return true;
-    if (this.#waitsForSpace) return false;
-    this.#waitsForSpace = true;
-    void space.then((isThere) => {
-      this.#waitsForSpace = false;
-      if (isThere) this.#delivery.resume();
-      // A watch with nothing to deliver is not lagging, so it stays open.
-      else if (!this.#delivery.isSynced) this.#end("slow", this.#nextRevision);
-    });
-    return false;
-  }
-
   #end(reason: WatchEnd, nextRevision: number): void {
     if (this.#ended) return;
     this.#ended = true;
     this.#delivery.cancel();
+    this.#outbox.stopWaiting(this.#resume);
     this.#outbox.push({ type: "ended", id: this.#options.id, reason, nextRevision });
     this.#options.onEnded(reason);
   }

@@ -19,6 +19,7 @@ import { dispatch, checkRange } from "../calls.ts";
 import { clientOf } from "../client-connection.ts";
 import { presentedToken } from "../presented-token.ts";
 import { closeReason } from "./close-reason.ts";
+import type { UnreadBudget } from "../unread-output.ts";
 import { Inbox } from "./inbox.ts";
 import { Outbox } from "./outbox.ts";
 import { countPartialMessages } from "./partial-messages.ts";
@@ -36,10 +37,9 @@ export interface SessionOptions {
   readonly version: string;
   /** Interval between progress messages for an idle watch. */
   readonly progressIntervalMs: number;
-  /** Interval between pings. A client that is silent for this long is disconnected. */
+  /** Interval between pings. A client that is silent for this long is disconnected, unless its watches lag. */
   readonly pingIntervalMs: number;
-  /** How long a client may lag behind its watches before they are ended. */
-  readonly slowMs: number;
+  readonly unreadBudget: UnreadBudget;
   readonly logger: Logger;
   readonly events: RequestEvents;
   readonly onLimit: (limit: SessionLimit) => void;
@@ -103,8 +103,11 @@ export class Session {
     this.#inbox = new Inbox(socket, this.#fail);
     this.#outbox = new Outbox(socket, {
       bufferBytesMax: options.limits.bufferBytesMax,
-      slowMs: options.slowMs,
-      onFull: (full) => this.#inbox.regulate(full),
+      unreadBudget: options.unreadBudget,
+      onFull: (full) => {
+        if (full) options.onLimit("buffer");
+        this.#inbox.regulate(full);
+      },
       onProgress: () => (this.#heard = true),
     });
     this.#helloTimeout = new StallTolerantTimeout(() => socket.terminate(), options.pingIntervalMs);
@@ -121,7 +124,10 @@ export class Session {
         this.#fail(error);
       }
     });
-    socket.on("pong", () => (this.#heard = true));
+    socket.on("pong", (payload) => {
+      this.#heard = true;
+      this.#outbox.confirm(payload);
+    });
     socket.on("ping", (data) => this.#pong(data));
     socket.on("error", (error: Error & { code?: string }) => this.#onError(error));
     socket.once("close", () => this.#release());
@@ -331,7 +337,6 @@ export class Session {
   #watchEnded(id: number, reason: WatchEnd | undefined, open: OpenRequest): void {
     open.end(reason === "compacted" ? ERROR_TABLE.CONCORD_COMPACTED.http : STATUS_OK);
     this.#watches.delete(id);
-    if (reason === "slow") this.#options.onLimit("buffer");
   }
 
   /** Handles an expired or revoked credential. Requests in flight still finish, so no write has an unknown outcome. */
@@ -381,12 +386,14 @@ export class Session {
     // Data that the client sent while this process was stalled has not been read yet.
     const stalled = now - this.#checkedAt > 2 * this.#options.pingIntervalMs;
     this.#checkedAt = now;
-    if (!stalled && !this.#inbox.isHeld && !this.#heard) {
+    // A client that waits for a lock must show that it is alive, because this member renews its lease.
+    const isLagging = this.#outbox.isBehind && this.#watches.size > 0 && ![...this.#requests.values()].some(Boolean);
+    if (!stalled && !this.#inbox.isHeld && !this.#heard && !isLagging) {
       this.#socket.terminate();
       return;
     }
     this.#heard = false;
-    this.#socket.ping();
+    this.#outbox.ping();
   }
 
   #endIfDone(): void {

@@ -5,7 +5,11 @@ import { ChangeFilter } from "./change-filter.ts";
 import type { WatchCursor } from "./watch-cursor.ts";
 
 /** Size of one batch: about 1 ms of work, and below the message size limit of clients. */
-const SLICE = { units: 1_000, bytes: 512 * 1024 } as const;
+const SLICE_UNITS = 1_000;
+const SLICE_BYTES_MAX = 512 * 1024;
+/** A lagging client's connection holds one batch, so the batches of many watches shrink to fit into this amount. */
+const ALL_SLICES_BYTES = 64 * 1024 * 1024;
+const SLICE_BYTES_MIN = 64 * 1024;
 /** Size of the cache of recent slices, which serves identical watches that are slightly behind. */
 const KEPT_BYTES = 8 * 1024 * 1024;
 /** Heap size of one event. Each young event that is retained lengthens the next garbage collection. */
@@ -59,12 +63,15 @@ export class SharedSlices {
   #kept: { readonly group: WatchGroup; readonly position: number; readonly bytes: number }[] = [];
   #bytes = 0;
 
-  read({ changes, rows }: Machine, group: WatchGroup, position: number): WatchSlice {
+  /** @param watchCount - the number of watches of the member */
+  read({ changes, rows }: Machine, group: WatchGroup, position: number, watchCount: number): WatchSlice {
     const known = group.slices.get(position);
     if (known !== undefined) return known;
     const filter = group.where && new ChangeFilter(group.where, rows);
     const { previous, valueBytesMax } = group.request;
-    const found = changes.read(group.request, position, { ...SLICE, previous, valueBytesMax, filter });
+    const bytesMax = Math.min(SLICE_BYTES_MAX, Math.max(SLICE_BYTES_MIN, ALL_SLICES_BYTES / watchCount));
+    const limits = { units: SLICE_UNITS, bytes: bytesMax, previous, valueBytesMax, filter };
+    const found = changes.read(group.request, position, limits);
     const unread = filter?.unread ?? 0;
     this.unread += unread;
     const slice = { batch: batchOf(found, group, filter), next: found.next, unread };

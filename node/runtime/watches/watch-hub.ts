@@ -106,7 +106,7 @@ export class WatchHub {
 
   /** Reads the changes at a cursor's position. */
   read({ group, position }: WatchCursor): WatchSlice {
-    return this.#slices.read(this.#machine(), group, position);
+    return this.#slices.read(this.#machine(), group, position, this.#count);
   }
 
   /** Wakes the watch in the next round if it is behind, or otherwise at the next matching change. */

@@ -1,7 +1,10 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { connect } from "node:net";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { WebSocket } from "ws";
 import { ConcordError, ERROR_TABLE } from "../../../common/errors.ts";
+import { UnreadBudget } from "../../../node/api/unread-output.ts";
 import { encodeClientMessages } from "../../support/wire.ts";
 import type { SessionRequest } from "../../../node/contract/wire/types.ts";
 import { etcdClient, startTestServer, rawExchange } from "../../support/test-server.ts";
@@ -269,7 +272,9 @@ describe("watches", () => {
     await session.response({ type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: false });
     expect(await session.take(id, "changes")).toMatchObject({ revision: 3, changes: [{ type: "delete" }] });
     // Progress is also sent periodically, without a request.
-    expect(await session.take(id, "progress")).toMatchObject({ revision: 3 });
+    let { revision } = await session.take(id, "progress");
+    while (revision === 2) ({ revision } = await session.take(id, "progress"));
+    expect(revision).toBe(3);
   });
 
   test("that start at a future revision report no earlier progress", async () => {
@@ -470,34 +475,51 @@ describe("limits", () => {
     expect((await other.closed).code).toBe(1009);
   });
 
-  test("a client that does not read uses a bounded buffer, and its watch ends with a revision to resume from [C88] [C90]", async () => {
-    const slow = await startTestServer({ maxSessionBufferBytes: 65_536, sessionSlowMs: 50 });
+  test("a client that does not read uses a bounded buffer, keeps its watches, and catches up [C88] [C90]", async () => {
+    vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+    onTestFinished(() => void vi.useRealTimers());
+    const slow = await startTestServer({ maxSessionBufferBytes: 65_536, sessionPingMs: 60_000 });
     const reader = await SessionTester.connect(slow.url);
     const writer = await SessionTester.connect(slow.url);
-    const id = await reader.watch("k");
+    const ids = [await reader.watch("k"), await reader.watch("k")];
     reader.socket.pause();
-    const value = new Uint8Array(500_000);
-    let last = 0;
+    const value = randomBytes(500_000);
+    const written: number[] = [];
     const numbers = async (): Promise<string> => (await fetch(`${slow.metricsUrl}/metrics`)).text();
-    // The loop writes until the kernel's buffer and then the session's buffer are full.
-    for (let ended = false; !ended; ended = (await numbers()).includes('limit_hits_total{limit="buffer"} 1'))
-      last = (await writer.response(put("k", value))).revision;
+    // The loop writes until the kernel's buffer and the session's buffer are full, and then some more.
+    for (let more = 5; more > 0; more -= Number(/limit_hits_total\{limit="buffer"\} [1-9]/.test(await numbers())))
+      written.push((await writer.response(put("k", value))).revision);
     const buffered = /concord_session_buffered_bytes (\d+)/.exec(await numbers());
     expect(Number(buffered?.[1])).toBeLessThan(4_000_000);
+    await writer.close();
+    vi.advanceTimersByTime(5 * 60_000);
     reader.socket.resume();
-    const { nextRevision, reason } = await reader.take(id, "ended");
-    expect(reason).toBe("slow");
-    const before = reader.messages.flatMap((each) => (each.type === "changes" && each.id === id ? each.changes : []));
-    expect(before.at(-1)?.row.modRevision).toBe(nextRevision - 1);
-    const again = await reader.watch("k", { startRevision: nextRevision });
-    const rest: number[] = [];
-    while (rest.at(-1) !== last) {
-      const { changes } = await reader.take(again, "changes");
-      rest.push(...changes.map(({ row }) => row.modRevision));
+    for (const id of ids) {
+      const seen: number[] = [];
+      while (seen.length < written.length)
+        seen.push(...(await reader.take(id, "changes")).changes.map(({ row }) => row.modRevision));
+      expect(seen).toEqual(written);
     }
-    expect(rest).toEqual(Array.from({ length: last - nextRevision + 1 }, (_, at) => nextRevision + at));
-    await Promise.all([reader.close(), writer.close()]);
+    await reader.close();
     await slow.close();
+  });
+
+  test("a watch continues after its client has confirmed its share of unread changes", async () => {
+    const share = vi.spyOn(UnreadBudget.prototype, "shareBytes", "get").mockReturnValue(1000);
+    onTestFinished(() => share.mockRestore());
+    const reader = await SessionTester.connect(server.url, { autoPong: false });
+    const id = await reader.watch("confirmed");
+    const pinged = once(reader.socket, "ping");
+    const first = await session.response(put("confirmed", new Uint8Array(1000)));
+    expect(await reader.take(id, "changes")).toMatchObject({ revision: first.revision });
+    const second = await session.response(put("confirmed", "2"));
+    const [payload] = (await pinged) as [Buffer];
+    // Requests are not held back, and their responses show that no change is on its way.
+    await reader.response(get("confirmed"));
+    expect(reader.messages).not.toContainEqual(expect.objectContaining({ type: "changes", revision: second.revision }));
+    reader.socket.pong(payload);
+    expect(await reader.take(id, "changes")).toMatchObject({ revision: second.revision });
+    await reader.close();
   });
 
   test("a client that does not respond to pings is disconnected [C90]", async () => {

@@ -1,12 +1,14 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from "node:http2";
 import { connect as connectSocket, createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { Duplex, PassThrough } from "node:stream";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Connection } from "../../../node/api/http2/connection.ts";
 import { encodeHeaders } from "../../../node/api/http2/header-block.ts";
 import { FLAG, FRAME, FRAME_HEADER_BYTES, PREFACE, REASON } from "../../../node/api/http2/frames.ts";
 import type { Stream } from "../../../node/api/http2/stream.ts";
 import type { HeaderText } from "../../../node/api/http2/headers.ts";
+import { UnreadBudget } from "../../../node/api/unread-output.ts";
 
 // These tests run the HTTP/2 layer against the Node.js client, and against a client that violates the protocol.
 // test/compat/http2.test.ts checks conformance to the standard as well.
@@ -115,6 +117,26 @@ describe("the Node.js client", () => {
       );
       expect(responses).toEqual(sizes.map((bytes) => ({ bytes, end: "yes", reset: 0 })));
     }
+  });
+
+  test("that watches is sent only its share ahead, and keeps its connection while it does not read", async () => {
+    const socket = connectSocket(port, "127.0.0.1");
+    const pipe = new PassThrough();
+    const client = connect(`http://127.0.0.1:${port}`, {
+      createConnection: () => Duplex.from({ readable: pipe, writable: socket }),
+      settings: { initialWindowSize: 10_000_000 },
+    }).on("error", () => undefined);
+    await once(client, "connect");
+    client.setLocalWindowSize(10_000_000);
+    await expect.poll(() => connections.length).toBe(1);
+    connections[0]?.limitUnread(Object.assign(new UnreadBudget(), { users: 10_000 }));
+    const response = request(client, "/bytes/1000000");
+    await expect.poll(() => received[0]?.stream.output.takenBytes).toBe(65_536);
+    for (let checks = 0; checks < 3; checks += 1) connections[0]?.ping();
+    expect(ended).toBe(0);
+    socket.pipe(pipe);
+    expect(await response).toEqual({ bytes: 1_000_000, end: "yes", reset: 0 });
+    client.destroy();
   });
 
   test("can send more than its windows, and receives the echo", async () => {
