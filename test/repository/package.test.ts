@@ -15,7 +15,7 @@ test("the package depends only on what is not bundled, and on typebox for its ty
   const { dependencies, optionalDependencies } = JSON.parse(textOf("package.json")) as Record<string, object>;
   expect(Object.keys(dependencies!)).toEqual(["classic-level", "typebox"]);
   // An install succeeds on platforms for which these have no build.
-  expect(Object.keys(optionalDependencies!)).toEqual(["@duckdb/node-api", "node-unix-socket"]);
+  expect(Object.keys(optionalDependencies!)).toEqual(["@duckdb/node-bindings", "node-unix-socket"]);
   expect(Object.keys({ ...dependencies, ...optionalDependencies })).toEqual(expect.arrayContaining([...OUTSIDE]));
 });
 

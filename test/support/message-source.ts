@@ -1,7 +1,7 @@
-import type { MessageSource } from "../../hub/history/model/backend.ts";
+import type { MessageSource } from "../../hub/history/parquet/message-source.ts";
 import type { Message } from "../../hub/history/model/schema.ts";
 
-/** One person's messages in memory, for tests that control each read of SQL or an export. */
+/** One person's messages in memory, for tests that control each read of SQL. */
 export class ListSource implements MessageSource {
   readonly cacheKey: string;
   changed = 0;

@@ -10,7 +10,7 @@ import { licenceTexts, packageFolders } from "./licences.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** These packages have native code, which they load from their own folders. */
-export const OUTSIDE: readonly string[] = ["classic-level", "@duckdb/node-api"];
+export const OUTSIDE: readonly string[] = ["classic-level", "@duckdb/node-bindings"];
 /** Only a small part of these packages is used, and they do not declare that the rest may be left out. */
 const WITHOUT_SIDE_EFFECTS = /\/node_modules\/(@kubernetes\/client-node|@platformatic\/kafka)\//;
 const BUILTIN = "\0node:";

@@ -110,16 +110,3 @@ export interface Backend {
   convert(): Promise<ConversionReport>;
   close(): Promise<void>;
 }
-
-/** One person's messages, as SQL and exports read them. */
-export interface MessageSource {
-  /** Differs between people, and changes when messages disappear without a change, as they do when they expire. */
-  readonly cacheKey: string;
-  /** The number of the last change before the source was opened. */
-  readonly changed: number;
-  /**
-   * Yields the JSON of every message that changed after this number, in batches ordered by position. Each message
-   * appears once, at least as new as `changed`. Deleted messages appear with the status `deleted`.
-   */
-  read(after: number): AsyncIterable<readonly string[]>;
-}

@@ -7,7 +7,8 @@ import type { Row } from "../model/row.ts";
 import { checkDecompressedSize } from "./compression.ts";
 import { checkChecksum, checkSignature, footerBytes, readFooter } from "./footer.ts";
 import { type Columns, type CompressedPayload, Payload, TEMPLATE_COLUMNS } from "./payload.ts";
-import { type OpenedFile, readColumns } from "./row-groups.ts";
+import type { StoredBlock } from "./message-source.ts";
+import { groupOf, readColumns } from "./row-groups.ts";
 import { Summary } from "./summary.ts";
 
 // Reads the history's Parquet files of both formats, which docs/hub/storage.md describes.
@@ -31,7 +32,7 @@ export function readSummary(end: Buffer, name: string, key: KeyObject): Summary 
 }
 
 /** A whole file in memory. Blocks are decoded when they are first read, and a message's JSON when it is asked for. */
-export class ParquetFile implements OpenedFile {
+export class ParquetFile {
   readonly bytes: ArrayBuffer;
   readonly metadata: FileMetaData;
   readonly format: FileFormat;
@@ -74,16 +75,21 @@ export class ParquetFile implements OpenedFile {
   }
 
   block(number: number): Promise<Row[]> {
-    return (this.#blocks[number] ??= this.#reporting(this.#decode(number)));
+    return (this.#blocks[number] ??= this.#reporting(() => this.#decode(number)));
   }
 
-  /** Decrypts a block of a file that `hasPayloads`. */
-  payload(number: number): Promise<CompressedPayload> {
-    return this.#reporting(readColumns(this, number, ["encrypted"]).then((columns) => this.#decrypt(number, columns)));
+  /** Returns a block in a form that needs no key. A file of format 1 has that form only if it is unencrypted. */
+  stored(number: number): Promise<StoredBlock> {
+    return this.#reporting(() => {
+      const group = groupOf(this.bytes, this.metadata, number);
+      const payload = this.hasPayloads ? this.#decrypt(number, readColumns(group, ["encrypted"])) : undefined;
+      const chunks = group.chunks.filter(({ name }) => name !== "encrypted" && name !== "origin");
+      return { group: { ...group, chunks }, payload };
+    });
   }
 
-  #reporting<Result>(reading: Promise<Result>): Promise<Result> {
-    return reading.catch((cause: unknown) => {
+  #reporting<Result>(read: () => Result): Promise<Result> {
+    return new Promise<Result>((resolve) => resolve(read())).catch((cause: unknown) => {
       throw this.#report(cause);
     });
   }
@@ -95,10 +101,10 @@ export class ParquetFile implements OpenedFile {
     return { frame, bytes: this.#payloads[number] ?? 0, rows: encrypted.length };
   }
 
-  async #decode(number: number): Promise<Row[]> {
+  #decode(number: number): Row[] {
     const names = [...ROW_COLUMNS, this.isEncrypted ? "encrypted" : "message"];
     if (this.hasPayloads) names.push(...TEMPLATE_COLUMNS.filter((name) => !names.includes(name)));
-    const columns = await readColumns(this, number, names);
+    const columns = readColumns(groupOf(this.bytes, this.metadata, number), names);
     const jsonAt = this.#readerOf(number, columns);
     return Array.from({ length: columns["id"]?.length ?? 0 }, (_, at) => new FileRow(columns, at, this.#marks, jsonAt));
   }

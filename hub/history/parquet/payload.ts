@@ -95,14 +95,15 @@ const SHARED_TEMPLATES_MAX = 32;
 export class Payload {
   readonly bytes: Buffer;
   readonly rows: number;
-  /** Where each value starts, followed by the length of the payload. */
+  /** Where each value starts, followed by the end of the last one. */
   readonly #starts: Uint32Array;
   readonly #templates = new Map<string, Template>();
 
-  constructor({ frame, bytes, rows }: CompressedPayload) {
+  /** @param last - the last section that will be read */
+  constructor({ frame, bytes, rows }: CompressedPayload, last: Section = "template") {
     this.bytes = decompress(frame, bytes);
     this.rows = rows;
-    this.#starts = new Uint32Array(SECTIONS.length * rows + 1);
+    this.#starts = new Uint32Array((SECTIONS.indexOf(last) + 1) * rows + 1);
     // The search of a plain array has less overhead than that of a buffer.
     const plain = new Uint8Array(this.bytes.buffer, this.bytes.byteOffset, bytes);
     let start = 0;
@@ -110,7 +111,7 @@ export class Payload {
       start = this.#starts[value] = plain.indexOf(END, start) + 1;
       if (start === 0) throw new Error("a block has fewer messages than rows");
     }
-    if (start !== bytes) throw new Error("a block has more messages than rows");
+    if (last === "template" && start !== bytes) throw new Error("a block has more messages than rows");
   }
 
   /** Returns where a value starts in `bytes`, or -1 if the message has none. */
@@ -136,6 +137,18 @@ export class Payload {
       json +=
         before + field.toJson(name === "text" || name === "sender" ? this.value(name, row) : columns[name]?.[row]);
     return json + end;
+  }
+
+  /** Returns the JSON of a message's `content`, without restoring the rest of the message. */
+  content(row: number): string | undefined {
+    const template = this.value("template", row) ?? "";
+    if (!template.includes('"content":')) return undefined;
+    return JSON.stringify((JSON.parse(template.replaceAll(PLACEHOLDER, "0")) as Message).content);
+  }
+
+  /** Returns the memory at once, so that the next block can reuse it. A small payload is part of a shared buffer. */
+  free(): void {
+    if (this.bytes.length >= Buffer.poolSize) (this.bytes.buffer as ArrayBuffer).transfer(0);
   }
 
   #template(row: number): Template {

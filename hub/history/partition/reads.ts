@@ -1,16 +1,12 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
-import { ConcordError } from "../../../common/errors.ts";
-import type { MessageSource } from "../model/backend.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
+import type { ParquetFile } from "../parquet/format.ts";
 import { fileAt, firstIndex, type Range, type StoredFile } from "../parquet/layout.ts";
 import { addTally, hashOfId, type Summary, type Tally, tallyConversations } from "../parquet/summary.ts";
-import { personTurn } from "../model/turns.ts";
 import type { Person } from "./person.ts";
 import { attachmentsOf, channelIdsOf, channelKey, idsOf, isLive, messageOf, type Row } from "../model/row.ts";
 
 // Reads a person's files and tail as one history. Results can include changes that are not durable yet.
-
-const STEP_CHARACTERS = 128 * 1024;
 
 /** The current rows in a range of positions, in order. */
 export interface Block extends Range {
@@ -21,7 +17,7 @@ export interface Block extends Range {
 export type FileFilter = (file: StoredFile) => boolean | Promise<boolean>;
 
 /** Repeats a read during which a flush replaced files, so readers need no lock and hold back no removal. */
-async function consistently<Result>(person: Person, read: () => Promise<Result>): Promise<Result> {
+export async function consistently<Result>(person: Person, read: () => Promise<Result>): Promise<Result> {
   for (;;) {
     person.partition.checkRunning();
     const { files } = person;
@@ -47,12 +43,16 @@ export function blockAt(person: Person, position: number, skips?: FileFilter): P
     const content = await person.partition.services.files.content(person.existingKey, file);
     const { blocks } = content.summary;
     const number = Math.max(0, firstIndex(blocks.length, (at) => (blocks[at] ?? 0) > position) - 1);
-    const range = {
-      first: number === 0 ? file.first : (blocks[number] ?? 0),
-      last: (blocks[number + 1] ?? file.last + 1) - 1,
-    };
-    return overlaid(person, range, blocks.length === 0 ? [] : await content.block(number));
+    return overlaid(
+      person,
+      rangeOfBlock(file, content, number),
+      blocks.length === 0 ? [] : await content.block(number),
+    );
   });
+}
+
+export function rangeOfBlock(file: StoredFile, { summary: { blocks } }: ParquetFile, number: number): Range {
+  return { first: number === 0 ? file.first : (blocks[number] ?? 0), last: (blocks[number + 1] ?? file.last + 1) - 1 };
 }
 
 function overlaid({ tail }: Person, { first, last }: Range, filed: readonly Row[]): Block {
@@ -183,36 +183,4 @@ export function attachmentsInUse(person: Person): Promise<Set<string>> {
     const filed = summaries.flatMap(({ attachments }) => attachments).filter(([, position]) => !rows.has(position));
     return new Set([...filed.map(([id]) => id), ...[...rows.values()].map(messageOf).flatMap(attachmentsOf)]);
   });
-}
-
-export function sourceOf(person: Person): MessageSource {
-  const { key, cacheKey } = person;
-  const { changed } = person.tail;
-  return {
-    cacheKey,
-    changed,
-    async *read(after) {
-      for await (const block of blocksIn(person, { first: 1, last: changed }, (file) => file.changed <= after)) {
-        await person.settled();
-        for (const lines of linesOf(block.rows.filter((row) => row.changed > after))) {
-          if (person.key !== key) throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the read");
-          yield lines;
-          await personTurn(person.pseudonym);
-        }
-      }
-    },
-  };
-}
-
-/** Decrypts rows in batches that take a few milliseconds each. */
-function* linesOf(rows: readonly Row[]): Generator<string[]> {
-  let lines: string[] = [];
-  let characters = 0;
-  for (const { json } of rows) {
-    lines.push(json);
-    if ((characters += json.length) < STEP_CHARACTERS) continue;
-    yield lines;
-    [lines, characters] = [[], 0];
-  }
-  if (lines.length > 0) yield lines;
 }

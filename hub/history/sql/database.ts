@@ -1,25 +1,21 @@
-import { DOUBLE, type DuckDBConnection, DuckDBInstance, type DuckDBResult, StatementType } from "@duckdb/node-api";
+import {
+  blobValue,
+  DOUBLE,
+  type DuckDBConnection,
+  DuckDBInstance,
+  type DuckDBPreparedStatement,
+  type DuckDBResult,
+  type DuckDBValue,
+  StatementType,
+} from "@duckdb/node-api";
 import { ConcordError } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import type { SqlQuery } from "../model/schema.ts";
+import type { Batch } from "./batches.ts";
+import { BlockLoader } from "./blocks.ts";
+import { columnsRead } from "./plan.ts";
 import { encodeResult } from "./result.ts";
-
-/** The columns of the table `messages` that are fields of a message. The whole `message` follows them. */
-const FIELDS = {
-  id: "VARCHAR",
-  conversation: "VARCHAR",
-  account: "VARCHAR",
-  direction: "VARCHAR",
-  status: "VARCHAR",
-  role: "VARCHAR",
-  sender: "VARCHAR",
-  text: "VARCHAR",
-  position: "BIGINT",
-  changed: "BIGINT",
-  time: "TIMESTAMPTZ",
-  metadata: "JSON",
-  content: "JSON",
-};
+import { type ColumnName, COLUMNS, FIELDS, TYPES } from "./table.ts";
 
 const SETTINGS = {
   threads: "1",
@@ -33,15 +29,14 @@ const SETTINGS = {
   secret_directory: "",
 };
 
+const TABLE = `create or replace table messages (${COLUMNS.map((name) => `"${name}" ${TYPES[name]}`).join()})`;
 const SETUP = `
-  create table messages (${Object.entries(FIELDS)
-    .map(([name, type]) => `"${name}" ${type}`)
-    .join()}, message JSON);
+  ${TABLE};
   set global TimeZone = 'UTC';
   set disabled_filesystems = 'LocalFileSystem';
   set lock_configuration = true`;
-const LINES = "(select unnest(string_split($1, chr(10))) as line)";
-const DELETE = `delete from messages where id in (select line ->> 'id' from ${LINES})`;
+const LINES = "(select unnest(string_split(decode($1), chr(10))) as line)";
+const DELETE = `delete from messages where position in (select (line ->> 'position')::bigint from ${LINES})`;
 const INSERT = `
   insert into messages select fields.*, line
   from (select json_transform(line, '${JSON.stringify(FIELDS)}') as fields, line from ${LINES})
@@ -49,10 +44,14 @@ const INSERT = `
 
 /** One person's messages in a DuckDB database that can reach nothing else. */
 export class Database {
-  /** The length of all JSON that was loaded. */
+  /** The size of all loaded messages as JSON. */
   size = 0;
   readonly #instance: DuckDBInstance;
   readonly #writer: DuckDBConnection;
+  #blocks: BlockLoader | undefined;
+  /** The columns that every row has. In the rows of stored blocks, the others are null. */
+  #filled = COLUMNS;
+  #isInTransaction = false;
 
   private constructor(instance: DuckDBInstance, writer: DuckDBConnection) {
     this.#instance = instance;
@@ -66,28 +65,58 @@ export class Database {
     return new Database(instance, writer);
   }
 
-  /** Adds messages, one on each line. With `replace`, they replace or delete the rows with their ids. */
-  async load(lines: string, replace: boolean): Promise<void> {
-    this.size += lines.length;
-    for (const sql of replace ? [DELETE, INSERT] : [INSERT]) (await this.#writer.run(sql, [lines])).closeSync();
+  get isComplete(): boolean {
+    return this.#filled.length === COLUMNS.length;
+  }
+
+  /**
+   * Chooses the columns to fill: those that this query and the earlier ones read. If the table lacks one of them, it is
+   * emptied and must be loaded again.
+   */
+  async plan(query: SqlQuery): Promise<void> {
+    using connection = await this.#reader();
+    // An invalid query reads nothing. Running it reports the cause.
+    const columns =
+      (await columnsRead(connection.value, query)) ?? ((await isValid(connection.value, query)) ? COLUMNS : []);
+    // Restoring the whole message takes every other column, and most of the time.
+    const needed: readonly ColumnName[] = columns.includes("message") ? COLUMNS : ["position", ...columns];
+    const filled = this.size === 0 ? [] : this.#filled;
+    if (needed.every((name) => filled.includes(name))) return;
+    this.#filled = COLUMNS.filter((name) => needed.includes(name) || filled.includes(name));
+    if (this.size > 0) await this.#write(TABLE);
+    this.size = 0;
+  }
+
+  /** Adds messages. With `replace`, lines of JSON replace or delete the rows with their positions. */
+  async load({ parts, bytes }: Batch, replace: boolean): Promise<void> {
+    this.size += bytes;
+    // A commit copies its rows once more, unless they fill one of DuckDB's row groups.
+    if (!this.#isInTransaction) await this.#write("begin");
+    this.#isInTransaction = true;
+    for (const part of parts) {
+      if ("blocks" in part) await (this.#blocks ??= new BlockLoader(this.#writer)).insert(part.blocks, this.#filled);
+      else await this.#insertLines(Buffer.concat(part.lines), replace);
+    }
+  }
+
+  /** Makes the loaded messages visible to queries. */
+  async commit(): Promise<void> {
+    if (this.#isInTransaction) await this.#write("commit");
+    this.#isInTransaction = false;
   }
 
   /** Yields the parts of the encoded result. */
   async *query(query: SqlQuery, format: SqlFormat): AsyncGenerator<Uint8Array> {
-    const connection = await this.#instance.connect();
+    using connection = await this.#reader();
     let result: DuckDBResult | undefined;
     try {
-      // DuckDB also reports `WITH d AS (DELETE …) SELECT …` as a SELECT, so the type of the statement is not enough.
-      (await connection.run("begin transaction read only")).closeSync();
-      result = await start(connection, query);
+      result = await (await prepare(connection.value, query)).stream();
       yield* encodeResult(result, format);
     } catch (error) {
-      // After these errors DuckDB rejects every further use of the database.
-      if (!(error instanceof Error) || ConcordError.is(error) || /^(INTERNAL|FATAL)/.test(error.message)) throw error;
+      if (!isCausedByQuery(error) || ConcordError.is(error)) throw error;
       throw invalid(error.message);
     } finally {
       result?.closeSync();
-      connection.closeSync();
     }
   }
 
@@ -95,9 +124,25 @@ export class Database {
     this.#writer.closeSync();
     this.#instance.closeSync();
   }
+
+  async #insertLines(lines: Uint8Array, replace: boolean): Promise<void> {
+    const values = [blobValue(lines.subarray(0, -1))];
+    for (const sql of replace ? [DELETE, INSERT] : [INSERT]) await this.#write(sql, values);
+  }
+
+  async #write(sql: string, values?: DuckDBValue[]): Promise<void> {
+    (await this.#writer.run(sql, values)).closeSync();
+  }
+
+  async #reader(): Promise<{ readonly value: DuckDBConnection } & Disposable> {
+    const value = await this.#instance.connect();
+    // DuckDB also reports `WITH d AS (DELETE …) SELECT …` as a SELECT, so the type of the statement is not enough.
+    (await value.run("begin transaction read only")).closeSync();
+    return { value, [Symbol.dispose]: () => value.closeSync() };
+  }
 }
 
-async function start(connection: DuckDBConnection, { sql, params = [] }: SqlQuery): Promise<DuckDBResult> {
+async function prepare(connection: DuckDBConnection, { sql, params = [] }: SqlQuery): Promise<DuckDBPreparedStatement> {
   // DuckDB would ignore the rest of the statement.
   if (sql.includes("\0")) throw invalid("The SQL contains a NUL character. Use chr(0) or a parameter");
   const statement = await connection.prepare(sql);
@@ -111,8 +156,22 @@ async function start(connection: DuckDBConnection, { sql, params = [] }: SqlQuer
     const inexact = typeof value === "number" && !Number.isSafeInteger(value);
     statement.bindValue(names.indexOf(name) + 1, value, inexact ? DOUBLE : undefined);
   }
-  return statement.stream();
+  return statement;
 }
+
+async function isValid(connection: DuckDBConnection, query: SqlQuery): Promise<boolean> {
+  try {
+    await prepare(connection, query);
+    return true;
+  } catch (error) {
+    if (isCausedByQuery(error)) return false;
+    throw error;
+  }
+}
+
+/** After the other errors DuckDB rejects every further use of the database. */
+const isCausedByQuery = (error: unknown): error is Error =>
+  error instanceof Error && !/^(INTERNAL|FATAL)/.test(error.message);
 
 function invalid(message: string): ConcordError {
   // DuckDB quotes values, which can be very long.

@@ -1,10 +1,12 @@
 import type { ErrorCode } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import type { SqlQuery } from "../model/schema.ts";
+import type { Batch } from "./batches.ts";
 
 /** A request to a SQL process. `key` names the database of one person, which is created when it is first used. */
 export type SqlRequest =
-  | { readonly kind: "load"; readonly key: string; readonly lines: string; readonly replace: boolean }
+  | { readonly kind: "plan"; readonly key: string; readonly query: SqlQuery }
+  | { readonly kind: "load"; readonly key: string; readonly batch: Batch; readonly replace: boolean }
   | { readonly kind: "query"; readonly key: string; readonly query: SqlQuery; readonly format: SqlFormat }
   | { readonly kind: "drop"; readonly key: string };
 
@@ -14,9 +16,19 @@ export interface SqlPiece {
   readonly bytes: Uint8Array;
 }
 
+/** The state of a database after `Database.plan`. */
+export interface Planned {
+  readonly isEmpty: boolean;
+  /** Every column is filled, so no further query needs a plan. */
+  readonly isComplete: boolean;
+  /** Planning binds the query, so it counts towards the query's time. */
+  readonly ms: number;
+}
+
 /** A process responds once when it has started, and then to each request except `drop`. */
 export type SqlResponse =
-  { readonly kind: "done" } | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string };
+  | { readonly kind: "done"; readonly planned?: Planned }
+  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string };
 
 /** A SQL process ends itself with this signal when a query needs too much memory. It causes no core dump. */
 export const OUT_OF_MEMORY = "SIGUSR2";

@@ -1,8 +1,9 @@
 import { ConcordError } from "../../../common/errors.ts";
-import type { MessageSource, SqlFormat } from "../model/backend.ts";
+import type { SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
 import { type Hold, Pool } from "../model/pool.ts";
 import type { SqlQuery } from "../model/schema.ts";
+import type { MessageSource } from "../parquet/message-source.ts";
 import { SqlWorker, type WorkerLimits } from "./worker.ts";
 
 export const DEFAULT_LIMITS: WorkerLimits = { queryMs: LIMITS.sqlMs, keepMs: 60_000, historyBytes: 2 ** 30 };

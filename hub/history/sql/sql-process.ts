@@ -2,7 +2,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { LIMITS } from "../model/limits.ts";
 import { Database } from "./database.ts";
 import { MemoryGuard } from "./memory-guard.ts";
-import type { SqlPiece, SqlRequest, SqlResponse } from "./protocol.ts";
+import type { Planned, SqlPiece, SqlRequest, SqlResponse } from "./protocol.ts";
 
 // The entry file of a SQL process. It handles the requests of its parent in order, and never writes a log.
 
@@ -20,9 +20,9 @@ async function handle(request: SqlRequest): Promise<void> {
   try {
     const database = databases.get(request.key) ?? (await Database.create());
     databases.set(request.key, database);
-    if (request.kind === "load") await database.load(request.lines, request.replace);
-    else await run(database, request);
-    respond({ kind: "done" });
+    if (request.kind === "load") await database.load(request.batch, request.replace);
+    if (request.kind === "query") await run(database, request);
+    respond(request.kind === "plan" ? { kind: "done", planned: await plan(database, request) } : { kind: "done" });
   } catch (error) {
     // Other errors can quote messages, and the text of an internal error may be logged.
     const { code, message } = ConcordError.is(error)
@@ -32,20 +32,30 @@ async function handle(request: SqlRequest): Promise<void> {
   }
 }
 
-async function run(database: Database, { query, format }: SqlRequest & { kind: "query" }): Promise<void> {
+/** Limits the memory of this process until the result is disposed. */
+function guarded({ size }: Database): Disposable {
   // Sorting or returning a whole history takes a copy of it, however simple the query is.
-  guard.limitGrowth(LIMITS.sqlBytes + 2 * database.size);
-  try {
-    for await (const part of database.query(query, format)) {
-      // A part of the result also leaves garbage behind.
-      guard.allow(3 * part.length);
-      for (let at = 0; at < part.length; at += PIECE_BYTES) {
-        const piece: SqlPiece = { kind: "piece", bytes: part.subarray(at, at + PIECE_BYTES) };
-        await new Promise((resolve) => process.send?.(piece, resolve));
-      }
+  guard.limitGrowth(LIMITS.sqlBytes + 2 * size);
+  return { [Symbol.dispose]: () => guard.limitGrowth(Infinity) };
+}
+
+async function plan(database: Database, { query }: SqlRequest & { kind: "plan" }): Promise<Planned> {
+  using _limit = guarded(database);
+  const startMs = performance.now();
+  await database.plan(query);
+  return { isEmpty: database.size === 0, isComplete: database.isComplete, ms: performance.now() - startMs };
+}
+
+async function run(database: Database, { query, format }: SqlRequest & { kind: "query" }): Promise<void> {
+  await database.commit();
+  using _limit = guarded(database);
+  for await (const part of database.query(query, format)) {
+    // A part of the result also leaves garbage behind.
+    guard.allow(3 * part.length);
+    for (let at = 0; at < part.length; at += PIECE_BYTES) {
+      const piece: SqlPiece = { kind: "piece", bytes: part.subarray(at, at + PIECE_BYTES) };
+      await new Promise((resolve) => process.send?.(piece, resolve));
     }
-  } finally {
-    guard.limitGrowth(Infinity);
   }
 }
 

@@ -1,11 +1,20 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { LRUCache } from "lru-cache";
 import { ConcordError } from "../../../common/errors.ts";
-import type { MessageSource, SqlFormat } from "../model/backend.ts";
+import type { SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
+import { fitted } from "../model/memory.ts";
 import type { SqlQuery } from "../model/schema.ts";
-import { evenBatches } from "./batches.ts";
-import { HUB_OUT_OF_MEMORY, OUT_OF_MEMORY, type SqlPiece, type SqlRequest, type SqlResponse } from "./protocol.ts";
+import type { MessageSource } from "../parquet/message-source.ts";
+import { batchesOf, isWorthPlan } from "./batches.ts";
+import {
+  HUB_OUT_OF_MEMORY,
+  OUT_OF_MEMORY,
+  type Planned,
+  type SqlPiece,
+  type SqlRequest,
+  type SqlResponse,
+} from "./protocol.ts";
 import { ResultBuffer } from "./result-buffer.ts";
 
 export interface WorkerLimits {
@@ -21,10 +30,20 @@ export interface WorkerLimits {
 interface Loaded {
   changed: number;
   bytes: number;
+  /** Only the columns that queries have read so far are filled. */
+  isPartial: boolean;
+}
+
+/** A response that the process owes, with the size of its request. */
+interface Pending {
+  readonly response: Promise<SqlResponse>;
+  readonly bytes: number;
 }
 
 const DATABASES = 8;
-const DUCKDB_PACKAGE = "@duckdb/node-api@2.0.0-r.1";
+/** The hub reads this far ahead of the process, which needs a quarter of a second to start. */
+const READ_AHEAD_BYTES = fitted(16 * 2 ** 20);
+const DUCKDB_PACKAGE = "@duckdb/node-bindings@2.0.0-r.1";
 
 /** Controls one SQL process, and decides which databases it keeps. The process is stopped when it has none. */
 export class SqlWorker {
@@ -32,9 +51,10 @@ export class SqlWorker {
   readonly #limits: WorkerLimits;
   readonly #child: ChildProcess;
   readonly #databases: LRUCache<string, Loaded>;
-  #respond: (response: SqlResponse) => void = () => undefined;
-  /** Resolves with the response to the latest request, or at first when the process has started. */
-  #response = new Promise<SqlResponse>((resolve) => (this.#respond = resolve));
+  /** The responses that nobody has awaited yet, oldest first. */
+  readonly #pending: Pending[] = [];
+  /** The resolvers of the responses that have not arrived. */
+  readonly #resolvers: ((response: SqlResponse) => void)[] = [];
   #started = false;
   #failure: ConcordError | undefined;
   /** The running query. Its database is out of the cache meanwhile, so that it cannot expire. */
@@ -50,6 +70,7 @@ export class SqlWorker {
       ttlAutopurge: true,
       disposeAfter: (_, key) => this.#drop(key),
     });
+    this.#expectResponse(0);
     this.#child = fork(new URL("./sql-process.ts", import.meta.url), {
       // Without the accessor, `__proto__` is an ordinary name for a column or a struct field.
       execArgv: ["--disable-proto=delete"],
@@ -65,7 +86,7 @@ export class SqlWorker {
       this.#child.stderr?.destroy();
       this.#started = true;
       if (response.kind === "piece") this.#active?.result.add(response.bytes);
-      else this.#respond(response);
+      else this.#resolvers.shift()?.(response);
     });
     this.#child.on("error", ({ message }) => this.stop(internal(`The SQL process failed: ${message}`)));
     this.exited = new Promise((resolve) => {
@@ -93,16 +114,16 @@ export class SqlWorker {
     const active = { key, result: new ResultBuffer(), keep: true };
     this.#active = active;
     this.#keepProgramAlive("ref");
-    const loaded = this.#databases.peek(key, { allowStale: true }) ?? { changed: 0, bytes: 0 };
+    const loaded = this.#databases.peek(key, { allowStale: true }) ?? { changed: 0, bytes: 0, isPartial: false };
     this.#databases.delete(key);
     try {
-      await this.#load(source, loaded).catch((error: unknown) => {
+      const planMs = await this.#load(source, loaded, query).catch((error: unknown) => {
         // A process with half a load is in an unknown state.
         this.stop(internal("The messages could not be loaded"));
         throw error;
       });
       this.#send({ kind: "query", key, query, format });
-      await this.#receive();
+      await this.#receive(planMs);
       return active.result.bytes();
     } finally {
       this.#active = undefined;
@@ -124,44 +145,68 @@ export class SqlWorker {
     this.#keepProgramAlive("ref");
     if (this.#child.pid !== undefined) this.#child.kill("SIGKILL");
     this.#databases.clear();
-    this.#respond({ kind: "failed", code: error.code, message: error.message });
+    for (const resolve of this.#resolvers.splice(0))
+      resolve({ kind: "failed", code: error.code, message: error.message });
   }
 
-  /** Reads the next batch while the process starts or inserts the previous one. */
-  async #load(source: MessageSource, loaded: Loaded): Promise<void> {
+  /** Brings the database up to date with the columns that a query reads. Returns the time that planning took. */
+  async #load(source: MessageSource, loaded: Loaded, query: SqlQuery): Promise<number> {
+    const key = source.cacheKey;
+    let planMs = 0;
+    const catchUp = async (aheadBytes = -1): Promise<void> => {
+      while (this.#pending.length > 0 && this.#pending.reduce((sum, { bytes }) => sum + bytes, 0) > aheadBytes) {
+        const planned = await this.#receive();
+        if (planned === undefined) continue;
+        planMs = planned.ms;
+        loaded.isPartial = !planned.isComplete;
+        if (planned.isEmpty && loaded.changed > 0) loaded.changed = loaded.bytes = 0;
+      }
+    };
+    const isNew = loaded.changed === 0;
+    if (loaded.isPartial) {
+      this.#send({ kind: "plan", key, query });
+      await catchUp();
+    }
     const replace = loaded.changed > 0;
-    let waiting = !this.#started;
     if (loaded.changed < source.changed) {
-      for await (const batch of evenBatches(source.read(loaded.changed))) {
-        const lines = batch.join("\n");
-        loaded.bytes += Buffer.byteLength(lines);
+      for await (const batch of batchesOf(source.read(loaded.changed))) {
+        if (isNew && loaded.bytes === 0 && isWorthPlan(batch)) this.#send({ kind: "plan", key, query });
+        loaded.bytes += batch.bytes;
         // Updates also count replaced messages. They only remove the database from the cache.
         if (!replace && loaded.bytes > this.#limits.historyBytes) throw historyTooLarge(this.#limits.historyBytes);
-        if (waiting) await this.#receive();
-        this.#send({ kind: "load", key: source.cacheKey, lines, replace });
-        waiting = true;
+        this.#send({ kind: "load", key, batch, replace });
+        await catchUp(READ_AHEAD_BYTES);
       }
-      loaded.changed = source.changed;
     }
-    if (waiting) await this.#receive();
+    await catchUp();
+    loaded.changed = Math.max(loaded.changed, source.changed);
+    return planMs;
   }
 
   #send(request: SqlRequest): void {
     if (this.#failure !== undefined) throw this.#failure;
-    if (request.kind !== "drop") this.#response = new Promise((resolve) => (this.#respond = resolve));
+    if (request.kind !== "drop") this.#expectResponse(request.kind === "load" ? request.batch.sentBytes : 0);
     // If the process has died, its exit reports the cause.
     this.#child.send(request, () => undefined);
   }
 
-  async #receive(): Promise<void> {
+  #expectResponse(bytes: number): void {
+    this.#pending.push({ response: new Promise((resolve) => this.#resolvers.push(resolve)), bytes });
+  }
+
+  /** Waits for the oldest pending response. */
+  async #receive(usedMs = 0): Promise<Planned | undefined> {
     const { queryMs } = this.#limits;
-    const timer = setTimeout(() => {
-      const message = `The query ran for more than ${queryMs / 1000} seconds. Filter earlier or simplify its joins`;
-      this.stop(new ConcordError("CONCORD_TIMEOUT", message));
-    }, queryMs);
-    const response = await this.#response;
+    const timer = setTimeout(
+      () => {
+        const message = `The query ran for more than ${queryMs / 1000} seconds. Filter earlier or simplify its joins`;
+        this.stop(new ConcordError("CONCORD_TIMEOUT", message));
+      },
+      Math.max(0, queryMs - usedMs),
+    );
+    const response = await this.#pending.shift()?.response;
     clearTimeout(timer);
-    if (response.kind === "done") return;
+    if (response?.kind !== "failed") return response?.planned;
     const error = new ConcordError(response.code, response.message);
     if (error.code === "CONCORD_INTERNAL") this.stop(error);
     throw error;
@@ -207,7 +252,7 @@ function exitError(ending: string, startupOutput: string): ConcordError {
   if (cause?.includes("@duckdb/"))
     return new ConcordError(
       "CONCORD_UNIMPLEMENTED",
-      `SQL needs the package @duckdb/node-api, which could not be loaded. Install it: npm install ${DUCKDB_PACKAGE}`,
+      `SQL needs the package @duckdb/node-bindings, which could not be loaded. Install it: npm install ${DUCKDB_PACKAGE}`,
     );
   return internal(`The SQL process exited with ${ending}. ${cause ?? "The next query starts a new one"}`);
 }

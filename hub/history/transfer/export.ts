@@ -6,7 +6,7 @@ import type { Download } from "../model/backend.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message } from "../model/schema.ts";
 import { personTurn } from "../model/turns.ts";
-import { evenBatches } from "../sql/batches.ts";
+import { evenBatches } from "./batches.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
 

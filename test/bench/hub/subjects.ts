@@ -31,6 +31,8 @@ export interface Subject {
   close(): Promise<void>;
 }
 
+export const REPORT = "select time::date as day, role, count(*), sum(length(text)) from messages group by day, role";
+
 /** A message with 200 bytes of text. */
 export function sample(number: number, id?: string): Sample {
   const text = `Message ${number}: `.padEnd(200, "Where is my parcel? I ordered it last week. ");
@@ -51,12 +53,11 @@ async function openConcord(dataDir: string, sync: boolean): Promise<Subject> {
   const built = new URL("../../../dist/library/history.js", import.meta.url).href;
   const { History } = (await import(built)) as typeof Library;
   const history = await History.open({ dataDir, sync });
-  const sql = "select time::date as day, role, count(*), sum(length(text)) from messages group by day, role";
   return {
     append: (person, messages) => history.append(person, messages),
     newest: async (person) => (await history.list(person)).items,
     get: (person, id) => history.get(person, id),
-    report: async (person) => (await history.sql(person, sql)).rows,
+    report: async (person) => (await history.sql(person, REPORT)).rows,
     flush: () => history.flush(),
     close: () => history.close(),
   };
@@ -82,8 +83,8 @@ function openSqlite(directory: string, sync: boolean): Subject {
   return {
     append(person, messages) {
       database.exec("begin");
-      for (const { id = randomUUID(), conversation, role, text } of messages)
-        insert.run(person, id, conversation, role, new Date().toISOString(), text);
+      for (const { id = randomUUID(), conversation, role, time = new Date().toISOString(), text } of messages)
+        insert.run(person, id, conversation, role, time, text);
       database.exec("commit");
       return Promise.resolve();
     },

@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symli
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import type { MessageSource } from "../../../hub/history/model/backend.ts";
+import type { MessageSource } from "../../../hub/history/parquet/message-source.ts";
 import type { SqlResult } from "../../../hub/history/model/schema.ts";
 import { SqlRunner } from "../../../hub/history/sql/runner.ts";
 import { cpuSecondsOf } from "../../bench/system.ts";
@@ -168,9 +168,10 @@ test.runIf(RUNS_SLOW)("without DuckDB, the error names the package and the versi
   for (const path of ["common", "hub/history", "package.json"])
     cpSync(join(ROOT, path), join(root, path), { recursive: true });
   mkdirSync(join(root, "node_modules"));
-  for (const name of ["lru-cache", "@uwdata"])
+  for (const name of ["lru-cache", "@uwdata", "hyparquet"])
     symlinkSync(join(ROOT, "node_modules", name), join(root, "node_modules", name));
   const { output } = program(root, `await query(runner, "select 1").catch((e) => console.log(e.code, e.message));`);
+  // The bundled client must have the version of its bindings.
   const version = /"@duckdb\/node-api": "(.+)"/.exec(readFileSync(join(ROOT, "package.json"), "utf8"))![1]!;
-  expect(await output).toMatch(new RegExp(`^CONCORD_UNIMPLEMENTED .* npm install @duckdb/node-api@${version}\n`));
+  expect(await output).toMatch(new RegExp(`^CONCORD_UNIMPLEMENTED .* npm install @duckdb/node-bindings@${version}\n`));
 });

@@ -55,13 +55,13 @@ const HISTORY: readonly Module[] = [
   {
     folder: "hub/history/sql/",
     purpose: "Queries, which DuckDB runs in confined processes.",
-    imports: [...HUB_BASE, ...history("model/")],
+    imports: [...HUB_BASE, ...history("model/", "parquet/")],
     packages: [ANY],
   },
   {
     folder: "hub/history/transfer/",
     purpose: "Export and import. `formats/` has a reader for each kind of chat export.",
-    imports: [...HISTORY_BASE, ...history("model/", "parquet/", "sql/")],
+    imports: [...HISTORY_BASE, ...history("model/", "parquet/")],
     packages: [ANY],
   },
   {

@@ -1,0 +1,73 @@
+import type { DuckDBConnection } from "@duckdb/node-api";
+import type { SqlQuery } from "../model/schema.ts";
+import { type ColumnName, COLUMNS } from "./table.ts";
+
+// Asks DuckDB's binder which columns a query reads. The binder also resolves `*`, `columns(…)`, `#2` and whole rows.
+// The optimizer stays off, because it would draw conclusions from columns that are not loaded yet.
+
+/** These table functions read only their arguments. Others can read the table in ways that a plan does not show. */
+const PURE_FUNCTIONS = new Set(["json_each", "json_tree", "unnest", "range", "generate_series"]);
+
+/** The fields that we use of the nodes in DuckDB's syntax trees and plans. */
+interface Node {
+  readonly error?: unknown;
+  readonly type?: unknown;
+  readonly qname?: { readonly path: readonly string[] };
+  readonly column_indexes?: readonly { readonly index: number }[];
+  readonly identifier?: string;
+  readonly query_location?: number;
+  readonly query_location_length?: number;
+}
+
+/** Returns the columns of `messages` that a query can read, or undefined if DuckDB has no plan for it. */
+export async function columnsRead(
+  connection: DuckDBConnection,
+  query: SqlQuery,
+): Promise<readonly ColumnName[] | undefined> {
+  const sql = /[?$]/.test(query.sql) ? await withValues(connection, query) : query.sql;
+  if (sql === undefined) return undefined;
+  const nodes = await nodesOf(connection, "json_serialize_plan($1::varchar, optimize := false)", sql);
+  if (nodes[0]?.error !== false) return undefined;
+  const scans = nodes.filter(({ type }) => type === "LOGICAL_GET");
+  return scans.flatMap(({ qname, column_indexes: indexes }) => {
+    const name = qname?.path.at(-1) ?? "";
+    if (PURE_FUNCTIONS.has(name)) return [];
+    // The index of `rowid` is beyond the columns.
+    return name === "seq_scan" && indexes !== undefined
+      ? indexes.flatMap(({ index }) => COLUMNS[index] ?? [])
+      : COLUMNS;
+  });
+}
+
+/** Puts the values in place of the parameters, without which many queries have no plan. The result is never run. */
+async function withValues(connection: DuckDBConnection, { sql, params = [] }: SqlQuery): Promise<string | undefined> {
+  const nodes = await nodesOf(connection, "json_serialize_sql($1::varchar)", sql);
+  if (nodes[0]?.error !== false) return undefined;
+  const parameters = nodes.filter(({ type }) => type === "VALUE_PARAMETER");
+  // Locations count bytes, and the tree can have copies of a node.
+  const bytes = Buffer.from(sql);
+  const byLocation = new Map(parameters.map((node) => [node.query_location ?? 0, node]));
+  let [result, end] = ["", 0];
+  for (const [start, { identifier = "", query_location_length: length = 0 }] of [...byLocation].sort(
+    ([a], [b]) => a - b,
+  )) {
+    if (!/^[?$]/.test(bytes.toString("utf8", start, start + length))) return undefined;
+    const value = (Array.isArray(params) ? params[Number(identifier) - 1] : params[identifier]) ?? null;
+    const literal = typeof value === "string" ? `'${value.replaceAll("'", "''")}'` : String(value);
+    result += `${bytes.toString("utf8", end, start)}(${literal})`;
+    end = start + length;
+  }
+  return result + bytes.toString("utf8", end);
+}
+
+/** Returns every object in the JSON that a function makes of the SQL, beginning with the root. */
+async function nodesOf(connection: DuckDBConnection, call: string, sql: string): Promise<Node[]> {
+  const result = await connection.run(`select ${call}`, [sql]);
+  const json = (await result.getRows())[0]?.[0] as string;
+  result.closeSync();
+  const nodes = [JSON.parse(json) as object];
+  for (const node of nodes)
+    for (const child of Object.values(node) as unknown[])
+      if (typeof child === "object" && child !== null) nodes.push(child);
+  return nodes;
+}

@@ -1,0 +1,99 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Engine } from "../../../hub/history/engine.ts";
+import { FileFormats } from "../../../hub/history/keys/file-formats.ts";
+import type { Message, NewMessage } from "../../../hub/history/model/schema.ts";
+import { openEngine } from "../../../hub/history/open.ts";
+import { BATCH_BYTES } from "../../../hub/history/sql/batches.ts";
+import { type ColumnName, COLUMNS } from "../../../hub/history/sql/table.ts";
+import { sized } from "../../support/depth.ts";
+import { rowsOf } from "../../support/hub/history-sql.ts";
+import { Prng } from "../../support/prng.ts";
+
+// The table is filled from stored columns or from JSON, and only as far as queries need it. None of that may show.
+
+/** DuckDB stores up to 12 bytes in another way than longer strings. */
+const NAMES = ["a", "twelve bytes", "thirteen byte", "\uFEFFmark", "ÿþ 💬", "null", '"content":\'\\'];
+const TEXTS = [...NAMES, "", "a\0b", "line\nbreak\r\u2028", "\\u0000\u001f", "long ".repeat(100)];
+const VALUES = [null, 0, 1e21, 1e-7, false, [], { content: { text: null } }, ...TEXTS];
+const TIMES = ["0001-01-01T00:00:00Z", "1969-12-31T23:59:59.999Z", "2027-01-05T09:00:00.5Z", "9999-12-31T23:59:59Z"];
+const LARGE = { text: "x".repeat(250_000) };
+
+function randomMessage(random: Prng): NewMessage {
+  const optional = {
+    conversation: random.chance(0.5) ? random.pick(NAMES) : `c${random.below(200)}`,
+    role: random.pick(NAMES),
+    sender: random.pick(TEXTS),
+    text: random.pick(TEXTS),
+    time: random.pick(TIMES),
+    content: random.pick(VALUES),
+    metadata: { [random.pick(NAMES)]: random.pick(VALUES) },
+  };
+  const fields = Object.fromEntries(Object.entries(optional).filter(() => random.chance(0.6)));
+  return { ...fields, status: "text" in fields && random.chance(0.9) ? "complete" : "open" };
+}
+
+async function listAll(history: Engine): Promise<Message[]> {
+  const messages: Message[] = [];
+  for (let cursor: string | undefined; ;) {
+    const page = await history.list("ann", { limit: 1000, ...(cursor !== undefined && { cursor }) });
+    messages.push(...page.items);
+    if ((cursor = page.cursor) === undefined) return messages.sort((a, b) => a.position - b.position);
+  }
+}
+
+async function expectColumns(history: Engine, names: readonly ColumnName[]): Promise<void> {
+  const valueOf = (message: Message, name: ColumnName) => (name === "message" ? message : (message[name] ?? null));
+  const expected = (await listAll(history)).map((message) => names.map((name) => valueOf(message, name)));
+  const rows = await rowsOf(history, "ann", `select "${names.join('", "')}" from messages order by position`);
+  const actual = rows.map((row) => Object.values(row));
+  expect(actual.length).toBe(expected.length);
+  const wrong = actual.findIndex((row, at) => JSON.stringify(row) !== JSON.stringify(expected[at]));
+  expect(actual[wrong], names.join()).toEqual(expected[wrong]);
+}
+
+const CASES = [
+  { encryption: true, formats: [2] },
+  { encryption: true, formats: [2, 1] },
+  { encryption: false, formats: [1, 2] },
+] as const;
+
+test.each(CASES.flatMap((each) => Array.from({ length: sized(1, 10) }, (_, seed) => ({ ...each, seed }))))(
+  "the table equals the list, with encryption $encryption, file formats $formats and seed $seed",
+  async ({ encryption, formats, seed }) => {
+    const random = new Prng(`${encryption} ${formats.join()} ${seed}`);
+    const format = vi.spyOn(FileFormats.prototype, "current").mockResolvedValue(formats[0]);
+    onTestFinished(() => format.mockRestore());
+    const history = await openEngine({ memory: true, encryption });
+    onTestFinished(() => history.close());
+    const ids: string[] = [];
+    const append = async (count: number): Promise<void> => {
+      const batch = Array.from({ length: count }, () => randomMessage(random));
+      ids.push(...(await history.append("ann", batch)).messages.map(({ id }) => id));
+    };
+    const takeId = (): string => ids.splice(random.below(ids.length), 1)[0]!;
+    const changes = [
+      () => append(random.between(1, 100)),
+      () => history.update("ann", takeId(), { text: random.pick(TEXTS), content: random.pick(VALUES) }),
+      () => history.delete("ann", takeId()),
+      () => history.flush(),
+    ];
+    for (let bytes = 0; bytes < BATCH_BYTES; bytes += LARGE.text.length) await history.append("ann", [LARGE]);
+    for (let batch = 0; batch < 3; batch++) await append(500);
+    await history.delete("ann", takeId());
+    await history.flush();
+
+    for (const name of random.shuffle(COLUMNS.filter((each) => each !== "message")).slice(0, sized(7, Infinity))) {
+      format.mockResolvedValue(random.pick(formats));
+      for (let count = random.below(4); count > 0; count--) await random.pick(changes)();
+      await expectColumns(history, [name]);
+      await random.pick(changes)();
+      await expectColumns(history, [name, "position"]);
+    }
+    await history.flush();
+    await expectColumns(history, COLUMNS);
+    const differences = `
+      select count(*) as n from (select *, json_transform(message, '{"metadata":"JSON","content":"JSON"}') j from messages)
+      where (metadata::varchar, content::varchar) is distinct from (j.metadata::varchar, j.content::varchar)`;
+    expect(await rowsOf(history, "ann", differences)).toEqual([{ n: 0 }]);
+  },
+);
