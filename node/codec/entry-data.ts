@@ -47,7 +47,12 @@ const KNOWN = ACTOR | IDEMPOTENCY | TRACE;
  */
 export class EntryMemory {
   readonly writer = new ByteWriter(1024);
-  readonly #arena = new ByteArena();
+  readonly #arena: ByteArena;
+
+  /** @param bufferBytes - see `ByteArena` */
+  constructor(bufferBytes?: number) {
+    this.#arena = new ByteArena(bufferBytes);
+  }
 
   /** Copies the writer's contents into the arena. */
   take(): Uint8Array {

@@ -185,7 +185,7 @@ export class Store {
    */
   put(key: Bytes, value: Bytes, lease: bigint, endMs = 0, contentType = EMPTY, compressed = false): number {
     const revision = this.#nextRevision();
-    const found = this.tree.seek(key);
+    const found = this.#seekForPut(key);
     const slot = found === 0 ? this.keys.add(key) : found;
     const head = this.keys.head(slot);
     const live = head !== 0 && !this.versions.isTombstone(head);
@@ -358,6 +358,15 @@ export class Store {
 
   liveBytesOf(slot: number): number {
     return this.versions.contentLength(this.keys.head(slot)) + this.#liveOverhead(slot);
+  }
+
+  /** Like `Tree.seek`. A key with a hint is in the tree already, so its position in the leaf is not needed. */
+  #seekForPut(key: Bytes): number {
+    const head = this.hints.headOf(key, false);
+    if (head === 0) return this.tree.seek(key);
+    const slot = this.versions.key(head);
+    this.tree.seekLeaf(key);
+    return slot;
   }
 
   #nextRevision(): number {

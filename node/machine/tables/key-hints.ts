@@ -28,15 +28,19 @@ export class KeyHints {
     this.#versions = versions;
   }
 
-  /** Returns the newest version of a key, or 0 if it has no entry. Only the tree can prove that a key is absent. */
-  headOf(key: Bytes): number {
+  /**
+   * Returns the newest version of a key, or 0 if it has no entry. Only the tree can prove that a key is absent.
+   *
+   * @param needsValue - whether the caller is about to read the value
+   */
+  headOf(key: Bytes, needsValue = true): number {
     const hash = hashOfKey(key, 0, key.length);
     const words = this.#segmentOf(hash);
     const at = candidateOf(words, hash, key.length);
     if (at < 0) return 0;
     const head = words[at + HEAD] as number;
     this.#versions.prefetch(head);
-    return this.#isOf(words, at, key) ? head : 0;
+    return this.#isOf(words, at, key, needsValue) ? head : 0;
   }
 
   /** Reads the newest value of a key. Returns undefined if the key has no entry, is deleted or is stored compressed. */
@@ -44,16 +48,16 @@ export class KeyHints {
     const hash = hashOfKey(key, 0, key.length);
     const words = this.#segmentOf(hash);
     const at = candidateOf(words, hash, key.length);
-    if (at < 0 || words[at + VALUE_LENGTH] === UNREADABLE || !this.#isOf(words, at, key)) return undefined;
+    if (at < 0 || words[at + VALUE_LENGTH] === UNREADABLE || !this.#isOf(words, at, key, true)) return undefined;
     const address = words[at + VALUE_ADDRESS] as number;
     const start = offsetOf(address);
     return read(this.#slab.bytesAt(address), start, start + (words[at + VALUE_LENGTH] as number));
   }
 
   /** Compares the key of an entry, while its value is already on the way from memory. */
-  #isOf(words: Uint32Array, at: number, key: Bytes): boolean {
+  #isOf(words: Uint32Array, at: number, key: Bytes, needsValue: boolean): boolean {
     const length = words[at + VALUE_LENGTH] as number;
-    if (length !== UNREADABLE) this.#slab.prefetch(words[at + VALUE_ADDRESS] as number, length);
+    if (needsValue && length !== UNREADABLE) this.#slab.prefetch(words[at + VALUE_ADDRESS] as number, length);
     return this.#slab.compare(words[at + KEY_ADDRESS] as number, key.length, key) === 0;
   }
 

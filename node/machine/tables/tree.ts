@@ -111,6 +111,13 @@ export class Tree {
 
   /** Returns the slot of `key`, or 0, and remembers the position. */
   seek(key: Bytes): number {
+    const { keys } = this.seekLeaf(key);
+    this.#position = keys.countBefore(this.#keys, key);
+    return keys.slotIfAt(this.#keys, key, this.#position);
+  }
+
+  /** The first half of `seek`, which is enough for `addBytes` and `touch`. The search in a leaf has most cache misses. */
+  seekLeaf(key: Bytes): Leaf {
     let node = this.#root;
     let level = 0;
     for (; node instanceof Branch; level += 1) {
@@ -121,8 +128,7 @@ export class Tree {
     }
     if (this.#branches.length > level) this.#branches.length = level;
     this.#leaf = node;
-    this.#position = node.keys.countBefore(this.#keys, key);
-    return node.keys.slotIfAt(this.#keys, key, this.#position);
+    return node;
   }
 
   /** Records a size change of the sought row. Call it before `insert` or `touch`, which may split the leaf. */

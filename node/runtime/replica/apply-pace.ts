@@ -6,6 +6,10 @@ const SLICE_UNITS = 1000;
 /** Limits on catching up in one iteration. The count also holds on a simulated clock, which stands still meanwhile. */
 const SLICES_MAX = 256;
 const CATCH_UP_MS_MAX = 50;
+/** The approximate processor time of a small write, from the request to the response. */
+const WRITE_MS = 0.015;
+/** A smaller batch is not worth a second sync. */
+const HALVED_ENTRIES_MIN = 32;
 
 /**
  * Decides how long an iteration applies entries. All later writes wait for a partly applied one, so it gets as much time
@@ -19,15 +23,22 @@ export class ApplyPace {
     this.#environment = environment;
   }
 
-  /** Returns whether work is left. */
-  run(queue: Pick<ApplyQueue, "run" | "inEntry">): boolean {
+  /**
+   * Returns whether work is left.
+   *
+   * @param syncMs - how long new writes would take to commit, or Infinity if that is unknown or they would have to wait
+   */
+  run(queue: Pick<ApplyQueue, "run" | "inEntry" | "length">, syncMs = Infinity): boolean {
     const environment = this.#environment;
     let until = -Infinity;
     if (this.#pausedAt !== undefined) {
       const now = environment.now();
       until = now + Math.min(now - this.#pausedAt, CATCH_UP_MS_MAX);
     }
-    let more = queue.run(SLICE_UNITS);
+    // Callers that wait for each write move in lockstep, so the disk and the processor would take turns. Responding to
+    // half of them first lets the disk sync their next writes while the others are applied (adr/0054).
+    const isHalved = queue.length >= HALVED_ENTRIES_MIN && syncMs < queue.length * WRITE_MS && !queue.inEntry;
+    let more = queue.run(isHalved ? Math.min(SLICE_UNITS, queue.length >> 1) : SLICE_UNITS);
     for (let slices = 1; queue.inEntry && slices < SLICES_MAX && environment.now() < until; slices += 1)
       more = queue.run(SLICE_UNITS);
     this.#pausedAt = queue.inEntry ? environment.now() : undefined;

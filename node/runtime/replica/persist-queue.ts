@@ -1,3 +1,5 @@
+import type { Environment } from "../environment.ts";
+
 interface Group {
   readonly ready: number;
   durable: boolean;
@@ -9,7 +11,18 @@ interface Group {
  * when all earlier ones are, even if it had nothing to write.
  */
 export class PersistQueue {
+  readonly #environment: Pick<Environment, "now">;
   #groups: Group[] = [];
+  #lastWriteMs = Infinity;
+
+  constructor(environment: Pick<Environment, "now">) {
+    this.#environment = environment;
+  }
+
+  /** The duration of the last write if the disk is idle, and otherwise Infinity. */
+  get nextWriteMs(): number {
+    return this.#groups.length === 0 ? this.#lastWriteMs : Infinity;
+  }
 
   get length(): number {
     return this.#groups.length;
@@ -25,7 +38,9 @@ export class PersistQueue {
   writing(ready: number, whenDurable: () => void): () => void {
     const group: Group = { ready, durable: false, whenDurable };
     this.#groups.push(group);
+    const beganAt = this.#environment.now();
     return () => {
+      this.#lastWriteMs = this.#environment.now() - beganAt;
       group.durable = true;
       this.#flush();
     };

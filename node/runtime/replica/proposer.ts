@@ -7,10 +7,13 @@ import type { Replica } from "./replica.ts";
 import type { Stamps } from "./stamps.ts";
 import { TenantAdmission } from "./tenant-admission.ts";
 
+/** Each buffer costs several microseconds to allocate and free, and the log keeps consecutive entries anyway. */
+const BUFFER_BYTES = 64 << 10;
+
 /** Turns the writes that wait at the leader into log entries. */
 export class Proposer {
   readonly #replica: Replica;
-  readonly #memory = new EntryMemory();
+  readonly #memory = new EntryMemory(BUFFER_BYTES);
   readonly #tenants: TenantAdmission;
 
   constructor(replica: Replica) {

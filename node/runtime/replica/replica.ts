@@ -69,7 +69,7 @@ export class Replica {
   readonly #applyQueue: ApplyQueue;
   readonly #applyPace: ApplyPace;
   readonly #outbox: Outbox;
-  readonly #persists = new PersistQueue();
+  readonly #persists = new PersistQueue({ now: () => this.environment.now() });
   readonly #proposer = new Proposer(this);
   readonly #sender: SnapshotSender;
   readonly #receiver: SnapshotReceiver;
@@ -335,7 +335,8 @@ export class Replica {
       this.#handle(this.#core.ready());
     // The peers can work on the new entries while this member applies the committed ones.
     if (this.#applyQueue.length > 0) this.transport.flush?.();
-    const more = this.#applyPace.run(this.#applyQueue);
+    const syncMs = this.#peersOf.length === 1 ? this.#persists.nextWriteMs : Infinity;
+    const more = this.#applyPace.run(this.#applyQueue, syncMs);
     this.version.enforce();
     if (this.#applyQueue.inEntry) this.events.applying();
     if (this.#machine.appliedIndex > this.#core.applied) {
