@@ -56,9 +56,11 @@ export class KeyHints {
 
   /** Compares the key of an entry, while its value is already on the way from memory. */
   #isOf(words: Uint32Array, at: number, key: Bytes, needsValue: boolean): boolean {
+    const address = words[at + KEY_ADDRESS] as number;
     const length = words[at + VALUE_LENGTH] as number;
-    if (needsValue && length !== UNREADABLE) this.#slab.prefetch(words[at + VALUE_ADDRESS] as number, length);
-    return this.#slab.compare(words[at + KEY_ADDRESS] as number, key.length, key) === 0;
+    if (needsValue && length !== 0 && length !== UNREADABLE)
+      this.#slab.prefetch(address, words[at + VALUE_ADDRESS] as number, length);
+    return this.#slab.compare(address, key.length, key) === 0;
   }
 
   /** Records that the newest version of the key at an address is no longer `before`. A head of 0 removes its entry. */

@@ -98,14 +98,16 @@ export class Slab {
     return this.#bytes[address >>> CHUNK_SHIFT] as Uint8Array;
   }
 
-  /** Loads the start of a block into the cache. Nothing depends on the result, so the processor need not wait for it. */
-  prefetch(address: number, length: number): void {
-    if (length === 0) return;
-    const bytes = this.bytesAt(address);
-    const start = offsetOf(address);
-    const last = start + Math.min(length, PREFETCHED_BYTES_MAX) - 1;
-    let loaded = bytes[last] as number;
-    for (let at = start; at < last; at += CACHE_LINE_BYTES) loaded ^= bytes[at] as number;
+  /**
+   * Loads a key and the start of a value that is not empty into the cache. The first loads are adjacent and depend on
+   * nothing, so the processor waits for both at once.
+   */
+  prefetch(key: number, value: number, valueLength: number): void {
+    const bytes = this.bytesAt(value);
+    const start = offsetOf(value);
+    let loaded = (this.bytesAt(key)[offsetOf(key)] as number) ^ (bytes[start] as number);
+    const last = start + Math.min(valueLength, PREFETCHED_BYTES_MAX) - 1;
+    for (let at = last; at > start; at -= CACHE_LINE_BYTES) loaded ^= bytes[at] as number;
     this.prefetched = loaded;
   }
 
