@@ -10,7 +10,7 @@ import { BareClient, serveBare } from "./wire.ts";
 // replica of all partitions that it does not lead.
 
 export const LEADERS_CHANGED = "Kafka has changed the leaders (s)";
-export const SENDS_RESUMED = "all earlier messages have reached the channel (s)";
+export const SENDS_RESUMED = "sends have resumed (s)";
 
 const TOPIC = "failover";
 const PER_SECOND = 20;
@@ -40,10 +40,10 @@ export async function failover(directory: string): Promise<Table> {
 
   async function pause(broker: KafkaBroker, meanwhile?: () => Promise<unknown>): Promise<Figures> {
     await until(kafka, kafka.brokers, ({ isr }) => isr.length === kafka.brokers.length);
-    const [first, load] = [offered, setInterval(offer, 1000 / PER_SECOND)];
+    const load = setInterval(offer, 1000 / PER_SECOND);
     await delay(1000);
     broker.pause();
-    const pausedMs = performance.now();
+    const [first, pausedMs] = [offered, performance.now()];
     const since = (timeMs: number): number => (timeMs - pausedMs) / 1000;
     const finished = meanwhile?.().then(() => performance.now());
     const others = kafka.brokers.filter((each) => each !== broker);
@@ -51,11 +51,13 @@ export async function failover(directory: string): Promise<Table> {
     const changedMs = performance.now();
     clearInterval(load);
     await arrived(arrivals, offered);
-    const resumedMs = Math.max(...[...arrivals].flatMap(([message, timeMs]) => (message >= first ? timeMs : [])));
+    const late = [...arrivals].flatMap(([message, timeMs]) => (message >= first ? timeMs : []));
+    const caughtUpMs = Math.max(...late);
     const figures = {
       [LEADERS_CHANGED]: since(changedMs),
-      [SENDS_RESUMED]: since(resumedMs),
-      "the difference (s)": (resumedMs - changedMs) / 1000,
+      [SENDS_RESUMED]: since(Math.min(...late)),
+      "the last waiting message is at the channel (s)": since(caughtUpMs),
+      "that is after Kafka's change (s)": (caughtUpMs - changedMs) / 1000,
       ...(finished !== undefined && { "the second hub is ready (s)": since(await finished) }),
     };
     broker.resume();

@@ -6,7 +6,7 @@ import { parseArgs, promisify } from "node:util";
 import { hasKafka } from "../../support/kafka.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
 import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
-import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
+import { clusterFollowers, growth, HUB_TIME, hubs, inactive, warmHubs } from "./cluster.ts";
 import { failover, LEADERS_CHANGED, SENDS_RESUMED } from "./failover.ts";
 import { type ExportFormat, importExport } from "./imports.ts";
 import type { Job } from "./library.ts";
@@ -199,6 +199,7 @@ const SECTIONS: Record<string, Section> = {
   growth: clusterSection(growth, 2),
   inactive: clusterSection(inactive, 5),
   hubs: clusterSection(hubs, 3),
+  "warm-hubs": clusterSection(warmHubs, 3),
   failover: {
     needsKafka: true,
     measure: () => inDirectory(failover),
