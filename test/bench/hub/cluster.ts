@@ -135,7 +135,10 @@ async function ownersOf(deployment: Deployment, people: number): Promise<Map<str
     const partition = partitionOf(keys.pseudonymOf(`whatsapp:${addressOf(person)}`), SMALL_PARTITIONS);
     const { hub: id } = await rowAt<{ hub: string }>(`owners/${partition}`);
     const { url } = await rowAt<{ url: string }>(`hubs/${id}`);
-    owners.set(addressOf(person), deployment.hubs.find((hub) => hub.url === url)!);
+    owners.set(
+      addressOf(person),
+      deployment.hubs.find((hub) => hub.url === url)!,
+    );
   }
   return owners;
 }
@@ -256,7 +259,8 @@ class Cluster implements AsyncDisposable {
 
   async atFullLoad(label: string, kind: Kind, count: number, nextPerson: () => number): Promise<Figures> {
     let ms = 0;
-    const run = async (): Promise<unknown> => (ms = await timed(() => this.traffic.saturate([kind], count, nextPerson)));
+    const run = async (): Promise<unknown> =>
+      (ms = await timed(() => this.traffic.saturate([kind], count, nextPerson)));
     return { ...(await this.#costs(label, count, run)), [`${label}: messages per second`]: (1000 * count) / ms };
   }
 
