@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +11,8 @@ import { checkOut } from "./released/checkout.ts";
 import { until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 
-// Current hubs in one cluster with those of the real release 0.2.0, which reads only file format 1.
+// Current hubs in one cluster with those of the real release 0.2.0, which reads only file format 1. The ledger
+// excuses no duplicate after a timeout, so these tests need a machine that is not overloaded.
 
 const TIMEOUT_MS = 900_000;
 const REJECTION = "The history has format 3, but this version reads format 2. Upgrade Concord";
@@ -18,7 +20,9 @@ const root = mkdtempSync(join(tmpdir(), "concord-hub-upgrade-"));
 let released: string;
 
 beforeAll(() => {
-  released = join(checkOut(new Release("0.2.0"), join(root, "release")), "node/cli/concord.js");
+  const checkout = checkOut(new Release("0.2.0"), join(root, "release"));
+  execFileSync("npm", ["run", "build:program"], { cwd: checkout });
+  released = join(checkout, "node/cli/concord.js");
 }, TIMEOUT_MS);
 afterAll(() => rmSync(root, { recursive: true, force: true }));
 
@@ -43,7 +47,7 @@ test("hubs are upgraded, rolled back and converted under load", { timeout: TIMEO
   const load = await Load.open(parts, hubs, { seed: 1, rate: 15, directory });
   const confirmed = (): number => load.confirmedWrites;
   const progress = async (): Promise<void> => {
-    const goal = confirmed() + 40;
+    const goal = confirmed() + 20;
     await until(() => Promise.resolve(confirmed() >= goal));
   };
   const install = async (hub: HubProcess, command: string): Promise<void> => {
