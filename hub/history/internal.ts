@@ -31,4 +31,4 @@ export { blocksIn, findByChannelId, findRow, newestRows, readAhead, rowAt, rowIn
 export type { ForPerson } from "./partition/runner.ts";
 export type { Change } from "./partition/tail.ts";
 export { appendMessages, commitDeletion, commitPatch, idOfKey, keyForWriting } from "./partition/writes.ts";
-export { personTurn } from "./model/turns.ts";
+export { personTurn, sizeOf } from "./model/turns.ts";

@@ -1,5 +1,5 @@
-import { setImmediate as nextIteration } from "node:timers/promises";
 import { ConcordError } from "../../common/errors.ts";
+import { afterPolling } from "../../common/event-loop.ts";
 import type { Journal } from "./journal.ts";
 
 const FORMAT = 1;
@@ -13,13 +13,6 @@ export const FENCE: Uint8Array = Uint8Array.of(FORMAT);
 
 /** The number of writers in this process that have entries to append. */
 let busyWriters = 0;
-let gathering: Promise<void> | undefined;
-
-/**
- * Resolves for all writers at once, when the requests of this iteration of the event loop have added their records.
- * Their entries are then fewer, and the journal can write them together.
- */
-const gathered = (): Promise<void> => (gathering ??= nextIteration().then(() => (gathering = undefined)));
 
 export interface WriterListener {
   /** Runs for each entry, before the writes that wait for it continue. */
@@ -119,8 +112,8 @@ export class JournalWriter {
   async #drain(): Promise<void> {
     busyWriters += 1;
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
-      // A writer that is alone has nothing to wait for.
-      if (busyWriters > 1) await gathered();
+      // Writers that wait together have fewer entries, which the journal can write at once.
+      if (busyWriters > 1) await afterPolling();
       if (batch === this.#open) this.#open = undefined;
       const entry = Buffer.concat(batch.parts.splice(0));
       try {

@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import type { Readable } from "node:stream";
-import { setImmediate } from "node:timers";
 import { LRUCache } from "lru-cache";
 import type { Agent, Dispatcher } from "undici";
 import { invalidArgument } from "../../../common/errors.ts";
+import { afterPolling } from "../../../common/event-loop.ts";
 import { VERSION } from "../../../common/package.ts";
 import type { Claim } from "../../cluster/ownership.ts";
 import type { Exchange, HttpRequest, HttpResponse } from "../../connectors/connector.ts";
@@ -103,21 +103,6 @@ export class HttpClient {
   async #load(): Promise<Agent> {
     return (this.#agent = await (this.#loading ??= agentOf(this.#guard, this.#proxy)));
   }
-}
-
-let polled: Promise<void> | undefined;
-
-/**
- * Resolves when the event loop has read all sockets that are ready. The callers then take each of their next steps
- * together, so the processor still has the code of that step in its caches.
- */
-function afterPolling(): Promise<void> {
-  return (polled ??= new Promise((resolve) =>
-    setImmediate(() => {
-      polled = undefined;
-      resolve();
-    }),
-  ));
 }
 
 /** Creates the connection pool. Undici is loaded only for the first request, so that a hub starts sooner. */

@@ -2,7 +2,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { InvariantError } from "../../../common/assert.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { isMoved } from "../../cluster/ownership.ts";
-import { personTurn, STORAGE_CODES } from "../../history/internal.ts";
+import { personTurn, sizeOf, STORAGE_CODES } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
 import type { Backlogs } from "./backlogs.ts";
 import type { SharedPace } from "./pace.ts";
@@ -74,7 +74,7 @@ export class Queues {
     const run = async (task: Task, attempt: Attempt): Promise<Outcome> => {
       try {
         // A batch starts hundreds of tasks at once, which must not run in one iteration of the event loop.
-        await personTurn(key);
+        await personTurn(key, sizeOf(task.bytes));
         // After a pause of the process, a timer can fire before the hub has noticed that it lost the partition.
         this.#backlogs.of(task.pseudonym);
         return await worker.run(name, task, attempt);

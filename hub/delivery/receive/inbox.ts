@@ -3,7 +3,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { ChannelEvent, Hook, Notice, Received } from "../../connectors/connector.ts";
-import { decrypt, encrypt, type ForPerson, personTurn } from "../../history/internal.ts";
+import { decrypt, encrypt, type ForPerson, personTurn, sizeOf } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
@@ -112,7 +112,7 @@ export class Inbox {
         `The signature is missing or wrong. Check that the account "${name}" has the channel's current secret`,
       );
     for (let next: Received["more"] = () => connector.receive(hook, account); next !== undefined;) {
-      await personTurn(account.name);
+      await personTurn(account.name, sizeOf(request.body.length));
       const part = translated(next, hook);
       await this.#distribute(account, hook, part);
       next = part.more;

@@ -29,6 +29,11 @@ export type Steps<Result> = Generator<undefined, Result>;
 /** `short` work may share a step with more of its kind. `gathered` is short work that first waits for some. */
 export type Size = "any" | "short" | "gathered";
 
+const SHORT_BYTES = 2048;
+
+/** Classifies work by the size of its input. */
+export const sizeOf = (bytes: number): Size => (bytes <= SHORT_BYTES ? "short" : "any");
+
 /** The waiting work of each lane, in the order in which the lanes are served. */
 type Lanes = Map<string, Map<() => void, Size>>;
 
