@@ -8,7 +8,7 @@ import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { isPeerRequest } from "../cluster/peers.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { ANONYMOUS } from "../history/model/pool.ts";
-import { callerTurn, stepTurn } from "../history/model/turns.ts";
+import { callerTurn, sizeOf, stepTurn } from "../history/model/turns.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
 import { cancelled, Exchange, type Request } from "./exchange.ts";
@@ -51,8 +51,6 @@ const urlsOf = (routes: readonly Route[]): RegExp =>
   new RegExp(`^(${routes.map(({ path }) => path.replace(/\{\w+\}/g, "[^/?]+")).join("|")})(\\?|$)`);
 const STREAM_URL = urlsOf(ROUTES.filter(({ isStream }) => isStream));
 const ADDING_URL = urlsOf(ROUTES.filter(({ id }) => ["send", "append", "receiveHook"].includes(id)));
-/** A request that adds messages with a body of up to this size takes a short step, whatever the history holds. */
-const SHORT_BYTES = 2048;
 
 function messageClassOf(hasPeers: boolean): ServerOptions["IncomingMessage"] {
   return class extends IncomingMessage {
@@ -244,8 +242,9 @@ class Router {
   }
 }
 
+/** A request that adds messages with a small body takes a short step, whatever the history holds. */
 const isShort = ({ method, url, headers }: Request): boolean =>
-  method === "POST" && Number(headers["content-length"]) <= SHORT_BYTES && ADDING_URL.test(url);
+  method === "POST" && sizeOf(Number(headers["content-length"])) === "short" && ADDING_URL.test(url);
 
 function routeOf({ method }: Request, response: ServerResponse, routes: readonly Route[]): Route {
   const route = routes.find((each) => each.method === (method === "HEAD" ? "GET" : method));
