@@ -267,7 +267,11 @@ export class Store {
   /** Version of `key` that the view shows; 0 for none. */
   find(view: View, key: Bytes): number {
     const head = this.hints.headOf(key);
-    return head === 0 ? this.versionOf(view, findKey(view.root, this.keys, key)) : this.#visible(view, head);
+    if (head !== 0) return this.#visible(view, head);
+    const slot = findKey(view.root, this.keys, key);
+    // The key was loaded without a hint, or its bucket was full and may have been split since.
+    if (slot !== 0) this.keys.setHead(slot, this.keys.head(slot));
+    return this.versionOf(view, slot);
   }
 
   /** Reads a key's committed value without looking at its version. Undefined means that `find` has to decide. */

@@ -7,6 +7,12 @@ const keyOf = (number: number) => bytes(`key/${100_000_000 + number}`);
 const hashOf = (number: number) => hashOfKey(keyOf(number), 0, keyOf(number).length);
 const textOf = (memory: Uint8Array, start: number, end: number) => Buffer.from(memory.subarray(start, end)).toString();
 
+function inOneBucket(count: number): number[] {
+  const numbers: number[] = [];
+  for (let number = 0; numbers.length < count; number += 1) if (hashOf(number) % 1024 === 0) numbers.push(number);
+  return numbers;
+}
+
 function write(store: Store, numbers: readonly number[], value: string | undefined): void {
   store.begin();
   for (const number of numbers)
@@ -59,13 +65,25 @@ test("loaded keys get their entries from the sweep, also if they have changed me
 
 test("the keys beyond a full bucket are found in the tree", () => {
   const store = new Store(() => undefined);
-  const numbers: number[] = [];
-  for (let number = 0; numbers.length < 20; number += 1) if (hashOf(number) % 1024 === 0) numbers.push(number);
+  const numbers = inOneBucket(20);
   for (const value of ["first", "second"]) {
     write(store, numbers, value);
     expect(hinted(store, numbers, value)).toEqual(numbers.slice(0, 16));
   }
   expect(numbers.filter((number) => store.find(store.committed, keyOf(number)) === 0)).toEqual([]);
+});
+
+test("a read gives a key the entry that a full bucket had denied it", () => {
+  const store = new Store(() => undefined);
+  const numbers = inOneBucket(17);
+  write(store, numbers, "first");
+  write(store, numbers.slice(0, 1), undefined);
+  write(store, [-1], "last");
+  store.compact(store.revision);
+  while (!store.sweep(1000));
+  expect(hinted(store, numbers, "first")).toEqual(numbers.slice(1, 16));
+  for (const number of numbers) store.find(store.committed, keyOf(number));
+  expect(hinted(store, numbers, "first")).toEqual(numbers.slice(1));
 });
 
 test("peek does not show a write before its commit", () => {

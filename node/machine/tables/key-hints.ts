@@ -132,10 +132,16 @@ function tagOf(hash: number, length: number): number {
   return (hash & ~KEY_BYTES_MAX) | length;
 }
 
-/** FNV-1a, with the finalizer of MurmurHash3, because both the segment and the bucket need well-mixed bits. */
+/** Mixes four bytes at a time, and ends with the finalizer of MurmurHash3, because a hint needs well-mixed bits. */
 export function hashOfKey(bytes: Uint8Array, from: number, end: number): number {
   let hash = 0x811c_9dc5;
-  for (let i = from; i < end; i += 1) hash = Math.imul(hash ^ (bytes[i] as number), 0x0100_0193);
+  let i = from;
+  for (; i + 4 <= end; i += 4) {
+    const low = (bytes[i] as number) | ((bytes[i + 1] as number) << 8);
+    hash = Math.imul(hash ^ low ^ ((bytes[i + 2] as number) << 16) ^ ((bytes[i + 3] as number) << 24), 0x9e37_79b1);
+    hash ^= hash >>> 15;
+  }
+  for (; i < end; i += 1) hash = Math.imul(hash ^ (bytes[i] as number), 0x0100_0193);
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
   // Thirty-one bits stay a small integer in the engine.
