@@ -64,8 +64,8 @@ export const CURVES: Record<string, (starts: Starts, timing: Timing) => Promise<
   async keys(_, { rounds, measureMs }) {
     const loads = new Map<string, Sweep<number>>();
     for (const keys of [1e4, 1e5, 1e6, 1e7]) {
-      // The pooled variants are left out, because a second Concord takes another 6 GB at ten million keys.
-      const options = { keys, rounds, seconds: measureMs / 1000, only: /^get$|^put, 256/, stores: /^(?!.*pooled)/ };
+      // The text and pooled variants are left out, because a second Concord takes another 6 GB at ten million keys.
+      const options = { keys, rounds, seconds: measureMs / 1000, only: /^get$|^put, 256/, stores: /^\S+$/ };
       for (const [label, rates] of await compareEmbedded(options))
         loads.set(label, (loads.get(label) ?? (new Map() as Sweep<number>)).set(keys, rates));
     }
