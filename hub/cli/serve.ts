@@ -104,6 +104,8 @@ export type ServerFlags = HubSettings & { readonly logLevel: LogLevel };
 /** Runs a hub until SIGTERM or SIGINT, or until its store fails. Returns the exit status. */
 export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> {
   const logger = jsonLogger({ level: flags.logLevel });
+  // V8 would allocate requests in the old generation once many have survived a collection, and they would die there.
+  setFlagsFromString("--no-allocation-site-pretenuring");
   using _thrift = saveMemoryWhenScarce();
   const interrupted = once(io.interrupted(), "abort");
   using manager = new ServiceManager(io.env, logger);

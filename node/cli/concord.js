@@ -27,13 +27,14 @@ async function run() {
   if (process.send && process.env[LAUNCHER_VARIABLE]) endWithLauncher();
   // libuv reads this when it first needs a thread. With the default of 4, DNS lookups could delay a disk sync.
   process.env.UV_THREADPOOL_SIZE ??= "16";
-  limitYoungGeneration();
+  const program = programFor(process.argv.slice(2));
+  // A hub keeps V8's size, which depends on the memory: its requests live longer, and fewer are copied that way.
+  if (program !== "hub") limitYoungGeneration();
   // Node.js abandons an address after 250 ms, which is less than the round trip of a slow link.
   if (!hasNodeFlag("network-family-autoselection-attempt-timeout"))
     builtin("node:net").setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_MS);
   builtin("node:module").enableCompileCache();
   const { existsSync } = builtin("node:fs");
-  const program = programFor(process.argv.slice(2));
   // A checkout that was installed without running scripts has no build.
   const entry = [`../../dist/program/${program}.js`, `../../${program}/main.ts`]
     .map((path) => new URL(path, import.meta.url))
