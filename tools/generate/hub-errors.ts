@@ -25,6 +25,8 @@ export const HUB_ERROR_GROUPS: readonly (readonly [title: string, codes: Meaning
       CONCORD_METHOD_NOT_ALLOWED: "The header `Allow` lists the methods of the route.",
       CONCORD_IDEMPOTENCY_CONFLICT: "The message's `id` or the idempotency key was already used with other content.",
       CONCORD_CONDITION_FAILED: "A delta has a wrong `offset`, or its message is no longer open.",
+      CONCORD_MEMBERS_TOO_OLD:
+        "A hub of the cluster cannot read [the new file format](../hub/storage.md#convert-a-history).",
       CONCORD_UNSUPPORTED_MEDIA_TYPE: "The body is compressed, a form, or not JSON.",
       CONCORD_REQUEST_TOO_LARGE:
         "A message, request, attachment or query exceeds a [limit](limits.md#the-hub) on its size or memory.",
