@@ -220,6 +220,7 @@ test("no code has placeholders, focused tests or unexplained suppressions", () =
 /** Packages that no source file imports, and why they are here. */
 const TOOLS: Readonly<Record<string, string>> = {
   "@types/express": "types of express",
+  "@types/negotiator": "types of negotiator",
   "@types/node": "types of Node.js",
   "@types/ws": "types of ws",
   "@types/yauzl": "types of yauzl",
