@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { KafkaJournal } from "../../../hub/journal/kafka-journal.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
 import { hasKafka, type KafkaBroker, KafkaCluster } from "../../support/kafka.ts";
 
 const name = (partition: number) => `history-${partition}`;
@@ -70,7 +70,7 @@ describe.runIf(RUNS_SLOW && hasKafka())("three brokers", () => {
     );
 
   // This test comes first, because it needs brokers that have not asked the controller for producer ids yet.
-  test.runIf(IS_DEEP)("a hub starts and writes as soon as Kafka has replaced a paused controller", async () => {
+  test("a hub starts and writes as soon as Kafka has replaced a paused controller", async () => {
     const partitions = [0, 1, 2];
     await open("controlled", partitions.length);
     await inSync("controlled", partitions);
