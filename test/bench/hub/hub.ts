@@ -8,6 +8,7 @@ import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
 import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive, warmHubs } from "./cluster.ts";
 import { failover, LEADERS_CHANGED, SENDS_RESUMED } from "./failover.ts";
+import { DUCKDB, FIRST, firstSql } from "./first-sql.ts";
 import { type ExportFormat, importExport } from "./imports.ts";
 import type { Job } from "./library.ts";
 import { missingForQueue } from "./peers.ts";
@@ -31,6 +32,7 @@ const SIZES = options.quick
       calls: 200,
       seconds: 1,
       messages: [5000, 40_000],
+      queried: [30_000],
       people: [50, 500],
       followers: 2000,
       mebibytes: 256,
@@ -42,6 +44,7 @@ const SIZES = options.quick
       calls: 2000,
       seconds: 5,
       messages: [10_000, 1_000_000],
+      queried: [200_000, 1_000_000],
       people: [1000, 100_000],
       followers: 50_000,
       mebibytes: 2048,
@@ -125,6 +128,11 @@ const SECTIONS: Record<string, Section> = {
       ["newest 50 vs. SQLite's", small["newest 50, p50 (ms)"], 30, sqlite["newest 50, p50 (ms)"]],
       ["SQL after an append vs. the first", small["SQL after an append, p50 (ms)"], 0.25, small["SQL, first (ms)"]],
     ],
+  },
+  sql: {
+    measure: () =>
+      columns(SIZES.queried, format, (messages) => inDirectory((directory) => firstSql(directory, messages))),
+    checks: (figures) => [["first SQL vs. a new DuckDB process", figures[FIRST], 8, figures[DUCKDB]]],
   },
   people: {
     measure: () => scaled(SIZES.people, (subject, people) => run(subject, ["fill", "person"], { people })),
