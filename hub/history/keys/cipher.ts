@@ -20,22 +20,26 @@ function nextNonce(): Buffer {
   return nonces.subarray(noncesUsed - NONCE_BYTES, noncesUsed);
 }
 
-type Data = string | Uint8Array;
+/** Text, or bytes in pieces that count as if they were joined. */
+type Purpose = string | readonly Uint8Array[];
 
-const bytesOf = (data: Data): Uint8Array => (typeof data === "string" ? Buffer.from(data) : data);
+const piecesOf = (purpose: Purpose): readonly Uint8Array[] =>
+  typeof purpose === "string" ? [Buffer.from(purpose)] : purpose;
 
-export function encrypt(key: KeyObject, purpose: Data, plain: Data): Buffer {
+export function encrypt(key: KeyObject, purpose: Purpose, plain: string | Uint8Array): Buffer {
   const nonce = nextNonce();
-  const cipher = createCipheriv(CIPHER, key, nonce).setAAD(bytesOf(purpose));
+  const cipher = createCipheriv(CIPHER, key, nonce);
+  for (const piece of piecesOf(purpose)) cipher.setAAD(piece);
   const encrypted = typeof plain === "string" ? cipher.update(plain, "utf8") : cipher.update(plain);
   return Buffer.concat([nonce, encrypted, cipher.final(), cipher.getAuthTag()]);
 }
 
 /** Decrypts a value. Returns undefined if it was changed, or was encrypted with another key or purpose. */
-export function decryptBytes(key: KeyObject, purpose: Data, bytes: Uint8Array): Buffer | undefined {
+export function decryptBytes(key: KeyObject, purpose: Purpose, bytes: Uint8Array): Buffer | undefined {
   if (bytes.length < NONCE_BYTES + TAG_BYTES) return undefined;
   const cipher = createDecipheriv(CIPHER, key, bytes.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES });
-  cipher.setAAD(bytesOf(purpose)).setAuthTag(bytes.subarray(-TAG_BYTES));
+  for (const piece of piecesOf(purpose)) cipher.setAAD(piece);
+  cipher.setAuthTag(bytes.subarray(-TAG_BYTES));
   const plain = cipher.update(bytes.subarray(NONCE_BYTES, -TAG_BYTES));
   try {
     cipher.final();

@@ -97,11 +97,11 @@ function checksumOf(file: Buffer): string {
 }
 
 /** Returns the file without the values of its signature and its checksum. */
-function signedBytes(file: Buffer): Buffer {
+function signedBytes(file: Buffer): Buffer[] {
   const [signature, checksum] = [valueAt(file, SIGNATURE), valueAt(file, CHECKSUM)];
-  return Buffer.concat([
+  return [
     file.subarray(0, signature),
     file.subarray(signature + SIGNATURE_CHARACTERS, checksum),
     file.subarray(checksum + CHECKSUM_DIGITS),
-  ]);
+  ];
 }

@@ -114,19 +114,25 @@ export class Payload {
     if (last === "template" && start !== bytes) throw new Error("a block has more messages than rows");
   }
 
-  /** Returns where a value starts in `bytes`, or -1 if the message has none. */
-  start(section: Section, row: number): number {
-    const start = this.#starts[SECTIONS.indexOf(section) * this.rows + row] ?? 0;
-    return this.bytes[start] === ABSENT ? -1 : start;
-  }
-
-  end(section: Section, row: number): number {
-    return (this.#starts[SECTIONS.indexOf(section) * this.rows + row + 1] ?? 0) - 1;
+  /** Returns the bytes of a section, with the bounds of each value in them. An absent value starts at -1. */
+  section(section: Section): { readonly bytes: Buffer; readonly starts: Int32Array; readonly ends: Int32Array } {
+    const { bytes, rows } = this;
+    const bounds = this.#starts.subarray(SECTIONS.indexOf(section) * rows);
+    const [starts, ends, offset] = [new Int32Array(rows), new Int32Array(rows), bounds[0] ?? 0];
+    for (let row = 0; row < rows; row += 1) {
+      const start = bounds[row] ?? 0;
+      starts[row] = bytes[start] === ABSENT ? -1 : start - offset;
+      ends[row] = (bounds[row + 1] ?? 0) - 1 - offset;
+    }
+    return { bytes: bytes.subarray(offset, bounds[rows]), starts, ends };
   }
 
   value(section: Section, row: number): string | undefined {
-    const start = this.start(section, row);
-    return start < 0 ? undefined : this.bytes.toString("utf8", start, this.end(section, row));
+    const at = SECTIONS.indexOf(section) * this.rows + row;
+    const start = this.#starts[at] ?? 0;
+    return this.bytes[start] === ABSENT
+      ? undefined
+      : this.bytes.toString("utf8", start, (this.#starts[at + 1] ?? 0) - 1);
   }
 
   /** Returns exactly the JSON that was stored. The columns must include `TEMPLATE_COLUMNS`. */

@@ -1,4 +1,5 @@
 import type { Part, StoredBlock } from "../parquet/message-source.ts";
+import type { ColumnName } from "./table.ts";
 
 /** The JSON of messages in UTF-8. Each one ends with a line break. */
 interface Lines {
@@ -30,6 +31,19 @@ const LINES_BYTES = 2 ** 20;
  */
 export const isWorthPlan = ({ parts, bytes, sentBytes }: Batch): boolean =>
   Math.max(bytes, sentBytes) >= BATCH_BYTES && parts.some((part) => "blocks" in part);
+
+/** Leaves out the stored columns that are not filled. `status` stays, because deleted messages get no row. */
+export function narrowed(batch: Batch, columns: readonly ColumnName[]): Batch {
+  const names = new Set<string>([...columns, "status"]);
+  const narrow = ({ group, payload }: StoredBlock): StoredBlock => ({
+    group: { ...group, chunks: group.chunks.filter(({ name }) => names.has(name)) },
+    payload,
+  });
+  return {
+    ...batch,
+    parts: batch.parts.map((part) => ("blocks" in part ? { blocks: part.blocks.map(narrow) } : part)),
+  };
+}
 
 const sizeOf = (buffers: readonly Uint8Array[]): number => buffers.reduce((sum, { length }) => sum + length, 0);
 

@@ -81,16 +81,16 @@ function decode({ group, payload: compressed }: StoredBlock, names: readonly Col
   const columns = names.map((name) => {
     if (payload !== undefined && isInPayload(name)) return fromPayload(name, payload, stored);
     if (!isInteger(name)) return stringsOf(stored[name] as ArrayLike<string | null>);
-    const integers = new BigInt64Array(stored[name] as ArrayLike<bigint>);
-    if (name === "position") markDeleted(integers, stored["status"] as readonly string[]);
-    return integers;
+    const integers = stored[name] instanceof BigInt64Array ? stored[name] : new BigInt64Array(stored[name] as bigint[]);
+    return name === "position" ? withDeletedMarked(integers, stored["status"] as readonly string[]) : integers;
   });
   return { rows: group.rows, columns, payload };
 }
 
-function markDeleted(positions: BigInt64Array, statuses: readonly string[]): void {
-  for (let row = -1; (row = statuses.indexOf("deleted", row + 1)) >= 0;) positions[row] = DELETED;
-}
+const withDeletedMarked = (positions: BigInt64Array, statuses: readonly string[]): BigInt64Array =>
+  statuses.includes("deleted")
+    ? positions.map((each, row) => (statuses[row] === "deleted" ? DELETED : each))
+    : positions;
 
 function lastSectionOf(names: readonly ColumnName[]): Section | undefined {
   if (names.includes("message") || names.includes("content")) return "template";
@@ -98,18 +98,11 @@ function lastSectionOf(names: readonly ColumnName[]): Section | undefined {
 }
 
 function fromPayload(name: ColumnName, payload: Payload, columns: Columns): Strings {
-  const { rows } = payload;
-  if (name !== "text" && name !== "sender") {
-    const jsonAt = (row: number): string | undefined =>
-      name === "message" ? payload.json(row, columns) : payload.content(row);
-    return stringsOf(Array.from({ length: rows }, (_, row) => jsonAt(row)));
+  if (name === "text" || name === "sender") {
+    const { bytes, starts, ends } = payload.section(name);
+    return stringsIn(bytes, starts, ends);
   }
-  const [starts, ends] = [new Int32Array(rows), new Int32Array(rows)];
-  // Only this section is copied into DuckDB.
-  const offset = name === "text" ? 0 : payload.end("text", rows - 1);
-  for (let row = 0; row < rows; row += 1) {
-    starts[row] = payload.start(name, row) - offset;
-    ends[row] = payload.end(name, row) - offset;
-  }
-  return stringsIn(payload.bytes.subarray(offset, payload.end(name, rows - 1)), starts, ends);
+  const jsonAt = (row: number): string | undefined =>
+    name === "message" ? payload.json(row, columns) : payload.content(row);
+  return stringsOf(Array.from({ length: payload.rows }, (_, row) => jsonAt(row)));
 }

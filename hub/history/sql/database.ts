@@ -46,11 +46,11 @@ const INSERT = `
 export class Database {
   /** The size of all loaded messages as JSON. */
   size = 0;
+  /** The columns that every row has. In the rows of stored blocks, the others are null. */
+  filled = COLUMNS;
   readonly #instance: DuckDBInstance;
   readonly #writer: DuckDBConnection;
   #blocks: BlockLoader | undefined;
-  /** The columns that every row has. In the rows of stored blocks, the others are null. */
-  #filled = COLUMNS;
   #isInTransaction = false;
 
   private constructor(instance: DuckDBInstance, writer: DuckDBConnection) {
@@ -65,10 +65,6 @@ export class Database {
     return new Database(instance, writer);
   }
 
-  get isComplete(): boolean {
-    return this.#filled.length === COLUMNS.length;
-  }
-
   /**
    * Chooses the columns to fill: those that this query and the earlier ones read. If the table lacks one of them, it is
    * emptied and must be loaded again.
@@ -80,9 +76,9 @@ export class Database {
       (await columnsRead(connection.value, query)) ?? ((await isValid(connection.value, query)) ? COLUMNS : []);
     // Restoring the whole message takes every other column, and most of the time.
     const needed: readonly ColumnName[] = columns.includes("message") ? COLUMNS : ["position", ...columns];
-    const filled = this.size === 0 ? [] : this.#filled;
+    const filled = this.size === 0 ? [] : this.filled;
     if (needed.every((name) => filled.includes(name))) return;
-    this.#filled = COLUMNS.filter((name) => needed.includes(name) || filled.includes(name));
+    this.filled = COLUMNS.filter((name) => needed.includes(name) || filled.includes(name));
     if (this.size > 0) await this.#write(TABLE);
     this.size = 0;
   }
@@ -94,7 +90,7 @@ export class Database {
     if (!this.#isInTransaction) await this.#write("begin");
     this.#isInTransaction = true;
     for (const part of parts) {
-      if ("blocks" in part) await (this.#blocks ??= new BlockLoader(this.#writer)).insert(part.blocks, this.#filled);
+      if ("blocks" in part) await (this.#blocks ??= new BlockLoader(this.#writer)).insert(part.blocks, this.filled);
       else await this.#insertLines(Buffer.concat(part.lines), replace);
     }
   }

@@ -2,6 +2,7 @@ import type { ErrorCode } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { Batch } from "./batches.ts";
+import type { ColumnName } from "./table.ts";
 
 /** A request to a SQL process. `key` names the database of one person, which is created when it is first used. */
 export type SqlRequest =
@@ -19,8 +20,8 @@ export interface SqlPiece {
 /** The state of a database after `Database.plan`. */
 export interface Planned {
   readonly isEmpty: boolean;
-  /** Every column is filled, so no further query needs a plan. */
-  readonly isComplete: boolean;
+  /** The columns that loads fill. Once it has all, no further query needs a plan. */
+  readonly columns: readonly ColumnName[];
   /** Planning binds the query, so it counts towards the query's time. */
   readonly ms: number;
 }

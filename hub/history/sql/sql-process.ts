@@ -43,7 +43,7 @@ async function plan(database: Database, { query }: SqlRequest & { kind: "plan" }
   using _limit = guarded(database);
   const startMs = performance.now();
   await database.plan(query);
-  return { isEmpty: database.size === 0, isComplete: database.isComplete, ms: performance.now() - startMs };
+  return { isEmpty: database.size === 0, columns: database.filled, ms: performance.now() - startMs };
 }
 
 async function run(database: Database, { query, format }: SqlRequest & { kind: "query" }): Promise<void> {

@@ -10,7 +10,12 @@ export interface Strings {
   readonly validity: Uint8Array<ArrayBuffer>;
 }
 
-export type Values = Strings | BigInt64Array<ArrayBuffer>;
+interface Address {
+  readonly low: number;
+  readonly high: number;
+}
+
+export type Values = Strings | BigInt64Array;
 
 /**
  * An item is a `duckdb_string_t` of DuckDB's C API. Its first word is the length. The other three hold a short string
@@ -23,7 +28,7 @@ const PREFIX_BYTES = 4;
 const REPEATED_MAX = 64;
 
 /** @param starts - where the value of each row starts in `bytes`, or a negative number for null */
-export function stringsIn(bytes: Uint8Array, starts: ArrayLike<number>, ends: ArrayLike<number>): Strings {
+export function stringsIn(bytes: Uint8Array, starts: Int32Array, ends: Int32Array): Strings {
   const { items, validity } = emptyStrings(starts.length);
   const itemBytes = new Uint8Array(items.buffer);
   for (let row = 0; row < starts.length; row += 1) {
@@ -53,11 +58,11 @@ export function stringsOf(values: ArrayLike<string | null | undefined>): Strings
     if (isSearching) known.set(value as string, distinct.length);
     distinct.push(value as string);
   }
-  let length = 0;
-  const ends = distinct.map((value) => (length += Buffer.byteLength(value)));
-  const bytes = Buffer.allocUnsafe(length);
+  const bounds = new Int32Array(distinct.length + 1);
+  distinct.forEach((value, at) => (bounds[at + 1] = (bounds[at] ?? 0) + Buffer.byteLength(value)));
+  const bytes = Buffer.allocUnsafe(bounds.at(-1) ?? 0);
   bytes.write(distinct.join(""));
-  return selected(stringsIn(bytes, [0, ...ends].slice(0, -1), ends), indexes);
+  return selected(stringsIn(bytes, bounds.subarray(0, -1), bounds.subarray(1)), indexes);
 }
 
 /** @param indexes - the row of the source for each row, or -1 for null */
@@ -84,22 +89,28 @@ function setValid(validity: Uint8Array, row: number): void {
 
 /** Fills a vector of BIGINTs or BLOBs. Strings can be used only once. */
 export function fillVector(vector: Vector, values: Values): void {
-  if (values instanceof BigInt64Array) duckdb.copy_data_to_vector(vector, 0, values.buffer, 0, values.byteLength);
+  if (values instanceof BigInt64Array)
+    duckdb.copy_data_to_vector(vector, 0, values.buffer as ArrayBuffer, values.byteOffset, values.byteLength);
   else fillWithStrings(vector, values);
 }
 
 function fillWithStrings(vector: Vector, { bytes, items, validity }: Strings): void {
-  // The vector gets all bytes as one value, and then each long string points into that copy, which the vector owns.
-  duckdb.vector_assign_string_element_len(vector, 0, bytes);
-  const copy = Buffer.from(duckdb.vector_get_data(vector, 4 * ITEM_WORDS));
-  const [low, high] = [copy.readUInt32LE(8), copy.readUInt32LE(12)];
+  let address: Address | undefined;
   for (let item = 0; item < items.length; item += ITEM_WORDS) {
     if ((items[item] ?? 0) <= INLINE_BYTES) continue;
-    const sum = low + (items[item + 2] ?? 0);
+    address ??= copyInto(vector, bytes);
+    const sum = address.low + (items[item + 2] ?? 0);
     items[item + 2] = sum;
-    items[item + 3] = sum < 2 ** 32 ? high : high + 1;
+    items[item + 3] = sum < 2 ** 32 ? address.high : address.high + 1;
   }
   duckdb.copy_data_to_vector(vector, 0, items.buffer, 0, items.byteLength);
   duckdb.vector_ensure_validity_writable(vector);
   duckdb.copy_data_to_vector_validity(vector, 0, validity.buffer, 0, validity.length);
+}
+
+/** Gives a vector all bytes as one value, and returns the address of that copy, which lives as long as the vector. */
+function copyInto(vector: Vector, bytes: Uint8Array): Address {
+  duckdb.vector_assign_string_element_len(vector, 0, bytes);
+  const item = Buffer.from(duckdb.vector_get_data(vector, 4 * ITEM_WORDS));
+  return { low: item.readUInt32LE(8), high: item.readUInt32LE(12) };
 }

@@ -6,7 +6,7 @@ import { LIMITS } from "../model/limits.ts";
 import { fitted } from "../model/memory.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { MessageSource } from "../parquet/message-source.ts";
-import { batchesOf, isWorthPlan } from "./batches.ts";
+import { batchesOf, isWorthPlan, narrowed } from "./batches.ts";
 import {
   HUB_OUT_OF_MEMORY,
   OUT_OF_MEMORY,
@@ -16,6 +16,7 @@ import {
   type SqlResponse,
 } from "./protocol.ts";
 import { ResultBuffer } from "./result-buffer.ts";
+import { type ColumnName, COLUMNS } from "./table.ts";
 
 export interface WorkerLimits {
   /** How long a query may run. Loading the messages does not count, or a large history could never be queried. */
@@ -30,8 +31,8 @@ export interface WorkerLimits {
 interface Loaded {
   changed: number;
   bytes: number;
-  /** Only the columns that queries have read so far are filled. */
-  isPartial: boolean;
+  /** The columns that are filled. In a large history, these are the ones that queries have read so far. */
+  columns: readonly ColumnName[];
 }
 
 /** A response that the process owes, with the size of its request. */
@@ -114,7 +115,7 @@ export class SqlWorker {
     const active = { key, result: new ResultBuffer(), keep: true };
     this.#active = active;
     this.#keepProgramAlive("ref");
-    const loaded = this.#databases.peek(key, { allowStale: true }) ?? { changed: 0, bytes: 0, isPartial: false };
+    const loaded = this.#databases.peek(key, { allowStale: true }) ?? { changed: 0, bytes: 0, columns: COLUMNS };
     this.#databases.delete(key);
     try {
       const planMs = await this.#load(source, loaded, query).catch((error: unknown) => {
@@ -158,12 +159,12 @@ export class SqlWorker {
         const planned = await this.#receive();
         if (planned === undefined) continue;
         planMs = planned.ms;
-        loaded.isPartial = !planned.isComplete;
+        loaded.columns = planned.columns;
         if (planned.isEmpty && loaded.changed > 0) loaded.changed = loaded.bytes = 0;
       }
     };
     const isNew = loaded.changed === 0;
-    if (loaded.isPartial) {
+    if (loaded.columns.length < COLUMNS.length) {
       this.#send({ kind: "plan", key, query });
       await catchUp();
     }
@@ -174,7 +175,7 @@ export class SqlWorker {
         loaded.bytes += batch.bytes;
         // Updates also count replaced messages. They only remove the database from the cache.
         if (!replace && loaded.bytes > this.#limits.historyBytes) throw historyTooLarge(this.#limits.historyBytes);
-        this.#send({ kind: "load", key, batch, replace });
+        this.#send({ kind: "load", key, batch: narrowed(batch, loaded.columns), replace });
         await catchUp(READ_AHEAD_BYTES);
       }
     }

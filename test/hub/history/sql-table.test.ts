@@ -3,6 +3,7 @@ import type { Engine } from "../../../hub/history/engine.ts";
 import { FileFormats } from "../../../hub/history/keys/file-formats.ts";
 import type { Message, NewMessage } from "../../../hub/history/model/schema.ts";
 import { openEngine } from "../../../hub/history/open.ts";
+import { ParquetFile } from "../../../hub/history/parquet/format.ts";
 import { BATCH_BYTES } from "../../../hub/history/sql/batches.ts";
 import { type ColumnName, COLUMNS } from "../../../hub/history/sql/table.ts";
 import { sized } from "../../support/depth.ts";
@@ -16,7 +17,11 @@ const NAMES = ["a", "twelve bytes", "thirteen byte", "\uFEFFmark", "ÿþ 💬", 
 const TEXTS = [...NAMES, "", "a\0b", "line\nbreak\r\u2028", "\\u0000\u001f", "long ".repeat(100)];
 const VALUES = [null, 0, 1e21, 1e-7, false, [], { content: { text: null } }, ...TEXTS];
 const TIMES = ["0001-01-01T00:00:00Z", "1969-12-31T23:59:59.999Z", "2027-01-05T09:00:00.5Z", "9999-12-31T23:59:59Z"];
-const LARGE = { text: "x".repeat(250_000) };
+
+async function makeLarge(history: Engine): Promise<void> {
+  const text = "x".repeat(250_000);
+  for (let bytes = 0; bytes < BATCH_BYTES; bytes += text.length) await history.append("ann", [{ text }]);
+}
 
 function randomMessage(random: Prng): NewMessage {
   const optional = {
@@ -77,17 +82,18 @@ test.each(CASES.flatMap((each) => Array.from({ length: sized(1, 10) }, (_, seed)
       () => history.delete("ann", takeId()),
       () => history.flush(),
     ];
-    for (let bytes = 0; bytes < BATCH_BYTES; bytes += LARGE.text.length) await history.append("ann", [LARGE]);
+    await makeLarge(history);
     for (let batch = 0; batch < 3; batch++) await append(500);
     await history.delete("ann", takeId());
     await history.flush();
 
-    for (const name of random.shuffle(COLUMNS.filter((each) => each !== "message")).slice(0, sized(7, Infinity))) {
+    for (const name of random.shuffle(COLUMNS.filter((each) => each !== "message")).slice(0, sized(3, Infinity))) {
       format.mockResolvedValue(random.pick(formats));
-      for (let count = random.below(4); count > 0; count--) await random.pick(changes)();
-      await expectColumns(history, [name]);
-      await random.pick(changes)();
-      await expectColumns(history, [name, "position"]);
+      // The first query loads the history again, and the second one adds only the changes.
+      for (let query = 0; query < 2; query++) {
+        for (let count = random.between(1, 3); count > 0; count--) await random.pick(changes)();
+        await expectColumns(history, [name]);
+      }
     }
     await history.flush();
     await expectColumns(history, COLUMNS);
@@ -97,3 +103,29 @@ test.each(CASES.flatMap((each) => Array.from({ length: sized(1, 10) }, (_, seed)
     expect(await rowsOf(history, "ann", differences)).toEqual([{ n: 0 }]);
   },
 );
+
+test("a large history is loaded again only for a column that no earlier query has read", async () => {
+  const history = await openEngine({ memory: true });
+  onTestFinished(() => history.close());
+  await makeLarge(history);
+  await history.flush();
+  const stored = vi.spyOn(ParquetFile.prototype, "stored");
+  onTestFinished(() => stored.mockRestore());
+  const steps = [
+    ["select count(role) from messages", 0, "loads"],
+    ["select count(*) from messages where role is null", 17, "keeps"],
+    ["select missing from messages", "CONCORD_INVALID_ARGUMENT", "keeps"],
+    ["select count(text) from messages", 17, "loads"],
+    ["select count(text) + count(role) from messages", 17, "keeps"],
+    ["select count(*) from loading_blocks()", 0, "loads"],
+    ["select count(message) from messages", 17, "keeps"],
+  ] as const;
+  for (const [sql, ...expected] of steps) {
+    stored.mockClear();
+    const outcome = await rowsOf(history, "ann", sql).then(
+      ([row]) => Object.values(row!)[0],
+      (error: unknown) => (error as { code: string }).code,
+    );
+    expect([outcome, stored.mock.calls.length > 0 ? "loads" : "keeps"], sql).toEqual(expected);
+  }
+});
