@@ -11,6 +11,7 @@ const COMMANDS: Readonly<Record<string, Subcommands>> = {
     steady: ["bench/steady.ts", "latency under sustained writes"],
     expensive: ["bench/expensive.ts", "the effect of expensive requests on other clients"],
     million: ["bench/million.ts", "a million keys"],
+    restart: ["bench/restart.ts", "the restart of all members with a million keys, compared with etcd"],
     start: ["bench/start.ts", "start and stop times"],
     data: ["bench/data.ts", "queries and indexes"],
     values: ["bench/values.ts", "compressed values"],

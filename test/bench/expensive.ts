@@ -17,8 +17,8 @@ import { get, put } from "../support/session-tester.ts";
  */
 const AT_ONCE = 4;
 const WAIT_MS_MAX = 250;
-/** All writes share one log, so a write waits until the bulk writes ahead of it are replicated and applied. */
-const BULK_WAIT_MS_MAX = 2000;
+/** All writes share one log, so a write waits until the largest transaction is replicated and applied. */
+const MOST_PUTS_WAIT_MS_MAX = 2000;
 const MEMORY_BYTES = 512 * 2 ** 20;
 const KEYS = 50_000;
 const VALUE_BYTES = 1_400_000;
@@ -211,7 +211,8 @@ async function measure(cluster: ProcessCluster, api: Api, name: string): Promise
   const peak = Math.max(...pids.map(peakBytesOf));
   const after = await etcd(url, "maintenance/status");
   const elections = Number(after.header.raft_term) - Number(before.header.raft_term);
-  const isMissed = waitMs > (name in CASES ? WAIT_MS_MAX : BULK_WAIT_MS_MAX) || peak > MEMORY_BYTES || elections > 0;
+  const isMissed =
+    waitMs > (name === MOST_PUTS ? MOST_PUTS_WAIT_MS_MAX : WAIT_MS_MAX) || peak > MEMORY_BYTES || elections > 0;
   if (isMissed) process.exitCode = 1;
   const figures = `${waitMs.toFixed(0).padStart(4)} ms ${(peak / 2 ** 20).toFixed(0).padStart(4)} MiB  ${elections} elections`;
   const outcome = result.outcome === "ok" ? `ok, ${(result.bytes / 1e6).toFixed(0)} MB` : result.outcome.slice(0, 70);

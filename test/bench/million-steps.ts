@@ -99,7 +99,7 @@ async function remove(client: EtcdClient): Promise<void> {
 }
 
 /** Kills all members, and measures the time from their restart to the first write. */
-async function restart(subject: Subject): Promise<Step> {
+export async function restart(subject: Subject): Promise<Step> {
   const at = performance.now();
   await subject.crash();
   const started = performance.now();

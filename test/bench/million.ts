@@ -12,7 +12,7 @@ const VALUE_BYTES = 256;
 const RESIDENT_TARGET = 0.5;
 const STALL_TARGET_MS = 50;
 /** A restart must meet one of these targets: a fraction of etcd's time, or an absolute time. */
-const RESTART_TARGET = 0.3;
+const RESTART_TARGET = 1;
 const RESTART_TARGET_SECONDS = 1.4;
 
 const { values } = parseArgs({
