@@ -11,7 +11,7 @@ import {
 import { ConcordError } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import type { SqlQuery } from "../model/schema.ts";
-import type { Batch } from "./batches.ts";
+import { type Batch, BATCH_BYTES } from "./batches.ts";
 import { BlockLoader } from "./blocks.ts";
 import { columnsRead } from "./plan.ts";
 import { encodeResult } from "./result.ts";
@@ -86,9 +86,11 @@ export class Database {
   /** Adds messages. With `replace`, lines of JSON replace or delete the rows with their positions. */
   async load({ parts, bytes }: Batch, replace: boolean): Promise<void> {
     this.size += bytes;
-    // A commit copies its rows once more, unless they fill one of DuckDB's row groups.
-    if (!this.#isInTransaction) await this.#write("begin");
-    this.#isInTransaction = true;
+    // A large load is one transaction, because a commit copies its rows again unless they fill a row group of DuckDB.
+    if (!this.#isInTransaction && bytes >= BATCH_BYTES) {
+      await this.#write("begin");
+      this.#isInTransaction = true;
+    }
     for (const part of parts) {
       if ("blocks" in part) await (this.#blocks ??= new BlockLoader(this.#writer)).insert(part.blocks, this.filled);
       else await this.#insertLines(Buffer.concat(part.lines), replace);
