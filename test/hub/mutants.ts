@@ -276,7 +276,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: "hub/delivery/context.ts",
     find: "person.key?.id !== personId",
     replace: "person.key === undefined",
-    foundBy: delivery("sending", "cancels what waits"),
+    foundBy: delivery("sending", "no message in another history"),
   },
   {
     name: "a signature that is checked over parsed JSON",

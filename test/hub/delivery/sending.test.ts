@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { rowFor } from "../../../hub/delivery/context.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
@@ -144,6 +145,16 @@ test.each([
   release();
   await rig.drained();
   expect(rig.channel.texts("ann")).toEqual(["running", "0", "1"]);
+});
+
+// Release 0.2.0 used an erased history's positions again, and its tasks can outlive an upgrade.
+test("a task finds no message in another history of the same name", async () => {
+  const rig = await DeliveryRig.open();
+  const { person, position, id } = await rig.send("ann", "new");
+  await rig.engine.runner.read(rig.engine.pseudonymOf(person), async (ann) => {
+    expect(await rowFor(ann, { personId: ann.existingKey.id, position })).toMatchObject({ id });
+    expect(await rowFor(ann, { personId: "0".repeat(32), position })).toBeUndefined();
+  });
 });
 
 test("a message whose attachment was deleted fails, and an edit before its turn is sent", async () => {
