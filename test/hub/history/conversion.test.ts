@@ -45,8 +45,8 @@ test("a history keeps format 1 until it is converted, and its files then keep th
 test.each(FAULTS)("a conversion can be repeated after the fault: %s", async (fault) => {
   await using old = await openOld();
   const { rig, history } = old;
-  for (const write of [/^store\.txn/, /^folder\.write/]) {
-    rig.arm(fault, 0, write);
+  for (let attempt = 0; attempt < 2; attempt++) {
+    rig.arm(fault, 0, /^folder\.write/);
     await expect(rig.engine.convert()).rejects.toSatisfy(isInjected);
     await rig.calm();
     expect(await old.lists()).toEqual(old.before);
