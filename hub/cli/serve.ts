@@ -1,6 +1,5 @@
 import { once } from "node:events";
 import { resolve } from "node:path";
-import { setFlagsFromString } from "node:v8";
 import { type Command, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
 import { ServiceManager } from "../../common/service-manager.ts";
@@ -11,7 +10,7 @@ import { ConcordError, exitStatus } from "../../common/errors.ts";
 import { jsonLogger, type LogLevel } from "../../common/observability/log.ts";
 import { packagePath } from "../../common/package.ts";
 import { shellWord } from "../../common/text/shell.ts";
-import { MEMORY_BYTES } from "../history/model/memory.ts";
+import { tuneCollector } from "./collector.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
 import { clusterOptions } from "./cluster-options.ts";
 import { kafkaOptions } from "./kafka-options.ts";
@@ -29,7 +28,6 @@ import {
 
 /** Every acknowledged change is durable, so a shutdown can be interrupted. Kubernetes kills a pod after 30 seconds. */
 const STOP_MAX_MS = 25_000;
-const MEMORY_CHECK_MS = 100;
 
 const ADDRESS: Parser = {
   expected: `host:port, such as ${LISTEN_DEFAULT} or [::1]:8480`,
@@ -104,9 +102,7 @@ export type ServerFlags = HubSettings & { readonly logLevel: LogLevel };
 /** Runs a hub until SIGTERM or SIGINT, or until its store fails. Returns the exit status. */
 export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> {
   const logger = jsonLogger({ level: flags.logLevel });
-  // V8 would allocate requests in the old generation once many have survived a collection, and they would die there.
-  setFlagsFromString("--no-allocation-site-pretenuring");
-  using _thrift = saveMemoryWhenScarce();
+  using _collector = tuneCollector();
   const interrupted = once(io.interrupted(), "abort");
   using manager = new ServiceManager(io.env, logger);
   let reload: (() => void) | undefined;
@@ -155,19 +151,6 @@ export async function serve(flags: ServerFlags, io: CommandIo): Promise<number> 
   await reloading;
   await hub.close();
   return status;
-}
-
-/**
- * V8 lets the heap of each thread grow as if it had half of the memory to itself, and keeps the pages that it frees.
- * Its thrifty mode is slower, so it is on only while the hub uses more than half of its memory.
- */
-function saveMemoryWhenScarce(): Disposable {
-  let isOn = false;
-  return setInterval(() => {
-    if (process.memoryUsage.rss() > MEMORY_BYTES / 2 === isOn) return;
-    isOn = !isOn;
-    setFlagsFromString(isOn ? "--optimize-for-size" : "--no-optimize-for-size");
-  }, MEMORY_CHECK_MS).unref();
 }
 
 function startMessage(
