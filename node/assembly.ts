@@ -36,8 +36,6 @@ export interface AssemblyOptions {
   readonly name: string;
   /** If undefined, the member keeps its data in memory, for tests and scratch stores. */
   readonly dataDir: string | undefined;
-  /** See `BlockingWrites`. */
-  readonly blockingWrites?: boolean;
   readonly listenPeerUrls: readonly string[];
   readonly advertisePeerUrls: readonly string[];
   readonly clientUrls: readonly string[];
@@ -172,13 +170,13 @@ interface Storage extends Pick<MemberOptions, "openLog" | "createLog" | "setAsid
 
 async function diskStorage(
   dataDir: string,
-  { logger, blockingWrites }: Pick<AssemblyOptions, "logger" | "blockingWrites">,
+  { logger }: Pick<AssemblyOptions, "logger">,
   node: NodeHandle,
 ): Promise<Storage> {
   const directory = await openDataDirectory(dataDir);
   for (const warning of directory.warnings)
     logger.warn("The data directory was repaired", { event: "disk.directory_repaired", warning });
-  const disk = new NodeDisk({ blockingWrites });
+  const disk = new NodeDisk();
   const logDirectory = join(directory.path, "log");
   const checkpoints = new LevelCheckpoints(directory.path);
   const { checkpointLogBytes, ...sizes } = logSizes(capacityAt(directory.path));

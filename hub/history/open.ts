@@ -137,8 +137,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
 
 function openStore(dataDir: string | undefined, logger: Logger | undefined): Promise<Concord> {
   const location = dataDir === undefined ? ({ memory: true } as const) : { dataDir };
-  // A program often waits for each append, and waking a thread would then take as long as the sync.
-  return Concord.open({ ...location, ...STORE_SETTINGS, blockingWrites: true, ...(logger && { logger }) });
+  return Concord.open({ ...location, ...STORE_SETTINGS, ...(logger && { logger }) });
 }
 
 /**

@@ -21,21 +21,12 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { performance } from "node:perf_hooks";
-import { BlockingWrites } from "./blocking-writes.ts";
 import type { Disk, DiskFile } from "./disk.ts";
 
 type Done = (error: Error | undefined) => void;
 
 /** The real file system. Slow operations at run time go through the thread pool. */
 export class NodeDisk implements Disk {
-  readonly #mayBlock: boolean;
-
-  /** @param options.blockingWrites - whether `writeAndSync` may block the main thread: see `BlockingWrites` */
-  constructor({ blockingWrites = false }: { readonly blockingWrites?: boolean | undefined } = {}) {
-    this.#mayBlock = blockingWrites;
-  }
-
   list(directory: string): string[] {
     try {
       return readdirSync(directory).sort();
@@ -92,7 +83,7 @@ export class NodeDisk implements Disk {
   }
 
   open(path: string): DiskFile {
-    return new NodeDiskFile(path, this.#mayBlock ? new BlockingWrites() : undefined);
+    return new NodeDiskFile(path);
   }
 
   renameAndSync(from: string, to: string, done: Done): void {
@@ -118,11 +109,9 @@ class NodeDiskFile implements DiskFile {
   #syncingDescriptor: number | undefined;
   /** Bytes of `writeSync` or of an earlier process may be unsynced, and the syncing descriptor would not cover them. */
   #isDirty = true;
-  readonly #blocking: BlockingWrites | undefined;
 
-  constructor(path: string, blocking: BlockingWrites | undefined) {
+  constructor(path: string) {
     this.path = path;
-    this.#blocking = blocking;
     try {
       this.#descriptor = openSync(path, "r+");
     } catch (error) {
@@ -155,43 +144,6 @@ class NodeDiskFile implements DiskFile {
   }
 
   writeAndSync(bytes: readonly Uint8Array[], position: number, done: Done): void {
-    const blocking = this.#blocking;
-    if (blocking === undefined) {
-      this.#writeInPool(bytes, position, done);
-      return;
-    }
-    const length = bytes.reduce((sum, chunk) => sum + chunk.length, 0);
-    const beganAt = performance.now();
-    if (blocking.shouldBlock(length)) {
-      const error = this.#writeHere(bytes, position);
-      blocking.blocked(performance.now() - beganAt);
-      // A microtask would let a chain of writes starve the event loop.
-      setImmediate(done, error);
-      return;
-    }
-    const { idleTime } = performance.nodeTiming;
-    this.#writeInPool(bytes, position, (error) => {
-      blocking.waited(length, performance.now() - beganAt, performance.nodeTiming.idleTime - idleTime);
-      done(error);
-    });
-  }
-
-  #writeHere(chunks: readonly Uint8Array[], position: number): Error | undefined {
-    const syncing = this.#isDirty ? undefined : this.#syncingDescriptor;
-    try {
-      let at = position;
-      for (const chunk of chunks) {
-        writeFully(syncing ?? this.#descriptor, chunk, at);
-        at += chunk.length;
-      }
-      if (syncing === undefined) this.syncSync();
-      return undefined;
-    } catch (error) {
-      return error as Error;
-    }
-  }
-
-  #writeInPool(bytes: readonly Uint8Array[], position: number, done: Done): void {
     if (this.#syncingDescriptor !== undefined && !this.#isDirty) {
       writeAll(this.#syncingDescriptor, bytes, position, done);
       return;

@@ -27,8 +27,9 @@ const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: n
     if (checkedInteger(name, value, 1) > valueBytesMax) throw unexpected(name, value, `at most ${valueBytesMax}`);
   },
   compressValuesOver: (name, value: number) => checkedInteger(name, value),
-  pooledBuffers: checkFlag,
-  blockingWrites: checkFlag,
+  pooledBuffers: (name, value: unknown) => {
+    if (typeof value !== "boolean") throw unexpected(name, value, "true or false");
+  },
   heartbeatMs: milliseconds,
   electionTimeoutMs: milliseconds,
   readyTimeoutMs: milliseconds,
@@ -94,8 +95,4 @@ function milliseconds(name: string, value: unknown): void {
 function objectFrom(name: string, value: unknown, expected: string): Readonly<Record<string, unknown>> {
   if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Record<string, unknown>;
   throw unexpected(name, value, expected);
-}
-
-function checkFlag(name: string, value: unknown): void {
-  if (typeof value !== "boolean") throw unexpected(name, value, "true or false");
 }

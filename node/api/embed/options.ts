@@ -76,12 +76,6 @@ interface CommonOptions {
    * @default false
    */
   readonly pooledBuffers?: boolean;
-  /**
-   * Lowers the latency of writes that come one at a time: while the disk is fast and the program has nothing else to do,
-   * they are synced on the main thread. If the disk stalls during such a write, the entire program waits for it.
-   * @default false
-   */
-  readonly blockingWrites?: boolean;
   /** How much history is retained. @default one hour */
   readonly autoCompaction?: AutoCompaction;
   /** Milliseconds between heartbeats. @default 50 */
@@ -170,7 +164,6 @@ export function checkOptions(options: OpenOptions, list: BootstrapList): Checked
     autoCompaction: options.autoCompaction ?? { mode: "periodic", retentionMs: HISTORY_MS },
     peerTls: cluster?.tls,
     pooledBuffers: options.pooledBuffers ?? false,
-    blockingWrites: options.blockingWrites ?? false,
     readyTimeoutMs,
   };
 }
