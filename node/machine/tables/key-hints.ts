@@ -63,7 +63,7 @@ export class KeyHints {
     return this.#slab.compare(address, key.length, key) === 0;
   }
 
-  /** Records that the newest version of the key at an address is no longer `before`. A head of 0 removes its entry. */
+  /** Replaces `before` with `head` as the newest version of the key at an address. A head of 0 removes its entry. */
   set(address: number, length: number, before: number, head: number): void {
     if (length > KEY_BYTES_MAX) return;
     const splits = this.#segments.length - this.#base;
