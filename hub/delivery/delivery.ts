@@ -259,7 +259,7 @@ export class Delivery {
     clearTimeout(timer);
     this.#aborting.abort();
     await this.#logged("last checkpoint of the queues", () => backlogs.close());
-    await http.close();
+    http.close();
   }
 
   #consume(item: FeedItem): void {

@@ -3,7 +3,6 @@ import { createServer } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { createServer as createTlsServer } from "node:tls";
 import { inspect } from "node:util";
-import { buildConnector } from "undici";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { createCa, issueCertificate } from "../../../common/certificates/pki.ts";
 import { AddressGuard } from "./addresses.ts";
@@ -85,7 +84,7 @@ describe("a proxy", () => {
     const connections = new Connections(
       new AddressGuard({ isOnLoopback: false, allowAddresses: ["*.test"] }),
       proxyOf({ proxy: `https://127.0.0.1:${await listening(front)}` }),
-      buildConnector({ ca: ca.certificate, allowH2: false }),
+      ca.certificate,
     );
     const socket = await connections.open(new URL("https://shop.test"));
     expect(String(await socket.toArray())).toBe("shop.test");

@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { connect, isIP, type Socket } from "node:net";
-import type { buildConnector } from "undici";
+import { connect as connectTls } from "node:tls";
+import { LRUCache } from "lru-cache";
 import { ignore } from "../../../common/concurrency.ts";
 import { type AddressGuard, addressesOf, hostOf, UnreachableError } from "./addresses.ts";
 import { type Proxy, usesProxy } from "./proxy.ts";
@@ -10,6 +11,7 @@ import { type Proxy, usesProxy } from "./proxy.ts";
 const CONNECT_MS = 10_000;
 /** The next address is tried after this time (RFC 8305, section 5). */
 const NEXT_ADDRESS_MS = 250;
+const CACHED_SESSIONS = 100;
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
 /** These say only that the machine lacks a route for one family of addresses. */
 const NO_ROUTE = new Set(["ENETUNREACH", "EADDRNOTAVAIL", "EAFNOSUPPORT"]);
@@ -18,13 +20,15 @@ const NO_ROUTE = new Set(["ENETUNREACH", "EADDRNOTAVAIL", "EAFNOSUPPORT"]);
 export class Connections {
   readonly #guard: AddressGuard;
   readonly #proxy: Proxy | undefined;
-  readonly #tls: buildConnector.connector;
+  readonly #ca: string | undefined;
+  /** The last TLS session with each host and port, which shortens the next handshake. */
+  readonly #sessions = new LRUCache<string, Buffer>({ max: CACHED_SESSIONS });
 
-  /** @param tls - starts TLS on a socket, and checks the certificate against the host name */
-  constructor(guard: AddressGuard, proxy: Proxy | undefined, tls: buildConnector.connector) {
+  /** @param ca - replaces the certificate authorities that Node.js trusts */
+  constructor(guard: AddressGuard, proxy: Proxy | undefined, ca?: string) {
     this.#guard = guard;
     this.#proxy = proxy;
-    this.#tls = tls;
+    this.#ca = ca;
   }
 
   async open(origin: URL): Promise<Socket> {
@@ -77,13 +81,22 @@ export class Connections {
     throw failure(`responded with ${status} to CONNECT ${path}. Check its rules, or add the host to NO_PROXY${byName}`);
   }
 
-  #secured(httpSocket: Socket, { protocol, host, hostname, port }: URL): Promise<Socket> {
-    if (protocol !== "https:") return Promise.resolve(httpSocket);
-    return new Promise((resolve, reject) => {
-      this.#tls({ protocol, host, hostname: hostOf(hostname), port, httpSocket }, (error, socket) =>
-        error === null ? resolve(socket) : reject(error),
-      );
+  /** Starts TLS if the URL asks for it. Node.js checks the certificate against the URL's host. */
+  async #secured(socket: Socket, url: URL): Promise<Socket> {
+    if (url.protocol !== "https:") return socket;
+    const host = hostOf(url.hostname);
+    const secured = connectTls({
+      socket,
+      host,
+      // An address is not a valid server name (RFC 6066, section 3).
+      servername: isIP(host) === 0 ? host : undefined,
+      ca: this.#ca,
+      session: this.#sessions.get(url.host),
+      ALPNProtocols: ["http/1.1"],
     });
+    secured.on("session", (session: Buffer) => this.#sessions.set(url.host, session));
+    secured.on("error", () => this.#sessions.delete(url.host));
+    return established(secured, "secureConnect", AbortSignal.timeout(CONNECT_MS));
   }
 }
 
@@ -95,10 +108,12 @@ export function codeOf(error: unknown): string {
   return name === "TimeoutError" ? "ETIMEDOUT" : (code ?? name);
 }
 
-async function dial(host: string, port: number, signal: AbortSignal): Promise<Socket> {
-  const socket = connect({ host, port, ...SOCKET_OPTIONS }).on("error", ignore);
+const dial = (host: string, port: number, signal: AbortSignal): Promise<Socket> =>
+  established(connect({ host, port, ...SOCKET_OPTIONS }).on("error", ignore), "connect", signal);
+
+async function established(socket: Socket, event: string, signal: AbortSignal): Promise<Socket> {
   try {
-    await once(socket, "connect", { signal });
+    await once(socket, event, { signal });
     return socket;
   } catch (error) {
     socket.destroy();

@@ -132,7 +132,7 @@ describe("failures", () => {
       ],
       [get(`${closed.url}/botSECRET`), "ECONNREFUSED"],
       [get(`https://${dropping.host}/botSECRET`), "ERR_SSL"],
-      [get(dropping.url, { headers: { authorization: "SECRET\nx" } }), "UND_ERR_INVALID_ARG"],
+      [get(dropping.url, { headers: { authorization: "SECRET\nx" } }), "a header has a line break"],
       [get("botSECRET/sendMessage"), "no http or https URL"],
       [get("file:///SECRET"), "no http or https URL"],
     ];

@@ -1,7 +1,5 @@
 import { randomUUID } from "node:crypto";
-import type { Readable } from "node:stream";
 import { LRUCache } from "lru-cache";
-import type { Agent, Dispatcher } from "undici";
 import { invalidArgument } from "../../../common/errors.ts";
 import { afterPolling } from "../../../common/event-loop.ts";
 import { VERSION } from "../../../common/package.ts";
@@ -12,7 +10,10 @@ import { ignore } from "../../../common/concurrency.ts";
 import { AddressGuard, type AddressOptions, PRIVATE_ADVICE, UnreachableError } from "./addresses.ts";
 import { type Cancelable, cancelOnAbort, stopListening } from "./cancellation.ts";
 import { codeOf, Connections } from "./connections.ts";
-import { basicCredentialsOf, type Proxy, proxyOf, type ProxyOptions } from "./proxy.ts";
+import { type Body, type Connection, Pool, type Receiver, type Upload } from "./pool.ts";
+import { basicCredentialsOf, proxyOf, type ProxyOptions } from "./proxy.ts";
+import { requestHead } from "./request-head.ts";
+import { type Fields, ProtocolError } from "./response-parser.ts";
 
 export const TIMEOUT_MS = 30_000;
 /** A poll can return 100 updates, each with two texts of 4,096 characters that JSON escapes into 6 bytes each. */
@@ -47,14 +48,13 @@ export interface OpenResponse extends Pick<HttpResponse, "status" | "headers"> {
  */
 export class HttpClient {
   readonly #guard: AddressGuard;
-  readonly #proxy: Proxy | undefined;
+  readonly #pool: Pool;
   readonly #targets = new LRUCache<string, Target>({ max: CACHED_TARGETS, memoMethod: targetOf });
-  #loading: Promise<Agent> | undefined;
-  #agent: Agent | undefined;
 
   constructor(options: AddressOptions & ProxyOptions) {
     this.#guard = new AddressGuard(options);
-    this.#proxy = proxyOf(options);
+    const connections = new Connections(this.#guard, proxyOf(options));
+    this.#pool = new Pool((origin) => connections.open(origin));
   }
 
   async run<Result>(exchange: Exchange<Result>, context: CallContext): Promise<Result> {
@@ -68,9 +68,8 @@ export class HttpClient {
    * makes progress. A very long body is truncated.
    */
   async request(request: HttpRequest, context: CallContext): Promise<HttpResponse> {
-    const agent = this.#agent ?? (await this.#load());
     const call = new Call(this.#targets.memo(request.url), request, context, false);
-    call.start(agent);
+    void call.start(this.#pool);
     while (!call.isComplete) await call.progress();
     await afterPolling();
     const text = decoder.decode(call.content);
@@ -79,9 +78,8 @@ export class HttpClient {
 
   /** Streams the response. The timeout applies to each chunk. */
   async open(request: HttpRequest, context: CallContext): Promise<OpenResponse> {
-    const agent = this.#agent ?? (await this.#load());
     const call = new Call(this.#targets.memo(request.url), request, context, true);
-    call.start(agent);
+    void call.start(this.#pool);
     while (call.status === 0) await call.progress();
     await afterPolling();
     return { status: call.status, headers: call.headers, body: call.stream(), discard: () => call.discard() };
@@ -96,30 +94,9 @@ export class HttpClient {
   }
 
   /** Aborts the requests that are still running. */
-  async close(): Promise<void> {
-    await (await this.#loading)?.destroy();
+  close(): void {
+    this.#pool.close();
   }
-
-  async #load(): Promise<Agent> {
-    return (this.#agent = await (this.#loading ??= agentOf(this.#guard, this.#proxy)));
-  }
-}
-
-/** Creates the connection pool. Undici is loaded only for the first request, so that a hub starts sooner. */
-async function agentOf(guard: AddressGuard, proxy: Proxy | undefined): Promise<Agent> {
-  const undici = await import("undici");
-  const connections = new Connections(guard, proxy, undici.buildConnector({ allowH2: false }));
-  return new undici.Agent({
-    // Each `Call` has its own deadline.
-    headersTimeout: 0,
-    bodyTimeout: 0,
-    connect({ protocol, host }, done) {
-      connections.open(new URL(`${protocol}//${host}`)).then(
-        (socket) => done(null, socket),
-        (error: unknown) => done(error as Error, null),
-      );
-    },
-  });
 }
 
 /** The parts of a URL. Most calls go to a few URLs, so they are parsed once. */
@@ -136,8 +113,8 @@ function targetOf(text: string): Target {
   return { origin: url.origin, host: url.host, path: url.pathname + url.search, credentials: basicCredentialsOf(url) };
 }
 
-/** One request with its deadline. It handles undici's callbacks itself, which saves a stream for each response. */
-class Call implements Dispatcher.DispatchHandler, Cancelable {
+/** One request with its deadline. */
+class Call implements Receiver, Cancelable {
   status = 0;
   headers: HttpResponse["headers"] = {};
   readonly #request: HttpRequest;
@@ -147,7 +124,8 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
   readonly #maxBytes: number;
   /** A full buffer pauses a streamed response, and truncates any other. */
   #isStreamed: boolean;
-  #controller: Dispatcher.DispatchController | undefined;
+  /** Present from the write of the request to the end of the call. */
+  #connection: Connection | undefined;
   #chunks: Buffer[] = [];
   #bytes = 0;
   #isEnded = false;
@@ -174,25 +152,24 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
     return (this.#chunks.length === 1 ? this.#chunks[0] : undefined) ?? Buffer.concat(this.#chunks);
   }
 
-  start(agent: Agent): void {
-    const { method, json, form, headers: given = {} } = this.#request;
-    const { origin, path, credentials } = this.#target;
-    const headers: Record<string, string> = { "user-agent": USER_AGENT };
+  /** Sends the request. It never rejects, because `progress` reports failures. */
+  async start(pool: Pool): Promise<void> {
+    const { method, json, form } = this.#request;
+    const { origin, path } = this.#target;
     try {
-      if (credentials !== undefined) headers["authorization"] = credentials;
-      if (json !== undefined) headers["content-type"] = "application/json";
-      for (const [name, value] of Object.entries(given)) headers[name.toLowerCase()] = value;
-      if (this.#context.account?.origin === origin) Object.assign(headers, this.#context.account.headers);
-      const dispatch = (body: string | Uint8Array | Readable | null): void => {
-        if (!this.#isEnded) agent.dispatch({ origin, path, method, headers, body }, this);
-      };
-      if (form === undefined) dispatch((json === undefined ? this.#request.body : JSON.stringify(json)) ?? null);
-      else
-        this.#multipart(form, headers)
-          .then(dispatch)
-          .catch((error: unknown) => this.#end(error as Error));
+      const headers = this.#headers();
+      const text = (json === undefined ? this.#request.body : JSON.stringify(json)) ?? "";
+      const upload = form && (await this.#multipart(form, headers));
+      const head = requestHead(method, path, headers, upload?.bytes ?? Buffer.byteLength(text));
+      // This lets the pool notice the connections that their servers have just closed.
+      await afterPolling();
+      if (this.#isEnded) return;
+      const connection =
+        pool.take(origin) ?? (await pool.connect(origin).catch((error: unknown) => this.onError(error)));
+      if (connection !== undefined) this.#send(connection, head, upload ?? text);
     } catch (error) {
-      this.#end(error as Error);
+      if (error instanceof ProtocolError) this.#fail(`was not sent the request: ${error.message}. Check the settings`);
+      else this.#end(error as Error);
     }
   }
 
@@ -207,7 +184,7 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
         if (this.#bytes === 0) await this.progress();
         this.#bytes = 0;
         const chunks = this.#chunks.splice(0);
-        this.#controller?.resume();
+        this.#connection?.socket.resume();
         yield* chunks;
         this.#timer.refresh();
       }
@@ -219,51 +196,64 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
   /** Discards the response's body. A short one is still read to its end, which keeps the connection. */
   discard(): void {
     this.#isStreamed = false;
-    this.#controller?.resume();
+    this.#connection?.socket.resume();
   }
 
   cancel(): void {
     this.#fail("had not responded when the request was canceled");
   }
 
-  onRequestStart(controller: Dispatcher.DispatchController): void {
-    // This is the last moment before the write. The hub may have been paused while it was connecting.
-    if (this.#context.claim?.isValid === false) this.#fail("was not called, because another hub has taken over");
-    this.#controller = controller;
-    if (this.#failure !== undefined) controller.abort(this.#failure);
-  }
-
-  onResponseStart(_: unknown, status: number, headers: Record<string, string | string[] | undefined>): void {
+  onHead(status: number, headers: Fields): void {
     if (REDIRECTS.has(status) && this.#context.returnsRedirects !== true)
       this.#fail(`responded with ${status}, but the hub follows no redirects. Use the final URL`);
-    if (status < 200 || this.#isEnded) return;
-    for (const name of Object.keys(headers)) if (Array.isArray(headers[name])) headers[name] = headers[name].join(", ");
+    if (this.#isEnded) return;
     this.status = status;
-    this.headers = headers as HttpResponse["headers"];
+    this.headers = headers;
     this.#wake();
   }
 
-  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
+  onBody(chunk: Buffer): void {
+    if (this.#isEnded) return;
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
     this.#wake();
     if (this.#bytes <= this.#maxBytes) return;
-    if (this.#isStreamed) controller.pause();
-    else {
-      this.#end();
-      controller.abort(new Error("The response is too long"));
-    }
+    if (this.#isStreamed) this.#connection?.socket.pause();
+    else this.#end();
   }
 
-  onResponseEnd(): void {
+  onEnd(): void {
+    this.#connection = undefined;
     this.#end();
   }
 
   /** Drops the original error, because its message or properties can contain the path or a header. */
-  onResponseError(_: unknown, error: NodeJS.ErrnoException): void {
-    const cause = error.code === "UND_ERR_SOCKET" ? "the connection was closed" : codeOf(error);
+  onError(error: unknown): void {
+    const cause = error === undefined ? "the connection was closed" : codeOf(error);
     if (error instanceof UnreachableError) this.#fail(error.message);
+    else if (error instanceof ProtocolError) this.#fail(`sent an invalid response: ${error.message}. Check the URL`);
     else this.#fail(`did not respond (${cause}). Check the URL, and that the server is running`);
+  }
+
+  #headers(): Fields {
+    const { json, headers: given = {} } = this.#request;
+    const { origin, host, credentials } = this.#target;
+    const headers: Fields = {
+      host,
+      connection: "keep-alive",
+      "user-agent": USER_AGENT,
+      authorization: credentials,
+      "content-type": json === undefined ? undefined : "application/json",
+    };
+    for (const name of Object.keys(given)) headers[name.toLowerCase()] = given[name];
+    return this.#context.account?.origin === origin ? Object.assign(headers, this.#context.account.headers) : headers;
+  }
+
+  #send(connection: Connection, head: string, body: Body): void {
+    // This is the last moment before the write. The hub may have been paused while it was connecting.
+    if (this.#context.claim?.isValid === false) this.#fail("was not called, because another hub has taken over");
+    if (this.#isEnded) connection.close();
+    else (this.#connection = connection).send(head, body, this);
   }
 
   #fail(problem: string): void {
@@ -276,12 +266,12 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
     this.#failure = failure;
     clearTimeout(this.#timer);
     if (this.#context.signal !== undefined) stopListening(this.#context.signal, this);
-    if (failure !== undefined) this.#controller?.abort(failure);
+    this.#connection?.close();
     this.#wake();
   }
 
-  /** Encodes a form as a stream. Some servers reject a chunked upload, so this also sets its length in `headers`. */
-  async #multipart(form: NonNullable<HttpRequest["form"]>, headers: Record<string, string>): Promise<Readable> {
+  /** Encodes a form as a stream, and sets its type in `headers`. It has a length, because some servers reject chunks. */
+  async #multipart(form: NonNullable<HttpRequest["form"]>, headers: Fields): Promise<Upload> {
     const { openFile } = this.#context;
     const boundary = randomUUID();
     const parts: (string | Download)[] = [];
@@ -298,9 +288,7 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
     parts.push(`--${boundary}--\r\n`);
     const sizes = parts.map((part) => (typeof part === "string" ? Buffer.byteLength(part) : part.bytes));
     headers["content-type"] = `multipart/form-data; boundary=${boundary}`;
-    headers["content-length"] = String(sizes.reduce((sum, size) => sum + size));
-    // Undici takes any async iterable, although its types name only streams.
-    return this.#upload(parts) as unknown as Readable;
+    return { bytes: sizes.reduce((sum, size) => sum + size), content: this.#upload(parts) };
   }
 
   async *#upload(parts: readonly (string | Download)[]): AsyncGenerator<Uint8Array> {

@@ -55,8 +55,12 @@ const BROKEN_ACCOUNT = "broken";
 const ENDPOINTS = ["healthy", "flaky", "broken"] as const;
 
 const PID_HEADER = "test-pid";
-const ADD_PID = `process.getBuiltinModule("node:diagnostics_channel")
-  .subscribe("undici:request:create", ({ request }) => request.addHeader("${PID_HEADER}", String(process.pid)))`;
+const ADD_PID = String.raw`const { prototype } = process.getBuiltinModule("node:net").Socket;
+  const { write } = prototype;
+  const named = (head) => head.replace("\r\nuser-agent: concord/", "\r\n${PID_HEADER}: " + process.pid + "$&");
+  prototype.write = function (data, ...rest) {
+    return write.call(this, typeof data === "string" ? named(data) : data, ...rest);
+  };`;
 /** Makes a hub name its process in each call, so that the ledger knows which fault may explain a duplicate. */
 export const HUB_ENV = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(ADD_PID)}` };
 
