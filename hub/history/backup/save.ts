@@ -1,6 +1,6 @@
 import { mkdir } from "node:fs/promises";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
-import { invalidArgument } from "../../../common/errors.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, locationError } from "../../../common/objects/location.ts";
 import { ID_FILE } from "../keys/identity.ts";
@@ -57,7 +57,8 @@ async function backUp(
   endOf: JournalEnd,
   liveFiles: PersonCopy["liveFiles"],
 ): Promise<BackupReport> {
-  const { folder, keys, cleanup, logger } = services;
+  const { folder, keys, cleanup, formats, logger } = services;
+  const format = await formats.current();
   const saved = await saveKeys(services, target, endOf);
   const report = { people: 0, files: 1, bytes: 0, damagedFiles: [] as string[] };
   const checker = new FileChecker(folder, { copy: (path, bytes) => target.location(HISTORY + path).write(bytes) });
@@ -90,6 +91,12 @@ async function backUp(
       yield* (await mapInParallel(paths.filter(isErasureMarker), (path) => checker.check(path))).map(listed);
   }
   await writeList(target, MANIFEST, copyAll());
+  // The saved keys would let a version open the backup that cannot read its files.
+  if ((await formats.current()) !== format)
+    throw new ConcordError(
+      "CONCORD_CONDITION_FAILED",
+      `The history was switched to file format 2 during the backup. Delete "${target.name}", and save another`,
+    );
   const id = await readBytes(folder, ID_FILE);
   await writeBytes(target, HISTORY + ID_FILE, id);
   return { ...report, bytes: report.bytes + id.length };

@@ -81,6 +81,24 @@ test("an erasure, an edit and a backup can begin while files are being converted
   expect((await verifyBackup(opened)).verification).toMatchObject({ decrypted: true, problems: [] });
 });
 
+test("a backup that began before the switch fails, because its keys and its files would differ in format", async () => {
+  await using old = await openOld();
+  const { engine, directory } = old.rig;
+  const held = old.rig.hold(/^folder\.read .*\.parquet/);
+  const backup = join(directory, "backup");
+  const saving = engine.backup(backup);
+  await held.reached;
+  const converting = engine.convert();
+  await expect.poll(() => engine.status().fileFormat).toBe(2);
+  held.release();
+  await expect(saving).rejects.toThrow("switched to file format 2 during the backup");
+  await converting;
+  const encryptionKeyFile = join(directory, "encryption.key");
+  await expect(openBackup({ backup, encryptionKeyFile, prefix: "hub/", env: {} })).rejects.toThrow(
+    "not a complete backup",
+  );
+});
+
 test("a damaged file is named and left as it is, and the others are converted", async () => {
   await using old = await openOld();
   const [path = ""] = parquetPathsIn(old.history);
