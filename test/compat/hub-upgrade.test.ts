@@ -7,6 +7,7 @@ import { HUB_ENV, Load } from "../hub/delivery/chaos-load.ts";
 import { COMMAND, type HubProcess } from "../hub/delivery/hub-process.ts";
 import { Deployment } from "../hub/scale/deployment.ts";
 import { formatsIn } from "../support/hub/file-formats.ts";
+import { hasKafka } from "../support/kafka.ts";
 import { checkOut } from "./released/checkout.ts";
 import { until } from "./released/program.ts";
 import { Release } from "./released/release.ts";
@@ -37,12 +38,19 @@ async function expectRejected(hub: HubProcess, log: string): Promise<void> {
   expect(readFileSync(log, "utf8")).toContain(REJECTION);
 }
 
-test("hubs are upgraded, rolled back and converted under load", { timeout: TIMEOUT_MS }, async ({ annotate }) => {
+const SETUPS = [
+  { name: "Concord", history: "folder", kafka: undefined },
+  { name: "Kafka", history: "bucket", kafka: { brokers: 1 } },
+] as const;
+
+test.for(SETUPS)("upgrade, rollback and conversion under load: $name", { timeout: TIMEOUT_MS }, async (setup, t) => {
+  t.skip(setup.kafka !== undefined && !hasKafka());
   await using parts = new AsyncDisposableStack();
-  const directory = folder("upgraded");
-  const history = join(directory, "history");
+  const directory = folder(setup.name);
   const flags = ["--flush-after=1s", "--partitions=6"];
-  const { hubs } = parts.use(await Deployment.start({ directory, flags, hubs: 3, env: HUB_ENV, command: released }));
+  const { hubs } = parts.use(
+    await Deployment.start({ ...setup, directory, flags, hubs: 3, env: HUB_ENV, command: released }),
+  );
   const [first, second, third] = hubs as [HubProcess, HubProcess, HubProcess];
   const load = await Load.open(parts, hubs, { seed: 1, rate: 15, directory });
   const confirmed = (): number => load.confirmedWrites;
@@ -83,9 +91,10 @@ test("hubs are upgraded, rolled back and converted under load", { timeout: TIMEO
   const { figures, violations } = await load.finish({ periods: {}, faults: [] });
   expect(violations).toEqual([]);
   expect(await Promise.all(hubs.map(formatAt))).toEqual([2, 2, 2]);
+  expect(await third.json("POST", "convert")).toMatchObject({ files: 0, damagedFiles: [] });
   for (const hub of hubs) await hub.stop("SIGTERM");
-  expect(formatsIn(history)).toEqual([2]);
-  await annotate(`${confirmed()} confirmed writes, 0 violations, ${JSON.stringify(figures)}`);
+  if (setup.history === "folder") expect(formatsIn(join(directory, "history"))).toEqual([2]);
+  await t.annotate(`${confirmed()} confirmed writes, 0 violations, ${JSON.stringify(figures)}`);
 });
 
 test("a hub of 0.2.0 does not join a history that a current hub has created", { timeout: TIMEOUT_MS }, async () => {
