@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { paced } from "./checkpoint-pace.ts";
 
 const MIB = 1 << 20;
@@ -14,7 +14,7 @@ function pausesOf(slices: number, isHeavy: boolean, isAhead: (doneBytes: number,
       return () => undefined;
     },
   };
-  const pace = paced(environment, { isHeavy }, (doneBytes) => isAhead(doneBytes, pauses));
+  const pace = paced(environment, { isHeavy, level: Number(isHeavy) }, (doneBytes) => isAhead(doneBytes, pauses));
   const counts: number[] = [];
   for (let slice = 0; slice < slices; slice += 1) {
     const before = pauses;
@@ -33,4 +33,14 @@ test("under a heavy load, a checkpoint waits until the log has caught up with it
 
 test("a checkpoint that is behind its schedule never pauses", () => {
   expect(pausesOf(4, true, () => false)).toEqual([0, 0, 0, 0]);
+});
+
+test.each([
+  [0, 10],
+  [0.05, 35],
+  [0.2, 60],
+])("at the load level %f, a pause takes %i ms", (level, pauseMs) => {
+  const timer = vi.fn(() => () => undefined);
+  paced({ defer: vi.fn(), timer }, { isHeavy: false, level }, () => true)(2 * MIB, vi.fn());
+  expect(timer).toHaveBeenCalledExactlyOnceWith(pauseMs, expect.any(Function));
 });

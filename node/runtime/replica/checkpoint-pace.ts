@@ -2,9 +2,12 @@ import type { Pace } from "../../storage/checkpoint-store.ts";
 import type { Environment } from "../environment.ts";
 import type { WriteLoad } from "./write-load.ts";
 
-/** Under a light load, a checkpoint pauses once after this much work, which allows up to 25 MB a second. */
+/** Under a light load, a checkpoint pauses once after this much work. */
 const STEP_BYTES = 256 << 10;
+/** This allows 25 MB a second while there are hardly any writes. */
 const PAUSE_MS = 10;
+/** The pause grows with the load, up to 1,000 entries a second, where it allows 4 MB a second. */
+const BUSY = { level: 0.1, addedPauseMs: 50 } as const;
 /** A small checkpoint ends before the first pause. */
 const UNPACED_BYTES = 2 << 20;
 
@@ -15,7 +18,7 @@ const UNPACED_BYTES = 2 << 20;
  */
 export function paced(
   environment: Pick<Environment, "defer" | "timer">,
-  load: Pick<WriteLoad, "isHeavy">,
+  load: Pick<WriteLoad, "isHeavy" | "level">,
   isAhead: (doneBytes: number) => boolean,
 ): Pace {
   let doneBytes = 0;
@@ -31,6 +34,8 @@ export function paced(
       if (load.isHeavy && isAhead(doneBytes)) environment.timer(PAUSE_MS, resume);
       else next();
     };
-    environment.timer(PAUSE_MS, resume);
+    // Under heavy load the log sets the pace, which needs frequent checks.
+    const busyShare = load.isHeavy ? 0 : Math.min(1, load.level / BUSY.level);
+    environment.timer(PAUSE_MS + Math.round(busyShare * BUSY.addedPauseMs), resume);
   };
 }
