@@ -77,7 +77,27 @@ test("short requests of one lane take each stage together, in groups that leave 
     await Promise.resolve();
     order.push(lane);
   };
-  const short = Array.from({ length: 18 }, () => run("x", "gathered"));
+  const short = Array.from({ length: 34 }, () => run("x", "gathered"));
   await Promise.all([...short, run("x", "any"), run("x", "any"), run("y", "gathered")]);
-  expect(order.join("")).toBe(`${"X".repeat(16)}${"x".repeat(16)}YyXXxxXxXx`);
+  expect(order.join("")).toBe(`${"X".repeat(32)}${"x".repeat(32)}YyXXxxXxXx`);
 });
+
+test.each([
+  ["short", 20, false],
+  ["short", 45, true],
+  ["any", 20, true],
+] as const)(
+  "after steps of %s requests that take %i ms, the lane yields to connections: %s",
+  async (size, ms, yields) => {
+    const lane = `${size} ${ms}`;
+    for (let step = 0; step < 4; step++) {
+      await callerTurn(lane, size);
+      work(ms);
+      await setImmediate();
+    }
+    noteConnection();
+    const turn = callerTurn(lane, size);
+    expect(turn !== undefined).toBe(yields);
+    await turn;
+  },
+);

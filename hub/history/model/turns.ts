@@ -21,7 +21,9 @@ const FORGET_MS = 3000;
 const ACCEPT_PAUSE_MS = { light: 10, heavy: 100 } as const;
 
 /** The most short requests in one step. */
-const GROUP = 16;
+const GROUP = 32;
+/** A step of short requests can hold a whole group. Calling that long would slow down the busiest ordinary callers. */
+const LONG_GROUP_MS = 4 * LONG_STEP_MS;
 
 /** Work that yields wherever it may be interrupted. */
 export type Steps<Result> = Generator<undefined, Result>;
@@ -68,7 +70,7 @@ class Rotation {
       }
       lanes.delete(lane);
       if (waiting.size > 0) lanes.set(lane, waiting);
-      beginStep(lane);
+      beginStep(lane, count > 1);
       return;
     }
   }
@@ -80,6 +82,7 @@ const LONG_STEPS = new Map<string, { readonly totalMs: number; readonly lastMs: 
 let sliceStartMs: number | undefined;
 let stepLane: string | undefined;
 let stepStartMs = 0;
+let longStepMs = LONG_STEP_MS;
 let isStepTimed = false;
 let rest: NodeJS.Timeout | undefined;
 let isServing = false;
@@ -118,7 +121,7 @@ function turn(kind: "callers" | "people", lane: string, size: Size = "any"): Pro
   if (waiting !== undefined) return new Promise((resolve) => waiting.set(resolve, size));
   const isHeavy = longStepsMs(lane, nowMs) >= HEAVY_MS;
   if (size !== "gathered" && !(isHeavy && (rest !== undefined || hasAccepted)) && hasTime()) {
-    beginStep(lane);
+    beginStep(lane, size !== "any");
     return undefined;
   }
   const waited = new Promise<void>((resolve) => (isHeavy ? HEAVY : LIGHT)[kind].set(lane, new Map([[resolve, size]])));
@@ -141,8 +144,10 @@ function hasTime(): boolean {
 /** A tick comes after all promise callbacks, and so after everything that a step does without waiting for I/O. */
 const afterStep = (callback: () => void): void => queueMicrotask(() => process.nextTick(callback));
 
-function beginStep(lane: string): void {
-  [stepLane, stepStartMs] = [lane, performance.now()];
+function beginStep(lane: string, mayBeGroup: boolean): void {
+  stepLane = lane;
+  stepStartMs = performance.now();
+  longStepMs = mayBeGroup ? LONG_GROUP_MS : LONG_STEP_MS;
   if (isStepTimed) return;
   isStepTimed = true;
   afterStep(() => {
@@ -154,7 +159,7 @@ function beginStep(lane: string): void {
 function endStep(nowMs: number): void {
   const lane = stepLane;
   stepLane = undefined;
-  if (lane === undefined || nowMs - stepStartMs < LONG_STEP_MS) return;
+  if (lane === undefined || nowMs - stepStartMs < longStepMs) return;
   const totalMs = longStepsMs(lane, nowMs) + nowMs - stepStartMs;
   LONG_STEPS.set(lane, { totalMs, lastMs: nowMs });
   for (const each of LONG_STEPS.keys()) if (longStepsMs(each, nowMs) === 0) LONG_STEPS.delete(each);
