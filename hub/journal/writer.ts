@@ -1,8 +1,9 @@
 import { ConcordError } from "../../common/errors.ts";
-import { afterPolling } from "../../common/event-loop.ts";
+import { Gathering } from "./gathering.ts";
 import type { Journal } from "./journal.ts";
 
 const FORMAT = 1;
+const LENGTH_BYTES = 4;
 /** Entries stay below the largest value that a Concord store accepts by default. */
 const ENTRY_BYTES = 1400 * 1024;
 /** Records that belong together are written atomically up to this size. */
@@ -11,8 +12,8 @@ const ATOMIC_BYTES = 1200 * 1024;
 /** A new owner appends this entry without records. The next append of any former owner then has the wrong number. */
 export const FENCE: Uint8Array = Uint8Array.of(FORMAT);
 
-/** The number of writers in this process that have entries to append. */
-let busyWriters = 0;
+/** All writers of a process share its event loop. */
+const GATHERING = new Gathering();
 
 export interface WriterListener {
   /** Runs for each entry, before the writes that wait for it continue. */
@@ -34,7 +35,8 @@ export interface Receipt extends Mark {
 }
 
 interface Batch extends Receipt {
-  readonly parts: Uint8Array[];
+  /** The pieces of each record, which are copied only once, into the entry. */
+  readonly records: (readonly Uint8Array[])[];
   readonly settle: (error?: Error) => void;
 }
 
@@ -86,13 +88,14 @@ export class JournalWriter {
     this.#open ??= this.#startBatch();
   }
 
-  add(record: Uint8Array): Receipt {
-    const length = Buffer.allocUnsafe(4);
-    length.writeUInt32LE(record.length);
-    if (this.#open === undefined || this.#offset - this.#open.offset + record.length > ENTRY_BYTES)
+  /** Adds one record, which consists of these pieces. */
+  add(...pieces: readonly Uint8Array[]): Receipt {
+    GATHERING.noteRecord();
+    const bytes = sizeOf(pieces);
+    if (this.#open === undefined || this.#offset - this.#open.offset + bytes > ENTRY_BYTES)
       this.#open = this.#startBatch();
-    this.#open.parts.push(length, record);
-    this.#offset += length.length + record.length;
+    this.#open.records.push(pieces);
+    this.#offset += LENGTH_BYTES + bytes;
     return this.#open;
   }
 
@@ -103,19 +106,19 @@ export class JournalWriter {
     });
     // Not every record has a caller that waits for it. The listener gets the error.
     durable.catch(() => undefined);
-    const batch = { at: this.#at, offset: this.#offset, durable, parts: [Uint8Array.of(FORMAT)], settle };
+    const batch = { at: this.#at, offset: this.#offset, durable, records: [], settle };
     this.#at += 1;
     if (this.#queue.push(batch) === 1) queueMicrotask(() => void this.#drain());
     return batch;
   }
 
   async #drain(): Promise<void> {
-    busyWriters += 1;
+    GATHERING.busyWriters += 1;
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
-      // Writers that wait together have fewer entries, which the journal can write at once.
-      if (busyWriters > 1) await afterPolling();
+      // An entry that is full has nothing to wait for.
+      if (GATHERING.busyWriters > 1 && batch === this.#open) await GATHERING.next();
       if (batch === this.#open) this.#open = undefined;
-      const entry = Buffer.concat(batch.parts.splice(0));
+      const entry = entryOf(batch.records.splice(0));
       try {
         await this.#journal.append(this.#partition, entry, batch.at);
       } catch (cause) {
@@ -128,8 +131,23 @@ export class JournalWriter {
       this.#listener.appended(batch.at, entry);
       batch.settle();
     }
-    busyWriters -= 1;
+    GATHERING.busyWriters -= 1;
   }
+}
+
+const sizeOf = (pieces: readonly Uint8Array[]): number => pieces.reduce((sum, { length }) => sum + length, 0);
+
+function entryOf(records: Batch["records"]): Buffer {
+  const entry = Buffer.allocUnsafe(records.reduce((sum, pieces) => sum + LENGTH_BYTES + sizeOf(pieces), 1));
+  let at = entry.writeUInt8(FORMAT);
+  for (const pieces of records) {
+    at = entry.writeUInt32LE(sizeOf(pieces), at);
+    for (const piece of pieces) {
+      entry.set(piece, at);
+      at += piece.length;
+    }
+  }
+  return entry;
 }
 
 /** Splits an entry that a `JournalWriter` wrote. */
@@ -141,8 +159,8 @@ export function* recordsOf(entry: Uint8Array): Generator<Buffer> {
       `The journal has an entry in format ${bytes[0] ?? 0}, but this version reads format ${FORMAT}. Upgrade Concord`,
     );
   for (let at = 1; at < bytes.length;) {
-    const end = at + 4 + bytes.readUInt32LE(at);
-    yield bytes.subarray(at + 4, end);
+    const end = at + LENGTH_BYTES + bytes.readUInt32LE(at);
+    yield bytes.subarray(at + LENGTH_BYTES, end);
     at = end;
   }
 }
