@@ -1,4 +1,5 @@
 import { destination, pino } from "pino";
+import { isoTime } from "../text/iso-time.ts";
 
 /** The log of a process. Messages are constants, so that they can be searched for; data goes into fields. */
 export interface Logger {
@@ -36,8 +37,8 @@ export function jsonLogger(options: JsonLoggerOptions): LeveledLogger {
       messageKey: "message",
       errorKey: "error",
       base: { ...options.fields },
-      mixin: () => options.context?.() ?? {},
-      timestamp: () => `,"time":"${new Date().toISOString()}"`,
+      ...(options.context && { mixin: options.context }),
+      timestamp: () => `,"time":"${isoTime(Date.now())}"`,
       formatters: { level: (label) => ({ level: label }) },
     },
     options.stream ?? destination({ fd: 2, sync: true }),

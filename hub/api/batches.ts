@@ -59,8 +59,8 @@ export async function withMembers(
 
 /** Collects the names in one field of unvalidated requests. Validation will reject whatever this skips. */
 export function namesIn(requests: readonly unknown[], field: string): string[] {
-  const values = requests.flatMap((request) => (request as Record<string, unknown> | null)?.[field]);
-  return values.filter((value) => typeof value === "string");
+  const values = requests.map((request) => (request as Record<string, unknown> | null)?.[field]);
+  return (values.some(Array.isArray) ? values.flat() : values).filter((value) => typeof value === "string");
 }
 
 /** Returns undefined if the body is a single message. */

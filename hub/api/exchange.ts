@@ -144,7 +144,7 @@ export class Exchange {
     this.observation.bytes += length;
     // A large string would stay in memory beside its encoded copy.
     const content = typeof body === "string" && length > SMALL_BYTES ? Buffer.from(body) : body;
-    this.response.setHeader("Content-Type", type).setHeader("Content-Length", length).end(content);
+    this.response.setHeader("Content-Type", type).setHeader("Content-Length", String(length)).end(content);
     if (this.response.writableLength > 0) this.usage.buffer(length);
   }
 

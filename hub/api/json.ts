@@ -31,7 +31,7 @@ export function decodeUtf8(bytes: Uint8Array, what: string): string {
 export function* readJson(body: Uint8Array): Steps<unknown> {
   const text = decodeUtf8(body, "The body");
   const { levels, cuts } = yield* scan(text);
-  const value = yield* parseInPieces(text, cuts);
+  const value = cuts.length === 0 ? parse(text) : yield* parseInPieces(text, cuts);
   if (levels > LIMITS.jsonDepth && !isBatch(value)) throw tooDeep();
   return value;
 }

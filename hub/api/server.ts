@@ -41,11 +41,11 @@ const EXCESS_REQUESTS_MAX = 2200;
 let excessRequests = 0;
 
 /** Responses contain what users wrote, so a browser must neither store nor run them. */
-const COMMON_HEADERS = new Map([
+const COMMON_HEADERS = [
   ["Cache-Control", "no-store"],
   ["X-Content-Type-Options", "nosniff"],
   ["Content-Security-Policy", "sandbox; default-src 'none'"],
-]);
+] as const;
 
 const urlsOf = (routes: readonly Route[]): RegExp =>
   new RegExp(`^(${routes.map(({ path }) => path.replace(/\{\w+\}/g, "[^/?]+")).join("|")})(\\?|$)`);
@@ -205,7 +205,8 @@ class Router {
   async #serve(request: Request, response: ServerResponse): Promise<void> {
     const observation = this.services.observer.begin(request);
     const exchange = new Exchange(request, response, observation, this.shares);
-    response.setHeaders(COMMON_HEADERS).setHeader("X-Request-Id", observation.requestId);
+    for (const [name, value] of COMMON_HEADERS) response.setHeader(name, value);
+    response.setHeader("X-Request-Id", observation.requestId);
     let failure: unknown;
     try {
       if (response.socket === null && !exchange.usage.multiplex()) request.socket.destroy();

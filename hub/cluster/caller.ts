@@ -1,4 +1,5 @@
 import type { Duplex } from "node:stream";
+import { InFlight } from "../../node/contract/in-flight.ts";
 import { ConcordError } from "../../common/errors.ts";
 import { type Failure, type Frame, Frames } from "./frames.ts";
 import { movedError } from "./ownership.ts";
@@ -28,7 +29,7 @@ interface Receiver {
 /** The side of a connection that passes work to another hub. */
 export class Caller {
   readonly #frames: Frames;
-  readonly #calls = new Map<number, Receiver>();
+  readonly #calls = new InFlight<number, Receiver>();
   #lastId = 0;
   isOpen = true;
 
@@ -90,13 +91,13 @@ export class Caller {
 class RemoteItems implements AsyncIterator<unknown>, Receiver {
   readonly #id: number;
   readonly #frames: Frames;
-  readonly #calls: Map<number, Receiver>;
+  readonly #calls: InFlight<number, Receiver>;
   #queue: { readonly value: unknown; readonly bytes: number }[] = [];
   #consumedBytes = 0;
   #end: Error | "done" | undefined;
   #wake: (() => void) | undefined;
 
-  constructor(id: number, frames: Frames, calls: Map<number, Receiver>) {
+  constructor(id: number, frames: Frames, calls: InFlight<number, Receiver>) {
     this.#id = id;
     this.#frames = frames;
     this.#calls = calls;

@@ -1,4 +1,5 @@
 import type { Duplex } from "node:stream";
+import { InFlight } from "../../node/contract/in-flight.ts";
 import { ConcordError } from "../../common/errors.ts";
 import { InvariantError } from "../../common/assert.ts";
 import { type Failure, type Frame, Frames } from "./frames.ts";
@@ -23,7 +24,7 @@ export class Responder {
   readonly closed: Promise<unknown>;
   readonly #frames: Frames;
   readonly #serve: Serve;
-  readonly #running = new Set<Promise<void>>();
+  readonly #running = new InFlight<Promise<void>, true>();
   readonly #controllers = new Map<number, AbortController>();
   readonly #streams = new Map<number, Outgoing>();
   #isClosing = false;
@@ -43,7 +44,7 @@ export class Responder {
   /** Lets the running calls finish, so that the caller learns the outcome of every write. */
   async close(): Promise<void> {
     this.#isClosing = true;
-    await within(CLOSE_MS, Promise.all(this.#running));
+    await within(CLOSE_MS, Promise.all(this.#running.keys()));
     if (this.#running.size === 0) this.#frames.send({ kind: "goodbye", id: 0 });
     this.#frames.end();
     await within(CLOSE_MS, this.closed);
@@ -54,7 +55,7 @@ export class Responder {
     if (frame.kind === "call" && this.#isClosing) this.#fail(frame.id, movedError());
     else if (frame.kind === "call") {
       const running: Promise<void> = this.#respond(frame).then(() => void this.#running.delete(running));
-      this.#running.add(running);
+      this.#running.set(running, true);
     } else if (frame.kind === "cancel") this.#cancel(frame.id);
     else if (frame.kind === "consumed") {
       const stream = this.#streams.get(frame.id);

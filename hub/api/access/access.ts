@@ -97,7 +97,8 @@ export class Access {
   /** Authenticates a request, checks its permission, and counts it against the rate limits. */
   async admit(authorization: string | undefined, demand: Demand): Promise<Admission> {
     const request = { ...demand, headerToken: tokenOf(authorization) };
-    const admission = await this.#resolved({ ...request, caller: await this.#identify(request) });
+    const identified = { ...request, caller: await this.#identify(request) };
+    const admission = demand.person === undefined ? identified : await this.#resolved(identified);
     this.#require(admission, demand.permission);
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
@@ -239,7 +240,7 @@ export class Access {
       );
     const person = await this.#personTokens.verify(token);
     if (person !== undefined) return person;
-    if (headerToken !== undefined) return this.#users.resolve(headerToken);
+    if (headerToken !== undefined) return await this.#users.resolve(headerToken);
     // URLs end up in the logs of proxies, where a token for many histories would do the most harm.
     const message = "Only a person's token may be sent as ?token=. Send others in the Authorization header";
     throw new ConcordError("CONCORD_TOKEN_INVALID", message);

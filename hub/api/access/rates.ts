@@ -21,12 +21,19 @@ export class Rate {
     this.#countAtOwner = (key) => within(OWNER_MS, consume(hubs.partitionOfName(key), key)).catch(() => undefined);
   }
 
-  /** @throws ConcordError `CONCORD_TOO_MANY_REQUESTS` with `details.retryAfterSeconds` */
-  async count(key: string): Promise<void> {
-    if (this.#limiter === undefined) return;
+  /**
+   * Counts a request. Returns a promise only if there is a limit.
+   *
+   * @throws ConcordError `CONCORD_TOO_MANY_REQUESTS` with `details.retryAfterSeconds`
+   */
+  count(key: string): Promise<void> | undefined {
+    return this.#limiter && this.#count(key, this.#limiter.points);
+  }
+
+  async #count(key: string, perMinute: number): Promise<void> {
     const retryAfterSeconds = (await this.#countAtOwner?.(key)) ?? (await this.#consume(key));
     if (retryAfterSeconds === 0) return;
-    const message = `The limit of ${this.#limiter.points} requests per minute (${this.#flag}) was reached. Retry in ${retryAfterSeconds} s`;
+    const message = `The limit of ${perMinute} requests per minute (${this.#flag}) was reached. Retry in ${retryAfterSeconds} s`;
     throw new ConcordError("CONCORD_TOO_MANY_REQUESTS", message, { details: { retryAfterSeconds } });
   }
 

@@ -35,7 +35,7 @@ export function* parseInPieces(text: string, cuts: readonly Cut[]): Steps<unknow
     if (from.at === 0) whole = piece;
     else join(whole, piece, from.path);
     from = to;
-    if (cuts.length > 0) yield;
+    yield;
   }
   return whole;
 }

@@ -9,8 +9,8 @@ import type { ActiveAccount } from "../accounts/accounts.ts";
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, OTHER_HUBS_MS } from "../context.ts";
 import { personAt } from "../accounts/directory.ts";
-import { parseJson } from "../http/http-client.ts";
 import { Conversation } from "./conversation.ts";
+import { LazyHook } from "./lazy-hook.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { parseReference, type Reference } from "../reference.ts";
 import type { Call, Sender } from "../send/sender.ts";
@@ -97,14 +97,7 @@ export class Inbox {
   async receive(name: string, request: Omit<Hook, "json">, authorize: () => Promise<void>): Promise<void> {
     const account = this.#context.accounts.require(name);
     const { connector } = account;
-    let json: unknown;
-    // The body is parsed on first use, so that a forged request costs little.
-    const hook = {
-      ...request,
-      get json(): unknown {
-        return (json ??= parseJson(request.body));
-      },
-    };
+    const hook = new LazyHook(request);
     if (connector.verify === undefined) await authorize();
     else if (!connector.verify(hook, account))
       throw new ConcordError(

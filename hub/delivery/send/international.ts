@@ -1,9 +1,9 @@
-import { isLive, messageOf, newestRows, type Person, type Row } from "../../history/internal.ts";
+import { isLive, type Message, messageOf, newestRows, type Person, type Row } from "../../history/internal.ts";
 
 const SEARCH_ROWS = 50;
 
 /** The last search that found nothing. The next one needs only the messages that have been added since. */
-const SEARCHED = new WeakMap<Person, { readonly address: string; readonly upTo: number }>();
+const SEARCHED = new WeakMap<Person, { readonly address: string; upTo: number }>();
 
 /**
  * Returns whether the channel has reported this number, or an earlier message had it with its country code. The caller
@@ -26,6 +26,13 @@ export async function wasInternational(person: Person, address: string): Promise
   } else if (added.some(showsIt)) return true;
   SEARCHED.set(person, { address, upTo: changed });
   return false;
+}
+
+/** Spares the next search a message that was accepted right after the last one, and has no country code either. */
+export function noteAccepted(person: Person, { position, address, international, expires }: Message): void {
+  const last = SEARCHED.get(person);
+  if (last?.upTo === position - 1 && last.address === address && international !== true && expires !== undefined)
+    last.upTo = position;
 }
 
 /** Returns undefined unless there are only a few such messages, and none of them is in a file. */

@@ -1,3 +1,4 @@
+import { isoTime } from "../../../common/text/iso-time.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import {
   type Appended,
@@ -24,7 +25,7 @@ import type { Context } from "../context.ts";
 import { personAt } from "../accounts/directory.ts";
 import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
-import { wasInternational } from "./international.ts";
+import { noteAccepted, wasInternational } from "./international.ts";
 
 /** The lane in which batches wait for their turns on the event loop. */
 const BATCHES = "send batches";
@@ -266,7 +267,7 @@ async function submit(context: Context, person: Person, submission: Submission):
     if (replyTo !== undefined && !isInBatch()) await checkReply(person, what, account.name, replyTo);
     rejecting(what, () => account.connector.validate?.({ ...input, address }, account));
     checkQueue(context, account.name, person, earlier);
-    const expires = new Date(Date.now() + 1000 * ttlSeconds).toISOString();
+    const expires = isoTime(Date.now() + 1000 * ttlSeconds);
     const international =
       request.isInternational || (isNumber(account, address) && (await wasInternational(person, address)));
     const completed = { ...input, address };
@@ -276,7 +277,9 @@ async function submit(context: Context, person: Person, submission: Submission):
     return completed;
   };
   try {
-    return await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun });
+    const appended = await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun });
+    for (const message of appended.messages) noteAccepted(person, message);
+    return appended;
   } catch (error) {
     if (!isNotFound(error)) throw error;
     // The caller gave an address, and may not know whose history it leads to.

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { isoTime } from "../../../common/text/iso-time.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Claim } from "../../cluster/ownership.ts";
@@ -113,7 +114,7 @@ export class Sender {
     const special = account.connector.limitsFor?.(message);
     const limits = special === undefined ? account.limits : { ...account.limits, ...special, ...account.overrides };
     const { claim } = this.#context.backlogs.of(task.pseudonym);
-    const [startedMs, waitedMs, sent] = [performance.now(), waitedMsOf(task), new Date().toISOString()];
+    const [startedMs, waitedMs, sent] = [performance.now(), waitedMsOf(task), isoTime(Date.now())];
     const response = await this.#call(account, message, claim);
     const durationMs = performance.now() - startedMs;
     const report = {

@@ -1,3 +1,4 @@
+import { isoTime } from "../../../common/text/iso-time.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { type AtOwner, gathered } from "../../cluster/hubs.ts";
 import type { Claim } from "../../cluster/ownership.ts";
@@ -257,7 +258,7 @@ export class Webhooks {
     this.#fresh.delete(task);
     const change = key?.id === task.personId && payload !== undefined ? (fresh ?? changeIn(key, payload)) : undefined;
     if (change === undefined) return undefined;
-    return { type: `message.${change.type}`, timestamp: new Date(change.timeMs).toISOString(), data: change.message };
+    return { type: `message.${change.type}`, timestamp: isoTime(change.timeMs), data: change.message };
   }
 
   #failedPrefix(name: string): string {

@@ -11,7 +11,7 @@ import { isDamaged } from "../parquet/files.ts";
 import { partsOf } from "../partition/partition.ts";
 import type { People } from "../partition/people.ts";
 import { holdForFeed, partitionName, putFeedPosition, startOf } from "../partition/positions.ts";
-import type { Change, JournalRecord } from "../partition/tail.ts";
+import { type Change, JOURNAL_PURPOSE, type JournalRecord } from "../partition/tail.ts";
 
 const RETRY_MS = 1000;
 /** A feed that falls further behind than this reads the entries back from the journal. */
@@ -37,7 +37,7 @@ export interface RecentEntry {
 
 /** Decrypts a journal record. Returns undefined unless it is an event with a complete message. */
 export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefined {
-  const json = decrypt(key.cipher, "journal", encrypted);
+  const json = decrypt(key.cipher, JOURNAL_PURPOSE, encrypted);
   const record = json === undefined ? undefined : (JSON.parse(json) as JournalRecord);
   if (record === undefined || !("message" in record)) return undefined;
   return record.delta === undefined && record.isRepeat === undefined ? record : undefined;
@@ -145,8 +145,11 @@ export class Feed {
     while (!signal.aborted) {
       try {
         if (this.position >= this.#end) await new Promise<void>((wake) => (this.#wake = wake));
-        else if (isRecent()) deliver(this.position, await this.#unerased(this.#recent[0]?.items ?? []));
-        else
+        else if (isRecent()) {
+          const items = this.#recent[0]?.items ?? [];
+          const areKnown = items.every(({ pseudonym, personId }) => this.#people.peekKey(pseudonym)?.id === personId);
+          deliver(this.position, areKnown ? items : await this.#unerased(items));
+        } else
           for await (const { at, entry } of journal.read(partition, this.position, signal)) {
             deliver(at, await this.#itemsIn(entry));
             if (this.#stopping.signal.aborted || this.position >= this.#end || isRecent()) break;
@@ -176,7 +179,7 @@ export class Feed {
   async #unerased(items: readonly FeedItem[]): Promise<FeedItem[]> {
     const kept: FeedItem[] = [];
     for (const item of items) {
-      const key = this.#people.peekKey(item.pseudonym) ?? (await this.#keyOf(item.pseudonym));
+      const key = await this.#keyOf(item.pseudonym);
       if (key?.id === item.personId) kept.push(item);
     }
     return kept;

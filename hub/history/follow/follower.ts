@@ -1,3 +1,4 @@
+import { isoTime } from "../../../common/text/iso-time.ts";
 import type { Delta } from "../model/messages.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, rowAt } from "../partition/reads.ts";
@@ -176,16 +177,16 @@ async function eventAt(person: Person, { position, changed }: Place): Promise<Hi
 }
 
 export function erasedEvent(person: string): HistoryEvent {
-  return { type: "person.erased", timestamp: new Date().toISOString(), data: { person, changed: 0 } };
+  return { type: "person.erased", timestamp: isoTime(Date.now()), data: { person, changed: 0 } };
 }
 
 function fullEvent(row: Row): HistoryEvent {
   const type = isLive(row) ? "message.stored" : "message.deleted";
-  return { type, timestamp: new Date().toISOString(), data: messageOf(row) };
+  return { type, timestamp: isoTime(Date.now()), data: messageOf(row) };
 }
 
 export function eventOf({ type, row, delta, timeMs }: Notice, person: string): HistoryEvent {
-  const timestamp = new Date(timeMs).toISOString();
+  const timestamp = isoTime(timeMs);
   if (delta === undefined) return { type: `message.${type}`, timestamp, data: messageOf(row) };
   return { type: "message.delta", timestamp, data: { id: row.id, person, changed: row.changed, ...delta } };
 }

@@ -31,7 +31,13 @@ export function encrypt(key: KeyObject, purpose: Purpose, plain: string | Uint8A
   const cipher = createCipheriv(CIPHER, key, nonce);
   for (const piece of piecesOf(purpose)) cipher.setAAD(piece);
   const encrypted = typeof plain === "string" ? cipher.update(plain, "utf8") : cipher.update(plain);
-  return Buffer.concat([nonce, encrypted, cipher.final(), cipher.getAuthTag()]);
+  // In GCM, this only computes the tag.
+  cipher.final();
+  const value = Buffer.allocUnsafe(NONCE_BYTES + encrypted.length + TAG_BYTES);
+  value.set(nonce);
+  value.set(encrypted, NONCE_BYTES);
+  value.set(cipher.getAuthTag(), NONCE_BYTES + encrypted.length);
+  return value;
 }
 
 /** Decrypts a value. Returns undefined if it was changed, or was encrypted with another key or purpose. */
@@ -50,5 +56,5 @@ export function decryptBytes(key: KeyObject, purpose: Purpose, bytes: Uint8Array
 }
 
 /** Like `decryptBytes`, for text. */
-export const decrypt = (key: KeyObject, purpose: string, bytes: Uint8Array): string | undefined =>
+export const decrypt = (key: KeyObject, purpose: Purpose, bytes: Uint8Array): string | undefined =>
   decryptBytes(key, purpose, bytes)?.toString();

@@ -1,3 +1,4 @@
+import { isoTime } from "../../../common/text/iso-time.ts";
 import type { Message } from "../model/schema.ts";
 import { decompress } from "./compression.ts";
 
@@ -49,8 +50,11 @@ const FIELDS = new Map<string, Field>([
   [
     "time",
     {
-      isExact: (value) => typeof value === "string" && isoOf(Date.parse(value)) === value,
-      toJson: (stored) => `"${isoOf(Number(stored))}"`,
+      isExact(value) {
+        const timeMs = typeof value === "string" ? Date.parse(value) : NaN;
+        return !Number.isNaN(timeMs) && isoTime(timeMs) === value;
+      },
+      toJson: (stored) => `"${isoTime(Number(stored))}"`,
     },
   ],
   ["metadata", { isExact: (value) => typeof value === "object" && value !== null, toJson: String }],
@@ -177,18 +181,4 @@ function parseTemplate(text: string): Template {
     return { before, name, field: FIELDS.get(name) ?? STRING };
   });
   return { parts, end };
-}
-
-const DAY_MS = 86_400_000;
-let lastDay = { number: NaN, prefix: "" };
-
-/** Equals `toISOString`, which would take half the time of restoring a message. Returns "" for an invalid time. */
-function isoOf(timeMs: number): string {
-  if (Number.isNaN(timeMs)) return "";
-  const number = Math.floor(timeMs / DAY_MS);
-  if (number !== lastDay.number)
-    lastDay = { number, prefix: new Date(number * DAY_MS).toISOString().slice(0, -"00:00:00.000Z".length) };
-  const ms = timeMs - number * DAY_MS;
-  const digits = (value: number, count = 2): string => String(Math.floor(value)).padStart(count, "0");
-  return `${lastDay.prefix}${digits(ms / 3_600_000)}:${digits((ms / 60_000) % 60)}:${digits((ms / 1000) % 60)}.${digits(ms % 1000, 3)}Z`;
 }

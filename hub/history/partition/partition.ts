@@ -165,11 +165,7 @@ export class Partition {
   add(pseudonym: string, personId: string, encrypted: Uint8Array, change?: FeedItem["change"]): Receipt {
     // The journal itself rejects a former owner. Checking the claim here could split the records of one write.
     if (this.#failure !== undefined) throw this.#failure;
-    const record = Buffer.allocUnsafe(2 * ID_BYTES + encrypted.length);
-    record.write(pseudonym, 0, "hex");
-    record.write(personId, ID_BYTES, "hex");
-    record.set(encrypted, 2 * ID_BYTES);
-    const receipt = this.writer.add(record);
+    const receipt = this.writer.add(Buffer.from(pseudonym + personId, "hex"), encrypted);
     if (change === undefined) return receipt;
     const items = this.#unconfirmed.get(receipt.at) ?? [];
     if (items.push({ pseudonym, personId, change, encrypted }) === 1) this.#unconfirmed.set(receipt.at, items);

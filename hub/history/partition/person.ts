@@ -5,11 +5,11 @@ import type { Mark } from "../../journal/writer.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
 import type { Follower } from "../follow/follower.ts";
 import type { PersonKey } from "../keys/keys.ts";
-import { ignore, Mutex } from "../../../common/concurrency.ts";
+import { Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import type { Partition } from "./partition.ts";
 import { type Row, rowOf } from "../model/row.ts";
-import { type Change, type JournalRecord, Tail } from "./tail.ts";
+import { type Change, JOURNAL_PURPOSE, type JournalRecord, Tail } from "./tail.ts";
 
 /** Reads keep no more people than this in memory only to save their marks. */
 const UNMARKED_MAX = 1000;
@@ -102,9 +102,13 @@ export class Person {
   readonly filed = (position: number): number => fileAt(this.files, position)?.changed ?? 0;
 
   /** Like `durable`, but for readers, for whom the outcome of another caller's write is irrelevant. */
-  async settled(): Promise<void> {
-    await this.#durable.catch(ignore);
-    this.partition.checkRunning();
+  settled(): Promise<void> {
+    const check = (): void => this.partition.checkRunning();
+    return this.#durable.then(check, check);
+  }
+
+  get isLoaded(): boolean {
+    return this.recovered === undefined;
   }
 
   load(): Promise<void> {
@@ -144,7 +148,7 @@ export class Person {
     const tail = new Tail(filed, key.marks?.gaps);
     // Records with another id belong to a history that was erased.
     for (const { encrypted } of this.recovered?.filter(({ personId }) => personId === key.id) ?? []) {
-      const json = decrypt(key.cipher, "journal", encrypted);
+      const json = decrypt(key.cipher, JOURNAL_PURPOSE, encrypted);
       if (json === undefined)
         throw new ConcordError(
           "CONCORD_STORAGE_DAMAGED",
@@ -237,7 +241,7 @@ export class Person {
 
   #record(json: string, event?: Change): Mark {
     const { id, cipher } = this.existingKey;
-    const receipt = this.partition.add(this.pseudonym, id, encrypt(cipher, "journal", json), event);
+    const receipt = this.partition.add(this.pseudonym, id, encrypt(cipher, JOURNAL_PURPOSE, json), event);
     this.#durable = receipt.durable;
     return receipt;
   }

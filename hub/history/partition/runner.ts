@@ -119,7 +119,7 @@ export class Runner {
       const number = hubs.partitionOf(pseudonym);
       const partition = this.#people.ifRunning(number) ?? (await this.#people.running(number));
       person = partition.acquire(pseudonym);
-      await person.load();
+      if (!person.isLoaded) await person.load();
       if (kind !== "write") {
         const result = await work(person);
         if (kind === "read") await person.settled();

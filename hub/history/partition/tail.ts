@@ -29,6 +29,9 @@ export interface Change extends Effects {
   readonly isRepeat?: true;
 }
 
+/** The purpose with which journal records are encrypted. */
+export const JOURNAL_PURPOSE: readonly Uint8Array[] = [Buffer.from("journal")];
+
 /** The content of a journal record, which is encrypted with the person's key. */
 export type JournalRecord =
   | Change

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { isoTime } from "../../../common/text/iso-time.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Acting, Appended, AppendOptions, UpdateOptions } from "../model/backend.ts";
 import type { PersonKey } from "../keys/keys.ts";
@@ -83,7 +84,7 @@ export async function appendMessages(
   if (isDryRun === true) return { messages: [], added: 0 };
   if (isBatch) await personTurn(person.pseudonym);
   const timeMs = Date.now();
-  const now = new Date(timeMs).toISOString();
+  const now = isoTime(timeMs);
   person.partition.writer.keepTogether();
   const appended = new Map<string, Message>();
   for (const [id, { input, origin, mark }] of fresh) {
@@ -178,7 +179,7 @@ export async function updateMessage(
 /** Returns the message as it is afterwards. */
 export function commitPatch(person: Person, row: Row, patch: MessagePatch, old = messageOf(row)): Message {
   const timeMs = Date.now();
-  const edit = patchedMessage(old, patch, person.nextChange, new Date(timeMs).toISOString());
+  const edit = patchedMessage(old, patch, person.nextChange, isoTime(timeMs));
   if (edit === undefined) return old;
   person.commit({
     type: "updated",
