@@ -39,8 +39,9 @@ export function noteAccepted(person: Person, { position, address, international,
 function addedSinceSearch(person: Person, address: string): Row[] | undefined {
   const last = SEARCHED.get(person);
   const { tail, files } = person;
-  if (last?.address !== address || tail.changed - last.upTo > SEARCH_ROWS || (files.at(-1)?.last ?? 0) > last.upTo)
-    return undefined;
+  if (last?.address !== address) return undefined;
+  if (tail.lastPosition <= last.upTo) return [];
+  if (tail.changed - last.upTo > SEARCH_ROWS || (files.at(-1)?.last ?? 0) > last.upTo) return undefined;
   const rows: Row[] = [];
   for (let position = last.upTo + 1; position <= tail.changed; position += 1) {
     const row = tail.rows.get(position);

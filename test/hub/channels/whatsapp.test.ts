@@ -1,5 +1,6 @@
 import { text } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ParquetFiles } from "../../../hub/history/parquet/files.ts";
 import type { MessageEvent } from "../../../hub/history/model/schema.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { startWith, until } from "./meta-hub.ts";
@@ -69,6 +70,15 @@ test.each([false, true])("a number can become known as international later (flus
   if (isFlushed) await hub.engine.flush();
   await hub.settle(ANN, { text: "Again" });
   expect(hub.mock.sent.map(({ to }) => to)).toEqual([ANN, ANN, `+${ANN}`, `+${ANN}`]);
+});
+
+test("a send after a flush reads no file to learn again that a number is not international", async () => {
+  const hub = await start();
+  for (const text of ["One", "Two"]) await hub.settle(ANN, { text });
+  await hub.engine.flush();
+  using reads = vi.spyOn(ParquetFiles.prototype, "content");
+  await hub.settle(ANN, { text: "Three" });
+  expect([hub.mock.sent.at(-1)?.to, reads.mock.calls.length]).toEqual([ANN, 0]);
 });
 
 test("an unknown error fails one message, but pauses the account if many conversations get it", async () => {
