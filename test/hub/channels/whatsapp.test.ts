@@ -78,7 +78,7 @@ test("a send after a flush reads no file to learn again that a number is not int
   await hub.engine.flush();
   using reads = vi.spyOn(ParquetFiles.prototype, "content");
   await hub.settle(ANN, { text: "Three" });
-  expect([hub.mock.sent.at(-1)?.to, reads.mock.calls.length]).toEqual([ANN, 0]);
+  expect([hub.mock.sent.at(-1)?.["to"], reads.mock.calls.length]).toEqual([ANN, 0]);
 });
 
 test("an unknown error fails one message, but pauses the account if many conversations get it", async () => {
