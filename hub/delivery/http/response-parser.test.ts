@@ -34,6 +34,7 @@ const VALID: [string, string, object][] = [
     `${CHUNKED}A;x=y\r\n0123\r\n6789\r\n01 \r\nz\r\n0\r\nX: 1\r\n\r\n`,
     { body: "0123\r\n6789z", end: "kept" },
   ],
+  ["an empty coding", `${OK}Transfer-Encoding:\r\nContent-Length: 2\r\n\r\nab`, { body: "ab", end: "kept" }],
   ["no length", `${OK}\r\nab`, { body: "ab", end: "at close" }],
   ["another last coding", `${OK}Transfer-Encoding: chunked, gzip\r\n\r\nab`, { body: "ab", end: "at close" }],
   ["hints first", `HTTP/1.1 103 Hints\r\nA: 1\r\n\r\n${OK}A: 2\r\n\r\n`, { status: 200, headers: { a: "2" } }],

@@ -127,7 +127,7 @@ export class ResponseParser {
   /** Determines the length of the body (section 6.3). */
   #onHeadEnd(): void {
     const status = this.#status;
-    const { "content-length": length, "transfer-encoding": coding, connection } = this.headers;
+    const { "content-length": length, "transfer-encoding": coding = "", connection } = this.headers;
     if (status === 101) throw new ProtocolError("it switches to another protocol");
     if (status < 200) {
       this.headers = {};
@@ -136,16 +136,16 @@ export class ResponseParser {
       return;
     }
     if (connection !== undefined && /\bclose\b/i.test(connection)) this.isPersistent = false;
-    if (length !== undefined && (coding !== undefined || !/^0*\d{1,15}$/.test(length)))
+    if (length !== undefined && (coding !== "" || !/^0*\d{1,15}$/.test(length)))
       throw new ProtocolError("its length is ambiguous");
     if (status === 204 || status === 304 || this.#isForHead) {
       // These have no body, but a server that announces one may still send it.
-      if (coding !== undefined || Number(length) > 0) this.isPersistent = false;
+      if (coding !== "" || Number(length) > 0) this.isPersistent = false;
       this.#expecting = "nothing";
     } else if (length !== undefined) {
       this.#remaining = Number(length);
       this.#expecting = this.#remaining > 0 ? "body" : "nothing";
-    } else if (/(?:^|[, \t])chunked$/i.test(coding ?? "")) this.#expecting = "size";
+    } else if (/(?:^|[, \t])chunked$/i.test(coding)) this.#expecting = "size";
     else {
       this.#remaining = Infinity;
       this.#expecting = "rest";
