@@ -47,6 +47,18 @@ export class Hubs {
     return this.peers !== undefined;
   }
 
+  /**
+   * Rejects a feature while a hub that would misread it is registered.
+   *
+   * @param feature - the subject of a sentence, such as `A pulled endpoint`
+   */
+  requireUpgraded(feature: string): void {
+    const older = this.ownership.olderHubs();
+    if (older.length === 0) return;
+    const message = `${feature} needs a newer version of these hubs: ${older.join(", ")}. Finish the upgrade`;
+    throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", message);
+  }
+
   /** Divides a limit that is meant for all hubs together. */
   shareOf(limit: number): number {
     const { claims, partitions } = this.ownership;

@@ -5,7 +5,7 @@ import type { Logger } from "../../common/observability/log.ts";
 import { VERSION } from "../../common/package.ts";
 import { assign } from "./assignment.ts";
 import type { Claim, HubInfo, Keeper, Ownership } from "./ownership.ts";
-import { clusterPrefix, type HubRow, HUBS, Registration } from "./registration.ts";
+import { FEATURE_LEVEL, clusterPrefix, type HubRow, HUBS, Registration } from "./registration.ts";
 
 const TICK_MS = 250;
 /**
@@ -70,7 +70,7 @@ export class Membership implements Ownership {
 
   /** Registers the hub as `starting`. It gets no partition before `start` is called. */
   static async join(options: MembershipOptions): Promise<Membership> {
-    const row: HubRow = { version: VERSION, reads: options.reads, state: "starting" };
+    const row: HubRow = { version: VERSION, reads: options.reads, features: FEATURE_LEVEL, state: "starting" };
     using opened = new DisposableStack();
     const view = opened.use(await openView(options));
     const registration = await Registration.open(options.store, options.prefix, row);
@@ -125,6 +125,11 @@ export class Membership implements Ownership {
       state,
       partitions: locks.get(id)?.length ?? 0,
     }));
+  }
+
+  olderHubs(): string[] {
+    const older = this.#rowsBelow<HubRow>(HUBS).filter(([, { features = 0 }]) => features < FEATURE_LEVEL);
+    return older.map(([, { url = "one that is starting", version }]) => `${url} (${version})`);
   }
 
   ownerOf(number: number): string | undefined {

@@ -47,6 +47,8 @@ export interface Ownership {
   leave(): Promise<void>;
   /** Returns an empty list if this process runs alone. */
   hubs(): HubInfo[];
+  /** Names the hubs that lack a feature of this one. */
+  olderHubs(): string[];
   /** Returns the URL of the hub that has locked a partition. */
   ownerOf(number: number): string | undefined;
   /** Resolves when the owners may have changed, and at least four times a second. */
@@ -68,6 +70,7 @@ export function soleOwnership(partitions: number): Ownership {
     setIsolated: () => undefined,
     leave: () => Promise.resolve(),
     hubs: () => [],
+    olderHubs: () => [],
     ownerOf: () => undefined,
     changed: () => Promise.resolve(),
     keep(keeper) {

@@ -63,7 +63,17 @@ export interface Limits {
 /** A message that the caller wants to send. Its attachments have their `name`, `type` and `bytes`. */
 export type Draft = Pick<
   Message,
-  "text" | "files" | "choices" | "location" | "template" | "reaction" | "replyTo" | "thread" | "native"
+  | "text"
+  | "files"
+  | "choices"
+  | "location"
+  | "template"
+  | "reaction"
+  | "replyTo"
+  | "thread"
+  | "native"
+  | "format"
+  | "split"
 > & { readonly address: string };
 
 export interface Outgoing extends Message {

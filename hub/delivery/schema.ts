@@ -7,6 +7,7 @@ import {
   MESSAGE_EVENT_TYPES,
   MessageEvent,
   name,
+  NewChoice,
   optional,
   text,
 } from "../history/model/schema.ts";
@@ -36,6 +37,10 @@ export const SendRequest = Type.Object(
     id: optional(name("Makes a retry safe: a message with a known id is not sent again. Generated if absent.")),
     ...Type.Omit(Type.Object(callerFields), ["copyTo"]).properties,
     ...channelFields,
+    choices: optional(Type.Array(NewChoice, { description: "Buttons that reply or open a link." })),
+    status: optional(
+      Type.Enum(["open"], { description: "Starts a message that deltas extend. It is sent when it is complete." }),
+    ),
     ttlSeconds: optional(
       Type.Integer({
         minimum: 1,
@@ -93,8 +98,21 @@ export type AccountInfo = Static<typeof AccountInfo> & Record<string, unknown>;
 
 export const EndpointRequest = Type.Object(
   {
-    url: name("The URL that receives events as POST requests."),
-    types: optional(Type.Array(Type.Enum(MESSAGE_EVENT_TYPES), { description: "The default is all types." })),
+    url: optional(name("The URL that receives events as POST requests. It is required unless `pull` is true.")),
+    pull: optional(Type.Boolean({ description: "Events wait until a worker takes them with `next`." })),
+    types: optional(
+      Type.Array(Type.Enum(MESSAGE_EVENT_TYPES), {
+        description: "The default is all types. With `pull`, it is what people write, grouped into turns.",
+      }),
+    ),
+    conversations: optional(
+      Type.Array(name("A conversation."), {
+        description: "Only these conversations. That of a channel has its account's name. The default is all.",
+      }),
+    ),
+    timeoutSeconds: optional(
+      Type.Integer({ minimum: 1, maximum: 600, description: "How long `url` may take to respond. The default is 15." }),
+    ),
     secret: optional(text("`whsec_` and 24 to 64 bytes in base64. If a new endpoint has none, one is created.")),
   },
   CLOSED,
@@ -104,6 +122,7 @@ export type EndpointRequest = Static<typeof EndpointRequest>;
 export const EndpointInfo = Type.Object({
   name: name("The name of the endpoint."),
   ...EndpointRequest.properties,
+  url: text("The URL that receives events. It is empty for a pulled endpoint."),
   secret: optional(text("Present only in the response that created it.")),
   state: Type.Enum(["active", "paused", "disabled"], {
     description: "`paused` after repeated failures, and `disabled` if too many events were waiting.",

@@ -223,8 +223,9 @@ function recipientOf({ accounts }: Context, what: string, request: TypingRequest
 
 function checkedRequest(context: Context, what: string, given: unknown): Checked {
   const request = checkedFields(what, SendRequest, given);
-  const { account, to, ttlSeconds = DELIVERY_LIMITS.ttlSeconds, bulk, ...fields } = request;
-  const { text = "", files, choices, location, template, reaction, replyTo, native } = fields;
+  const { account, to, ttlSeconds = DELIVERY_LIMITS.ttlSeconds, bulk, choices: buttons, ...fields } = request;
+  const choices = buttons?.map((choice, at) => withId(`${what}.choices[${at}]`, choice));
+  const { text = "", files, location, template, reaction, replyTo, native } = fields;
   const hasContent = text !== "" || [files, location, template].some((field) => field !== undefined);
   if (reaction !== undefined && (hasContent || choices !== undefined || replyTo === undefined))
     throw invalidArgument(`${what}.reaction needs replyTo and no other content`);
@@ -235,10 +236,18 @@ function checkedRequest(context: Context, what: string, given: unknown): Checked
   if (choices !== undefined && new Set(choices.map(({ id }) => id)).size < choices.length)
     throw invalidArgument(`${what}.choices has the same id twice. Give each choice its own id`);
   const input: MessageInput = { conversation: account, account, direction: "out", status: "accepted", ...fields };
+  if (choices !== undefined) input.choices = choices;
   if (bulk === true) input.bulk = bulk;
   const recipient = recipientOf(context, what, { account, to });
   const isInternational = recipient.account.connector.isInternational?.(String(to)) === true;
   return { what, input, ttlSeconds, isInternational, account: recipient.account, address: recipient.address };
+}
+
+/** A link is stored with an id too, because programs expect every choice of a message to have one. */
+function withId(what: string, choice: NonNullable<SendRequest["choices"]>[number]): typeof choice & { id: string } {
+  const id = choice.id ?? choice.url;
+  if (id === undefined) throw invalidArgument(`${what} has neither id nor url. Give a reply an id, or a link a url`);
+  return { ...choice, id };
 }
 
 async function isKnown(person: Person, { id: given, idempotencyKey, index }: Identity): Promise<boolean> {

@@ -8,6 +8,8 @@ import { normalized, originOf, format } from "../registry/settings.ts";
 import type { StorageOptions } from "../registry/table.ts";
 
 interface Row extends EndpointRequest, Managed {
+  /** Empty for a pulled endpoint, as is the secret. */
+  readonly url: string;
   readonly secret: string;
   /** The time at which the endpoint was added or re-enabled, in Unix milliseconds. Hubs of 0.2.0 need it. */
   readonly createdMs: number;
@@ -64,7 +66,8 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
   /** Saves an endpoint. If this creates a secret, the result contains it, and no later response does. */
   override async put(name: string, body: unknown): Promise<EndpointInfo> {
     const { old, row } = await this.save(name, body);
-    const isCreated = row.secret !== old?.secret && typeof (body as EndpointRequest).secret !== "string";
+    const isCreated =
+      row.pull !== true && row.secret !== old?.secret && typeof (body as EndpointRequest).secret !== "string";
     return { ...(await this.infoOf(name, row)), ...(isCreated && { secret: row.secret }) };
   }
 
@@ -96,15 +99,28 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
 
   protected rowOf(_: string, body: unknown, old: Row | undefined): Row {
     const request = checked("endpoint", EndpointRequest, normalized(EndpointRequest, body, { url: old?.url }));
-    const { url, types = [] } = request;
+    const { url, pull = false, types = [], conversations = [], timeoutSeconds } = request;
+    if (pull || conversations.length > 0 || timeoutSeconds !== undefined)
+      this.#options.hubs.requireUpgraded("An endpoint with pull, conversations or timeoutSeconds");
+    const common = {
+      ...(types.length > 0 && { types: [...new Set(types)] }),
+      ...(conversations.length > 0 && { conversations: [...new Set(conversations)] }),
+      createdMs: old?.isDisabled === false ? old.createdMs : Date.now(),
+      isDisabled: false,
+    };
+    if (pull) {
+      const field = (["url", "secret", "timeoutSeconds"] as const).find((each) => (request[each] ?? "") !== "");
+      if (field !== undefined) throw invalidArgument(`A pulled endpoint has no ${field}. Remove it, or remove pull`);
+      return { url: "", secret: "", pull, ...common };
+    }
+    if (url === undefined) throw invalidArgument('endpoint has no url. Give it one, or pass {"pull": true}');
     this.#options.http.checkUrl("url", url);
     const kept = originOf({ url }) === originOf({ url: old?.url }) ? old?.secret : undefined;
     const { secret = kept ?? `whsec_${randomBytes(32).toString("base64")}` } = request;
     const key = Buffer.from(secret.slice("whsec_".length), "base64");
     if (secret !== `whsec_${key.toString("base64")}` || key.length < 24 || key.length > 64)
       throw invalidArgument('secret is not "whsec_" and 24 to 64 bytes in base64. Leave it out to have one created');
-    const createdMs = old?.isDisabled === false ? old.createdMs : Date.now();
-    return { url, ...(types.length > 0 && { types: [...new Set(types)] }), secret, createdMs, isDisabled: false };
+    return { url, secret, ...(timeoutSeconds !== undefined && { timeoutSeconds }), ...common };
   }
 
   protected entryOf(name: string, row: Row): Endpoint {
@@ -112,11 +128,12 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
   }
 
   protected async infoOf(name: string, row: Row, scope?: Scope): Promise<EndpointInfo> {
-    const { url, types, managed, isDisabled, isGone } = row;
+    const { url, pull, types, conversations, timeoutSeconds, managed, isDisabled, isGone } = row;
     const { problem, ...health } = await this.#options.hooks.health(name, scope);
     return {
       name,
-      ...(format(EndpointRequest, { url, types }) as EndpointRequest),
+      url,
+      ...(format(EndpointRequest, { url, pull, types, conversations, timeoutSeconds }) as EndpointRequest),
       ...health,
       ...(problem !== undefined && { problem }),
       ...(isGone === true && { state: "paused", problem: GONE }),

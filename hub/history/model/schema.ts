@@ -1,14 +1,12 @@
 import { type Static, type TSchema, Type } from "typebox";
+import { ChannelChange, channelFields, Contact, Failure, Link, OrderItem, Quote } from "./channel-schema.ts";
 import { LIMITS } from "./limits.ts";
+import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
 
 // The only description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
 
-export const CLOSED = { additionalProperties: false } as const;
-export const name = (description: string) => Type.String({ minLength: 1, description });
-export const text = (description: string) => Type.String({ description });
-export const count = (description: string) =>
-  Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description });
-export const optional = Type.Optional;
+export * from "./channel-schema.ts";
+export * from "./schema-fields.ts";
 
 const Metadata = Type.Record(Type.String(), Type.Unknown(), {
   description: "Your own fields, up to 1 KiB. They are not encrypted, so do not put personal data here.",
@@ -45,69 +43,6 @@ export const MessageFile = Type.Object({
 });
 export type MessageFile = Static<typeof MessageFile>;
 
-export const Choice = Type.Object(
-  { id: name("Comes back as `choice` in the reply."), text: name("The label of the button.") },
-  CLOSED,
-);
-
-export const Location = Type.Object(
-  {
-    latitude: Type.Number({ minimum: -90, maximum: 90 }),
-    longitude: Type.Number({ minimum: -180, maximum: 180 }),
-    name: optional(text("The name of the place.")),
-    address: optional(text("The street address.")),
-  },
-  CLOSED,
-);
-
-export const Template = Type.Object(
-  {
-    name: name("The name under which the channel approved the template."),
-    language: name("Its language code, such as `en_US`."),
-    values: optional(
-      Type.Union([Type.Array(Type.String()), Type.Record(Type.String(), Type.String())], {
-        description: "The values of the placeholders in its body, in order or by name.",
-      }),
-    ),
-  },
-  CLOSED,
-);
-
-/** What a channel repeats of the message that a reply quotes. */
-export const Quote = Type.Object({
-  text: optional(text("The quoted text or caption.")),
-  sender: optional(text("The address of its author.")),
-  senderName: optional(text("The display name of its author.")),
-  partial: optional(Type.Boolean({ description: "The text is a passage that the person selected." })),
-});
-export type Quote = Static<typeof Quote>;
-
-/** A contact card that a person has shared. */
-export const Contact = Type.Object({
-  name: optional(text("The full name.")),
-  phones: optional(Type.Array(text("A phone number, as it is written on the card."))),
-  emails: optional(Type.Array(text("An email address."))),
-});
-export type Contact = Static<typeof Contact>;
-
-/** Something outside the conversation that a received message shares or refers to. */
-export const Link = Type.Object({
-  type: text("`page`, `post`, `story`, `product`, `ad`, or `referral` for another way into the conversation."),
-  id: optional(text("Your id of the product or the referral, or the channel's id of the ad, post or story.")),
-  url: optional(text("Its address on the web. It can expire.")),
-  title: optional(text("Its title.")),
-});
-export type Link = Static<typeof Link>;
-
-/** A line of an order from a catalog. */
-export const OrderItem = Type.Object({
-  id: text("Your id of the product."),
-  quantity: optional(Type.Number()),
-  price: optional(Type.Number({ description: "The price of one unit." })),
-  currency: optional(text("The ISO 4217 code of the currency.")),
-});
-export type OrderItem = Static<typeof OrderItem>;
-
 /** What a channel says about one part of an account's setup. */
 export const Finding = Type.Object({
   step: Type.Enum(["token", "permissions", "webhook"], { description: "What was checked." }),
@@ -120,40 +55,6 @@ export const Diagnosis = Type.Object({
   findings: Type.Array(Finding, { description: "Empty if the account's type has no such checks." }),
 });
 export type Diagnosis = Static<typeof Diagnosis>;
-
-export const FAILURE_REASONS = [
-  "window_closed",
-  "unreachable",
-  "opted_out",
-  "held_back",
-  "template",
-  "content",
-  "channel",
-  "expired",
-  "account_removed",
-] as const;
-
-export const Failure = Type.Object({
-  reason: Type.Enum(FAILURE_REASONS, { description: "Why the message was not delivered." }),
-  code: optional(text("The channel's error code.")),
-  detail: optional(text("The channel's description, or the last problem before the message expired.")),
-});
-export type Failure = Static<typeof Failure>;
-
-/** The content that only messages on a channel have. */
-export const channelFields = {
-  choices: optional(Type.Array(Choice, { description: "Buttons for the reply." })),
-  location: optional(Location),
-  template: optional(Template),
-  reaction: optional(text("An emoji for the message `replyTo`. An empty string removes the reaction.")),
-  thread: optional(name("A topic of a Telegram forum. A reply goes to the topic of the message `replyTo`.")),
-  native: optional(
-    Type.Unknown({
-      description: "When sending, an object that is merged into the channel's request. When receiving, its raw event.",
-    }),
-  ),
-  bulk: optional(Type.Boolean({ description: "The message waits while the account has other messages to send." })),
-};
 
 export const callerFields = {
   text: optional(text("The text of the message.")),
@@ -229,6 +130,7 @@ export const Message = Type.Object({
   error: optional(Failure),
   traceparent: optional(text("The W3C trace context of the request that sent the message, if tracing is on.")),
   edited: optional(text("When the text or content of the finished message was last replaced.")),
+  channelChange: optional(ChannelChange),
   group: optional(name("The group from whose history this message was copied.")),
 });
 export type Message = Static<typeof Message>;
@@ -244,7 +146,12 @@ export const MessagePatch = Type.Object(
         description: "Adds uploads to `files`. A message of a channel or a group cannot get any.",
       }),
     ),
-    status: optional(Type.Enum(["complete", "interrupted"], { description: "Closes an open message." })),
+    status: optional(
+      Type.Enum(["complete", "interrupted", "open"], {
+        description: "Closes an open message. `open` starts an open or interrupted message again, without its text.",
+      }),
+    ),
+    onChannel: optional(Type.Boolean({ description: "Also changes the text that the person sees on the channel." })),
     delta: optional(text("Extends the text of an open message.")),
     offset: optional(count("The UTF-8 length of the text before `delta`. It makes a retry safe.")),
   },
@@ -297,11 +204,23 @@ export const Conversation = Type.Object({
 });
 export type Conversation = Static<typeof Conversation>;
 
+const HandledBy = Type.Enum(["bot", "human"], { description: "While a human handles the person, bots get no turns." });
+
 export const PersonInfo = Type.Object({
   name: name("The name of the person."),
   changed: count("The number of the person's last change."),
+  handledBy: optional(HandledBy),
 });
 export type PersonInfo = Static<typeof PersonInfo>;
+
+export const PersonPatch = Type.Object(
+  {
+    handledBy: optional(HandledBy),
+    lease: optional(name("The lease of the turn that makes this change. That turn can still reply.")),
+  },
+  CLOSED,
+);
+export type PersonPatch = Static<typeof PersonPatch>;
 
 const eventOf = <Name extends TSchema, Data extends TSchema>(type: Name, data: Data) =>
   Type.Object({ type, timestamp: text("When the event was produced, in UTC."), data });

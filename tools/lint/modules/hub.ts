@@ -91,6 +91,12 @@ const DELIVERY: readonly Module[] = [
     packages: ["typebox"],
   },
   {
+    folder: "hub/delivery/turn-schema.ts",
+    purpose: "The JSON of pulled endpoints.",
+    imports: [...history("model/schema.ts"), ...delivery("schema.ts")],
+    packages: ["typebox"],
+  },
+  {
     folder: "hub/delivery/http/",
     purpose: "The HTTP client for channels and endpoints, and the check of their addresses.",
     imports: DELIVERY_BASE,
@@ -170,9 +176,16 @@ export const HUB: readonly Module[] = [
     folder: "hub/connectors/",
     purpose: "One connector for each channel. A connector translates messages, and does no I/O.",
     imports: history("model/schema.ts"),
-    packages: ["node:crypto", "node:fs", "node:url", "typebox", "mime", "standardwebhooks"],
+    packages: ["node:crypto", "node:fs", "node:url", "typebox", "mime", "standardwebhooks", "markdown-it"],
   },
   ...DELIVERY,
+  {
+    folder: "hub/client/",
+    purpose: "`concord-kv/hub`: the typed client, `receive` for bots, and `chat` for browsers.",
+    imports: [...HUB_BASE, ...history("client/", "model/")],
+    types: [...delivery("schema.ts", "turn-schema.ts"), "hub/api/observability/status.ts"],
+    packages: [ANY],
+  },
   {
     folder: "hub/api/",
     purpose:

@@ -1,0 +1,128 @@
+import { type Static, Type } from "typebox";
+import {
+  CLOSED,
+  count,
+  Message,
+  MESSAGE_EVENT_TYPES,
+  MessagePatch,
+  name,
+  optional,
+  text,
+} from "../history/model/schema.ts";
+import { SendRequest } from "./schema.ts";
+
+// The JSON of pulled endpoints.
+
+export const NEXT_DEFAULTS = {
+  limit: 1,
+  waitMs: 25_000,
+  quietMs: 1000,
+  leaseMs: 20_000,
+  timeoutMs: 600_000,
+  attempts: 5,
+} as const;
+
+export const TURN_LIMITS = {
+  /** The turns in one response, and the leases in one request. */
+  batch: 500,
+  messages: 100,
+  /** The replies in one turn. */
+  replies: 100,
+  pictureBytes: 5 * 2 ** 20,
+  picturesBytes: 10 * 2 ** 20,
+} as const;
+
+const setting = (field: keyof typeof NEXT_DEFAULTS, minimum: number, maximum: number, description: string) =>
+  optional(Type.Integer({ minimum, maximum, description: `${description} The default is ${NEXT_DEFAULTS[field]}.` }));
+
+export const NextRequest = Type.Object(
+  {
+    limit: setting("limit", 1, TURN_LIMITS.batch, "The most turns to take."),
+    waitMs: setting("waitMs", 0, 50_000, "How long to wait for a turn."),
+    quietMs: setting("quietMs", 0, 60_000, "A turn starts when the person has written nothing for this long."),
+    leaseMs: setting("leaseMs", 1000, 3_600_000, "A turn is retried if it is not extended for this long."),
+    timeoutMs: setting("timeoutMs", 1, 86_400_000, "A turn is retried after this long, even if it was extended."),
+    attempts: setting("attempts", 1, 1000, "A turn is set aside after this many failed attempts."),
+  },
+  CLOSED,
+);
+export type NextRequest = Static<typeof NextRequest>;
+
+const lease = name("The `lease` of the turn.");
+
+export const LeasedTurn = Type.Object({
+  id: name("The same for every attempt."),
+  lease: name("Names this attempt in the other routes of the endpoint."),
+  attempt: count("Counts from 1."),
+  type: Type.Enum(MESSAGE_EVENT_TYPES, { description: "`message.received`, unless the endpoint has `types`." }),
+  person: name("The person who wrote."),
+  conversation: name("The conversation."),
+  account: optional(name("The account that received the messages. It is absent in a web chat.")),
+  address: optional(name("The person's address on the channel.")),
+  text: text("The texts of the messages, joined by line breaks."),
+  messages: Type.Array(Message, { description: "What the person wrote since the last turn, oldest first." }),
+});
+export type LeasedTurn = Static<typeof LeasedTurn>;
+
+export const TurnPage = Type.Object({ items: Type.Array(LeasedTurn, { description: "Empty after `waitMs`." }) });
+export type TurnPage = Static<typeof TurnPage>;
+
+export const LeasesRequest = Type.Object({ leases: Type.Array(lease, { maxItems: TURN_LIMITS.batch }) }, CLOSED);
+export type LeasesRequest = Static<typeof LeasesRequest>;
+
+export const LeasesReport = Type.Object({
+  lost: Type.Array(Type.String(), { description: "The leases that had ended already. Stop working on their turns." }),
+});
+export type LeasesReport = Static<typeof LeasesReport>;
+
+export const FailRequest = Type.Object(
+  {
+    lease,
+    problem: optional(text("Why the attempt failed. Without it, the turn is handed back and no attempt is counted.")),
+  },
+  CLOSED,
+);
+export type FailRequest = Static<typeof FailRequest>;
+
+export const ReplyRequest = Type.Object(
+  {
+    lease,
+    index: optional(
+      Type.Integer({
+        minimum: 0,
+        maximum: TURN_LIMITS.replies - 1,
+        description: "Numbers the replies of a turn from 0. Each is sent once, whatever a later attempt writes.",
+      }),
+    ),
+    ...Type.Omit(SendRequest, ["account", "to", "id", "status", "bulk"]).properties,
+    status: optional(
+      Type.Enum(["open", "complete"], { description: "`open` starts a streamed reply, and `complete` ends it." }),
+    ),
+    ...Type.Pick(MessagePatch, ["delta", "offset"]).properties,
+  },
+  CLOSED,
+);
+export type ReplyRequest = Static<typeof ReplyRequest>;
+
+export const ContextRequest = Type.Object(
+  {
+    lease,
+    limit: optional(
+      Type.Integer({ minimum: 1, maximum: 1000, description: "About how many messages. The default is 50." }),
+    ),
+  },
+  CLOSED,
+);
+export type ContextRequest = Static<typeof ContextRequest>;
+
+export const TurnContext = Type.Object({
+  items: Type.Array(
+    Type.Object({
+      role: Type.Enum(["user", "assistant", "system"]),
+      text: text("The text, with a line in brackets for each file, location, template and reaction."),
+      pictures: optional(Type.Array(Type.Object({ type: text("The media type."), data: text("In base64.") }))),
+    }),
+    { description: "The conversation as a model should see it, oldest first. It ends with the turn's messages." },
+  ),
+});
+export type TurnContext = Static<typeof TurnContext>;

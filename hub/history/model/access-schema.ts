@@ -1,0 +1,41 @@
+import { type Static, Type } from "typebox";
+import { CLOSED, name, optional, text } from "./schema-fields.ts";
+
+// The JSON of tokens.
+
+/** The longest lifetime of a token. A single token cannot be revoked, and `Revocations` keeps an erasure this long. */
+export const TTL_SECONDS_MAX = 7 * 24 * 3600;
+
+const verbs = (description: string) =>
+  Type.Array(Type.Enum(["read", "post", "write", "delete"]), { minItems: 1, description });
+const conversations = optional(
+  Type.Array(name("A conversation."), { minItems: 1, description: "The token reaches only these conversations." }),
+);
+
+export const TokenRequest = Type.Object(
+  {
+    verbs: optional(verbs("The actions that the token permits. The default is `read`.")),
+    conversations,
+    ttlSeconds: optional(
+      Type.Integer({ minimum: 1, maximum: TTL_SECONDS_MAX, description: "The lifetime. The default is an hour." }),
+    ),
+  },
+  CLOSED,
+);
+export type TokenRequest = Static<typeof TokenRequest>;
+
+export const PersonToken = Type.Object({
+  token: text("A JWT that grants access only to this person's history."),
+  expiresAt: text("When the token expires, in UTC."),
+});
+export type PersonToken = Static<typeof PersonToken>;
+
+/** Describes the caller. With `--auth=off`, it has no fields. */
+export const Identity = Type.Object({
+  user: optional(name("The Concord user of an application's token.")),
+  person: optional(name("The person of a person's token.")),
+  verbs: optional(verbs("The actions that a person's token permits.")),
+  conversations,
+  expiresAt: optional(text("When a person's token expires, in UTC.")),
+});
+export type Identity = Static<typeof Identity>;
