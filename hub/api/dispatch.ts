@@ -100,7 +100,8 @@ export function demandOf(
   from: string | undefined,
   queryToken?: string,
 ): Demand {
-  return { operation, permission, person: names["person"], isReadOnly: method === "GET", from, queryToken };
+  const endpoint = permission === "endpoint" ? names["name"] : undefined;
+  return { operation, permission, person: names["person"], endpoint, isReadOnly: method === "GET", from, queryToken };
 }
 
 export function rowsOf(result: unknown): number {

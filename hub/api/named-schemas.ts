@@ -1,7 +1,7 @@
 import type { TSchema } from "typebox";
 import * as delivery from "../delivery/schema.ts";
+import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import * as history from "../history/model/schema.ts";
-import { PersonToken, TokenRequest } from "./access/person-tokens.ts";
 import { batchSchemaOf } from "./batches.ts";
 import { Status } from "./observability/status.ts";
 import { Problem } from "./problem.ts";
@@ -13,6 +13,7 @@ const [, DeltaEvent, ErasedEvent] = history.HistoryEvent.anyOf;
 export const NAMED_SCHEMAS = Object.entries({
   ...history,
   ...delivery,
+  Identity,
   PersonToken,
   TokenRequest,
   Status,

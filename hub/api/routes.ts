@@ -1,10 +1,10 @@
 import { Type } from "typebox";
 import { ConcordError } from "../../common/errors.ts";
+import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import { checked, checkedName } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
 import type { Admission } from "./access/access.ts";
-import { PersonToken, TokenRequest } from "./access/person-tokens.ts";
 import { addMessages, addsMessages, withMembers } from "./batches.ts";
 import { DELIVERY_ROUTES } from "./delivery-routes.ts";
 import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
@@ -290,6 +290,16 @@ export const ROUTES: readonly Route[] = [
     handle({ access, admission, names, body }) {
       return access.createToken(admission, checkedName("person", names.person), checked("body", TokenRequest, body));
     },
+  }),
+  route({
+    id: "me",
+    method: "GET",
+    path: "/v1/me",
+    permission: "any",
+    priority: "read",
+    summary: "Describes the caller's token",
+    response: json(Identity),
+    handle: ({ access, admission }) => access.identity(admission),
   }),
   route({
     id: "pseudonym",

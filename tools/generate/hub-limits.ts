@@ -1,6 +1,7 @@
 import { maxHeaderSize } from "node:http";
 import { Command } from "commander";
-import { TTL_SECONDS, TTL_SECONDS_MAX } from "../../hub/api/access/person-tokens.ts";
+import { TTL_SECONDS } from "../../hub/api/access/person-tokens.ts";
+import { TTL_SECONDS_MAX } from "../../hub/history/model/access-schema.ts";
 import { FULL_BODY_MS } from "../../hub/api/exchange.ts";
 import { TICKS } from "../../hub/api/followers.ts";
 import { ROWS_BYTES_MAX } from "../../hub/api/grpc/exchange.ts";

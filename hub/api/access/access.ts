@@ -5,13 +5,23 @@ import { isAuthRejection } from "../../../node/service/access/denials.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
 import type { NameUse, PeopleByName } from "../../delivery/people-by-name.ts";
 import type { Engine } from "../../history/engine.ts";
+import type { Identity, PersonToken, TokenRequest } from "../../history/model/access-schema.ts";
 import type { Acting, Following } from "../../history/model/backend.ts";
 import { withoutContent } from "../../history/model/messages.ts";
 import type { Message } from "../../history/model/schema.ts";
 import { type Action, Audit } from "./audit.ts";
-import { accountKey, ADMIN_KEY, type Caller, type Permission, personKey, type Verb, VERBS } from "./caller.ts";
+import {
+  accountKey,
+  ADMIN_KEY,
+  type Caller,
+  endpointKey,
+  type Permission,
+  personKey,
+  type Verb,
+  VERBS,
+} from "./caller.ts";
 import type { StoreAddress } from "./members.ts";
-import { type PersonIssuer, type PersonToken, PersonTokens, type TokenRequest } from "./person-tokens.ts";
+import { type PersonIssuer, PersonTokens } from "./person-tokens.ts";
 import { Rate } from "./rates.ts";
 import { Users } from "./users.ts";
 
@@ -42,6 +52,8 @@ export interface AccessOptions {
 export interface Demand extends Omit<Action, "caller"> {
   readonly permission: Permission;
   readonly isReadOnly: boolean;
+  /** The endpoint that the permission `endpoint` refers to. */
+  readonly endpoint?: string | undefined;
   /** The parameter `token` of the URL. */
   readonly queryToken?: string | undefined;
 }
@@ -162,6 +174,12 @@ export class Access {
     });
   }
 
+  /** Describes the caller to itself. */
+  identity({ caller: { user, person, verbs, expiresAtMs } }: Admission): Identity {
+    if (person === undefined) return user === undefined ? {} : { user };
+    return { person, verbs: [...(verbs ?? [])], expiresAt: new Date(expiresAtMs ?? 0).toISOString() };
+  }
+
   /** Issues a person's token with no verb that the caller lacks. The request must match `TokenRequest`. */
   async createToken(admission: Admission, person: string, request: TokenRequest): Promise<PersonToken> {
     const verbs = VERBS.filter((verb) => (request.verbs ?? ["read"]).includes(verb));
@@ -247,14 +265,17 @@ export class Access {
   }
 
   #require(admission: Admission, permission: Permission): void {
-    const { caller, person = "", isReadOnly } = admission;
+    const { caller, person = "", endpoint = "", isReadOnly } = admission;
+    if (permission === "any") return;
     if (caller.person !== undefined && (permission === "token" || permission === "send"))
       this.#deny(
         admission,
         `A person's token cannot ${permission === "send" ? "send" : "create tokens"}. Use a user's token`,
       );
     if (permission === "admin") this.#requireAny(admission, [isReadOnly ? "read" : "write"], ADMIN_KEY);
-    else if (permission === "readAll") {
+    else if (permission === "endpoint") {
+      if (!caller.may("write", ADMIN_KEY)) this.#requireAny(admission, ["write"], endpointKey(endpoint));
+    } else if (permission === "readAll") {
       const prefix = JSON.stringify(this.#prefix + personKey(""));
       if (caller.readsAll !== true)
         this.#deny(admission, `This requires permission to read the prefix ${prefix}. Follow one person instead`);

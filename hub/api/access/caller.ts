@@ -1,5 +1,8 @@
 export const VERBS = ["read", "write", "delete"] as const;
 export type Verb = (typeof VERBS)[number];
+/** A person's token can also have `post`, the part of `write` that adds and changes the person's own words. */
+export const PERSON_VERBS = ["read", "post", "write", "delete"] as const;
+export type PersonVerb = (typeof PERSON_VERBS)[number];
 
 /**
  * A route requires a verb on its person, or one of these:
@@ -7,8 +10,10 @@ export type Verb = (typeof VERBS)[number];
  * - `token`: any verb on its person, but not with a person's token.
  * - `send`: to write each account in the body, which the handler checks with `Access.checkAccounts`.
  * - `readAll`: to read every person.
+ * - `endpoint`: to write the key of the endpoint in its path, or the key `admin`.
+ * - `any`: a valid token.
  */
-export type Permission = Verb | "admin" | "token" | "send" | "readAll";
+export type Permission = Verb | "admin" | "token" | "send" | "readAll" | "endpoint" | "any";
 
 /** An authenticated client. */
 export interface Caller {
@@ -20,12 +25,15 @@ export interface Caller {
   readonly tokenId?: string | undefined;
   /** The expiry of a person's token, in Unix milliseconds. */
   readonly expiresAtMs?: number;
+  /** The verbs of a person's token. */
+  readonly verbs?: readonly PersonVerb[];
   /** Whether the caller may read every person, including those who have no history yet. */
   readonly readsAll?: boolean;
-  /** @param key - `person/<name>`, `account/<name>` or `admin`, without the hub's prefix */
+  /** @param key - `person/<name>`, `account/<name>`, `endpoint/<name>` or `admin`, without the hub's prefix */
   may(verb: Verb, key: string): boolean;
 }
 
 export const ADMIN_KEY = "admin";
 export const accountKey = (account: string): string => `account/${account}`;
+export const endpointKey = (endpoint: string): string => `endpoint/${endpoint}`;
 export const personKey = (person: string): string => `person/${person}`;

@@ -1,44 +1,20 @@
 import { type KeyObject, randomBytes } from "node:crypto";
 import { createRemoteJWKSet, customFetch, decodeJwt, errors, type JWTPayload, jwtVerify, SignJWT } from "jose";
-import { type Static, Type } from "typebox";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { downloadKeys, downloadUrlOf, type Environment } from "../../../node/security/jwks-download.ts";
 import type { Engine } from "../../history/engine.ts";
+import { type PersonToken, TTL_SECONDS_MAX } from "../../history/model/access-schema.ts";
 import type { Following } from "../../history/model/backend.ts";
 import type { HistoryEvent } from "../../history/model/schema.ts";
-import { type Caller, personKey, type Verb, VERBS } from "./caller.ts";
+import { type Caller, personKey, PERSON_VERBS, type PersonVerb } from "./caller.ts";
 
 const OWN_ISSUER = "concord-hub";
 export const TTL_SECONDS = 3600;
-/** The longest lifetime of a token. A single token cannot be revoked, and `Revocations` keeps an erasure this long. */
-export const TTL_SECONDS_MAX = 7 * 24 * 3600;
 const DOWNLOAD_TIMEOUT_MS = 5_000;
 /** Tokens with an unknown key cause at most one download in this time. */
 const DOWNLOAD_PAUSE_MS = 5_000;
 const PROVIDER_CLOCK_TOLERANCE_SECONDS = 5;
-
-export const TokenRequest = Type.Object(
-  {
-    verbs: Type.Optional(
-      Type.Array(Type.Enum(VERBS), {
-        minItems: 1,
-        description: "The actions that the token permits. The default is `read`.",
-      }),
-    ),
-    ttlSeconds: Type.Optional(
-      Type.Integer({ minimum: 1, maximum: TTL_SECONDS_MAX, description: "The lifetime. The default is an hour." }),
-    ),
-  },
-  { additionalProperties: false },
-);
-export type TokenRequest = Static<typeof TokenRequest>;
-
-export const PersonToken = Type.Object({
-  token: Type.String({ description: "A JWT that grants access only to this person's history." }),
-  expiresAt: Type.String({ description: "When the token expires, in UTC." }),
-});
-export type PersonToken = Static<typeof PersonToken>;
 
 /** An OpenID provider whose tokens name a person in `sub`. */
 export interface PersonIssuer {
@@ -64,7 +40,11 @@ export class PersonTokens {
     this.#provider = issuer && { ...issuer, keys: keysOf(issuer, logger) };
   }
 
-  async issue(person: string, verbs: readonly Verb[], ttlSeconds = TTL_SECONDS): Promise<PersonToken & { id: string }> {
+  async issue(
+    person: string,
+    verbs: readonly PersonVerb[],
+    ttlSeconds = TTL_SECONDS,
+  ): Promise<PersonToken & { id: string }> {
     const id = randomBytes(6).toString("hex");
     const exp = Math.ceil(Date.now() / 1000) + ttlSeconds;
     // The token records the last erasure instead of its own time, so that no clock can make it look newer.
@@ -156,6 +136,7 @@ function callerOf({ sub: person, exp = 0, verbs = ["read"] }: JWTPayload, tokenI
     person,
     tokenId,
     expiresAtMs: 1000 * exp,
+    verbs: PERSON_VERBS.filter((verb) => verbs.includes(verb)),
     may: (verb, key) => key === personKey(person) && verbs.includes(verb),
   };
 }
