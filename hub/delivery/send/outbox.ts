@@ -180,6 +180,21 @@ export class Outbox {
   }
 }
 
+/**
+ * Accepts one message into this person's history, without following aliases. The caller holds `person.writing`, has
+ * checked that the person has a history, and waits for durability.
+ */
+export async function acceptFor(
+  context: Context,
+  person: Person,
+  request: unknown,
+  options: SendOptions,
+): Promise<Message> {
+  const requests = [checkedRequest(context, "message", request)];
+  const { messages } = await submit(context, person, submissionOf(person.existingKey.name, requests, options, false));
+  return messages[0] as Message;
+}
+
 function submissionOf(name: string, group: readonly Checked[], options: SendOptions, isDryRun: boolean): Submission {
   const requests = group.map(({ account, what, address, input, ttlSeconds, isInternational }) => ({
     what,

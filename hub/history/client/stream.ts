@@ -3,36 +3,41 @@ import type { Backend } from "../model/backend.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { Message, NewMessage } from "../model/schema.ts";
 
-/**
- * Adds an open message and extends it with each chunk. Chunks that arrive during a write share the next delta, so
- * the history never slows the source down.
- */
-export async function streamMessage(
-  backend: Backend,
-  person: string,
-  start: NewMessage,
-  chunks: AsyncIterable<string> | Iterable<string>,
-): Promise<Message> {
+export type Chunks = AsyncIterable<string> | Iterable<string>;
+
+const ENCODER = new TextEncoder();
+const bytesOf = (text: string): number => ENCODER.encode(text).length;
+
+/** Rejects a source of text that cannot be read. Call it before the message is opened. */
+export function checkChunks(chunks: unknown): void {
   if (!(Symbol.asyncIterator in Object(chunks) || Symbol.iterator in Object(chunks)))
     throw invalidArgument("chunks is not iterable. Pass a stream of text, and await it first if it is a promise");
-  const { messages, added } = await backend.append(person, [{ ...start, status: "open" }]);
-  const [message] = messages as [Message];
-  // The id belongs to an earlier streamed message. Appending to it would mix two responses.
-  if (added === 0 && (message.status !== "open" || message.changed !== message.position))
-    throw invalidArgument(`The id "${message.id}" belongs to a message that was already streamed. Use a new id`);
+}
 
-  const { id } = message;
-  const state = { offset: Buffer.byteLength(message.text ?? ""), text: "", failure: undefined as Error | undefined };
+/**
+ * Writes a stream of text as deltas, one at a time. Chunks that arrive during a write share the next delta, so the
+ * writes never slow the source down. It settles only when no write is running.
+ *
+ * @param write - gets well-formed text that is not empty, and the UTF-8 length of the text before it
+ * @param before - the text that the message has already
+ * @returns the UTF-8 length of the whole text
+ */
+export async function pumpChunks(
+  chunks: Chunks,
+  write: (delta: string, offset: number) => Promise<unknown>,
+  before = "",
+): Promise<number> {
+  const state = { offset: bytesOf(before), text: "", endsInHalf: false, failure: undefined as Error | undefined };
   let writing: Promise<void> | undefined;
   /** A chunk may end in the first half of a surrogate pair, which must wait for the second. */
-  const sendable = (): string => (/[\ud800-\udbff]/.test(state.text.slice(-1)) ? state.text.slice(0, -1) : state.text);
-  const write = async (): Promise<void> => {
+  const sendable = (): number => state.text.length - (state.endsInHalf ? 1 : 0);
+  const drain = async (): Promise<void> => {
     try {
-      for (let delta = sendable(); delta !== ""; delta = sendable()) {
-        state.text = state.text.slice(delta.length);
-        delta = delta.toWellFormed();
-        await backend.update(person, id, { delta, offset: state.offset }, { isMinimal: true });
-        state.offset += Buffer.byteLength(delta);
+      for (let length = sendable(); length > 0; length = sendable()) {
+        const delta = state.text.slice(0, length).toWellFormed();
+        state.text = state.text.slice(length);
+        await write(delta, state.offset);
+        state.offset += bytesOf(delta);
       }
       writing = undefined;
     } catch (error) {
@@ -45,15 +50,40 @@ export async function streamMessage(
         throw invalidArgument("A chunk is not a string. Pass a stream of text, such as textStream");
       if (state.failure !== undefined) break;
       state.text += chunk;
-      if (sendable() !== "") writing ??= write();
+      if (chunk !== "") state.endsInHalf = /[\ud800-\udbff]/.test(chunk.slice(-1));
+      if (sendable() > 0) writing ??= drain();
     }
+  } finally {
     await writing;
-    if (state.failure !== undefined) throw state.failure;
-    // The source was cut in the middle of a character.
-    if (state.text !== "") await backend.update(person, id, { delta: "\ufffd", offset: state.offset });
+  }
+  // The source may have been cut in the middle of a character.
+  state.endsInHalf = false;
+  if (state.failure === undefined) await drain();
+  if (state.failure !== undefined) throw state.failure;
+  return state.offset;
+}
+
+/** Adds an open message, extends it with each chunk, and closes it. */
+export async function streamMessage(
+  backend: Backend,
+  person: string,
+  start: NewMessage,
+  chunks: Chunks,
+): Promise<Message> {
+  checkChunks(chunks);
+  const { messages, added } = await backend.append(person, [{ ...start, status: "open" }]);
+  const [message] = messages as [Message];
+  // The id belongs to an earlier streamed message. Appending to it would mix two responses.
+  if (added === 0 && (message.status !== "open" || message.changed !== message.position))
+    throw invalidArgument(`The id "${message.id}" belongs to a message that was already streamed. Use a new id`);
+
+  const { id } = message;
+  try {
+    const write = (delta: string, offset: number): Promise<Message> =>
+      backend.update(person, id, { delta, offset }, { isMinimal: true });
+    await pumpChunks(chunks, write, message.text);
     return await backend.update(person, id, { status: "complete" });
   } catch (error) {
-    await writing;
     // If this fails too, the message is interrupted when it has been idle long enough.
     await backend.update(person, id, { status: "interrupted" }).catch(ignore);
     throw error;
