@@ -13,7 +13,8 @@ export type {
   FollowOptions,
   UploadOptions,
 } from "./model/backend.ts";
-export { History, type SqlOptions } from "./history.ts";
+export type { SqlOptions } from "./client/methods.ts";
+export { History } from "./history.ts";
 export { LIMITS } from "./model/limits.ts";
 export type { OpenOptions } from "./model/options.ts";
 export type { ConnectOptions } from "./client/remote.ts";

@@ -29,6 +29,8 @@ export interface RemoteCall {
   readonly content?: AsyncIterable<Uint8Array>;
   /** Decides whether a call is retried after a lost response. A `write` is not, because it could be applied twice. */
   readonly effect: "read" | "repeatable" | "write";
+  /** How long the hub may deliberately wait before it responds. */
+  readonly waitMs?: number | undefined;
   /** The hub may work for any length of time before it responds. */
   readonly isLong?: boolean;
   readonly signal?: AbortSignal | undefined;
@@ -198,12 +200,12 @@ export class RemoteConnection {
 
   #exchange(
     request: ClientRequest,
-    { json, content, isLong }: RemoteCall,
+    { json, content, isLong, waitMs = 0 }: RemoteCall,
     progress: Progress,
   ): Promise<IncomingMessage> {
     const watch = (ms: number): StallTolerantTimeout =>
       new StallTolerantTimeout(() => request.destroy(this.#timedOut()), ms);
-    let timeout = watch(isLong === true ? TIMER_MS_MAX : this.#timeoutMs);
+    let timeout = watch(isLong === true ? TIMER_MS_MAX : this.#timeoutMs + waitMs);
     let hasEnded = false;
     let continueTimer: StallTolerantTimeout | undefined;
     return new Promise<IncomingMessage>((resolve, reject) => {

@@ -261,7 +261,8 @@ export class RemoteBackend implements Backend {
   }
 
   async #read<Result>(response: IncomingMessage): Promise<Result> {
-    return JSON.parse((await this.#connection.bytes(response)).toString()) as Result;
+    const text = (await this.#connection.bytes(response)).toString();
+    return (text === "" ? undefined : JSON.parse(text)) as Result;
   }
 }
 
@@ -278,7 +279,7 @@ function subjectOf(given: string, { headers }: IncomingMessage): Subject {
 }
 
 /** Fills in a route. A name that a proxy could change goes into the query, with `-` in the path (node/adr/0035). */
-function pathOf(route: string, names: Readonly<Record<string, string>>, parameters: object = {}): string {
+export function pathOf(route: string, names: Readonly<Record<string, string>>, parameters: object = {}): string {
   const query = new URLSearchParams();
   for (const [name, value] of Object.entries(parameters)) if (value !== undefined) query.set(name, String(value));
   const path = route.replace(/\{(\w+)\}/g, (_, parameter: string) => {

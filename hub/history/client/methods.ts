@@ -1,0 +1,345 @@
+import { ignore } from "../../../common/concurrency.ts";
+import { invalidArgument } from "../../../common/errors.ts";
+import type {
+  AppendOptions,
+  Backend,
+  Download,
+  ErasureReport,
+  Following,
+  FollowOptions,
+  UploadOptions,
+} from "../model/backend.ts";
+import type * as schema from "../model/schema.ts";
+import type { Tally } from "../model/telemetry.ts";
+import { streamMessage } from "./stream.ts";
+
+type SqlParams = schema.SqlQuery["params"];
+
+export interface SqlOptions {
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Measures the operations of a history. */
+export interface Meter {
+  call<Result>(operation: string, work: (tally: Tally) => Promise<Result>): Promise<Result>;
+  stream<Item>(operation: string, source: AsyncIterable<Item>): AsyncIterable<Item>;
+}
+
+const UNMETERED: Meter = {
+  call: async (_, work) => work({ rows: 0, bytes: 0 }),
+  stream: (_, source) => source,
+};
+
+/** The methods that `History` and `Hub` share. They run in browsers too. */
+export class HistoryMethods implements AsyncDisposable {
+  readonly #backend: Backend;
+  readonly #meter: Meter;
+
+  protected constructor(backend: Backend, meter = UNMETERED) {
+    this.#backend = backend;
+    this.#meter = meter;
+  }
+
+  /**
+   * Adds a message, or up to 500 in order. A known `id` or `idempotencyKey` adds nothing and returns the message.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * await history.append("ann", { id: "q1", role: "user", text: "Where is Oslo?" });
+   * await history.append("ann", [{ text: "One" }, { text: "Two" }], { idempotencyKey: "request-17" });
+   * ```
+   */
+  append(person: string, message: schema.NewMessage, options?: AppendOptions): Promise<schema.Message>;
+  append(person: string, messages: readonly schema.NewMessage[], options?: AppendOptions): Promise<schema.Message[]>;
+  append(person: string, given: unknown, options?: AppendOptions): Promise<unknown> {
+    return this.#meter.call("append", async (tally) => {
+      const batch = (Array.isArray(given) ? given : [given]) as schema.NewMessage[];
+      const { messages, added } = await this.#backend.append(person, batch, options);
+      tally.rows = added;
+      return Array.isArray(given) ? messages : messages[0];
+    });
+  }
+
+  /**
+   * Adds a message that grows with each chunk, and resolves with the complete message. If the source fails, the text so
+   * far is kept with the status `interrupted`, and the error is thrown.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const reply = await history.stream("ann", { role: "assistant" }, ["In ", "Norway."]);
+   * ```
+   */
+  stream(
+    person: string,
+    message: schema.NewMessage,
+    chunks: AsyncIterable<string> | Iterable<string>,
+  ): Promise<schema.Message> {
+    return this.#run("stream", (backend) => streamMessage(backend, person, message, chunks));
+  }
+
+  /** Returns a message by its id, or undefined if it is unknown or deleted. */
+  get(person: string, id: string): Promise<schema.Message | undefined> {
+    return this.#run("get", (backend) => backend.get(person, id));
+  }
+
+  /**
+   * Returns a page of messages, newest first.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const page = await history.list("ann", { limit: 20 });
+   * if (page.cursor !== undefined) await history.list("ann", { limit: 20, cursor: page.cursor });
+   * ```
+   */
+  list(person: string, options?: schema.ListOptions): Promise<schema.MessagePage> {
+    return this.#page("list", (backend) => backend.list(person, options));
+  }
+
+  /**
+   * Replaces fields of a message, or extends or closes an open one.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { id } = await history.append("ann", { text: "Helo" });
+   * await history.update("ann", id, { text: "Hello" });
+   * ```
+   */
+  update(person: string, id: string, patch: schema.MessagePatch): Promise<schema.Message> {
+    return this.#run("update", (backend) => backend.update(person, id, patch));
+  }
+
+  /** Deletes a message, and its attachments unless another message has them. */
+  delete(person: string, id: string): Promise<void> {
+    return this.#run("delete", (backend) => backend.delete(person, id));
+  }
+
+  /**
+   * Returns a page of conversations, starting with the one that has the newest message.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * for (const { name, count } of (await history.conversations("ann")).items) console.log(name, count);
+   * ```
+   */
+  conversations(person: string, options?: schema.PageOptions): Promise<schema.Page<schema.Conversation>> {
+    return this.#page("conversations", (backend) => backend.conversations(person, options));
+  }
+
+  /** Deletes every message of a conversation. It succeeds for an unknown conversation too. */
+  deleteConversation(person: string, conversation: string): Promise<void> {
+    return this.#run("deleteConversation", (backend) => backend.deleteConversation(person, conversation).then(ignore));
+  }
+
+  /**
+   * Yields a person's changes in order. To resume without a gap, pass the last `data.changed` as `after`.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * await history.append("ann", { text: "Hello" });
+   * const signal = AbortSignal.timeout(1000);
+   * for await (const { type, data } of history.follow("ann", { after: 0, signal })) console.log(type, data.text);
+   * ```
+   */
+  follow(person: string, options?: FollowOptions): Following {
+    const following = this.#backend.follow(person, options);
+    return { started: following.started, ...this.#meter.stream("follow", following) };
+  }
+
+  /**
+   * Runs one SELECT on the table `messages`, which has only this person's messages.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { rows } = await history.sql("ann", "SELECT count(*) AS total FROM messages WHERE role = ?", ["user"]);
+   * ```
+   */
+  async sql(person: string, sql: string, params?: SqlParams, options?: SqlOptions): Promise<schema.SqlResult> {
+    return JSON.parse(
+      new TextDecoder().decode(await this.#query(person, sql, params, "json", options)),
+    ) as schema.SqlResult;
+  }
+
+  /** Like `sql`, but returns an Arrow IPC stream, which `tableFromIPC` of any Arrow library opens without a copy. */
+  arrow(person: string, sql: string, params?: SqlParams, options?: SqlOptions): Promise<Uint8Array> {
+    return this.#query(person, sql, params, "arrow", options);
+  }
+
+  /**
+   * Stores an attachment of up to 2 GiB. Put the result into the `files` of a message.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const file = await history.upload("ann", Buffer.from("Day 1: Oslo"), { name: "plan.txt", type: "text/plain" });
+   * await history.append("ann", { text: "Here is the plan", files: [file] });
+   * ```
+   */
+  upload(
+    person: string,
+    content: Uint8Array | Blob | AsyncIterable<Uint8Array>,
+    options: UploadOptions,
+  ): Promise<schema.FileInfo> {
+    return this.#meter.call("upload", async (tally) => {
+      const info = await this.#backend.upload(person, chunksOf(content), options);
+      tally.bytes = info.bytes;
+      return info;
+    });
+  }
+
+  /**
+   * Returns an attachment's name, type and size, and its content as a stream.
+   *
+   * @example
+   * ```ts
+   * import { writeFile } from "node:fs/promises";
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { id } = await history.upload("ann", Buffer.from("Day 1: Oslo"), { name: "plan.txt" });
+   * await writeFile("plan.txt", (await history.download("ann", id)).content);
+   * ```
+   */
+  download(person: string, id: string): Promise<Download> {
+    return this.#run("download", (backend) => backend.download(person, id));
+  }
+
+  /** Deletes an attachment. */
+  deleteFile(person: string, id: string): Promise<void> {
+    return this.#run("deleteFile", (backend) => backend.deleteFile(person, id));
+  }
+
+  /**
+   * Yields a ZIP archive with the person's messages and attachments, decrypted.
+   *
+   * @example
+   * ```ts
+   * import { writeFile } from "node:fs/promises";
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * await writeFile("ann.zip", history.export("ann"));
+   * ```
+   */
+  export(person: string): AsyncIterable<Uint8Array> {
+    return this.#meter.stream("export", this.#backend.export(person));
+  }
+
+  /**
+   * Permanently deletes a person's key, messages and attachments. It succeeds for an unknown person too. With `report`,
+   * it returns whether there was a history, and how much it had.
+   */
+  erase(person: string): Promise<void>;
+  erase(person: string, options: { readonly report: true }): Promise<ErasureReport>;
+  async erase(person: string, options?: { readonly report?: boolean }): Promise<unknown> {
+    const report = await this.#run("erase", (backend) => backend.erase(person));
+    return options?.report === true ? report : undefined;
+  }
+
+  /** Returns a page of the people who have a history, in no particular order. */
+  people(options?: schema.PageOptions): Promise<schema.Page<schema.PersonInfo>> {
+    return this.#page("people", (backend) => backend.people(options));
+  }
+
+  /** Writes all waiting changes to Parquet files now. They are durable without this. */
+  flush(): Promise<void> {
+    return this.#backend.flush();
+  }
+
+  /**
+   * Saves the keys, the journal and all files to an empty folder or `s3://bucket/prefix`, while writes continue.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const { people, bytes } = await history.backup("./backups/monday");
+   * ```
+   */
+  backup(target: string): Promise<schema.BackupReport> {
+    return this.#run("backup", (backend) => backend.backup(target));
+  }
+
+  /**
+   * Switches a history of an earlier version to the compressed file format 2, and converts its files while it is in
+   * use. Version 0.2.0 cannot open the history afterwards. If the call is interrupted, repeat it.
+   */
+  convert(): Promise<schema.ConversionReport> {
+    return this.#backend.convert();
+  }
+
+  /** Ends all followers, finishes the running operations and flushes. */
+  close(): Promise<void> {
+    return this.#backend.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #run<Result>(operation: string, work: (backend: Backend) => Promise<Result>): Promise<Result> {
+    return this.#meter.call(operation, () => work(this.#backend));
+  }
+
+  #page<Result extends schema.Page<unknown>>(
+    operation: string,
+    read: (backend: Backend) => Promise<Result>,
+  ): Promise<Result> {
+    return this.#meter.call(operation, async (tally) => {
+      const page = await read(this.#backend);
+      tally.rows = page.items.length;
+      return page;
+    });
+  }
+
+  #query(
+    person: string,
+    sql: string,
+    params: SqlParams,
+    format: "json" | "arrow",
+    options?: SqlOptions,
+  ): Promise<Uint8Array> {
+    return this.#meter.call("sql", async (tally) => {
+      const result = await this.#backend.sql(
+        person,
+        params === undefined ? { sql } : { sql, params },
+        format,
+        options?.signal,
+      );
+      tally.bytes = result.length;
+      return result;
+    });
+  }
+}
+
+function chunksOf(content: unknown): AsyncIterable<Uint8Array> {
+  if (content instanceof Uint8Array) return ReadableStream.from([content]);
+  if (content instanceof Blob) return content.stream() as AsyncIterable<Uint8Array>;
+  if (Symbol.asyncIterator in Object(content)) return content as AsyncIterable<Uint8Array>;
+  throw invalidArgument(
+    "The content must be a Buffer, a Blob or a stream. To upload a file, pass createReadStream(path)",
+  );
+}
