@@ -1,21 +1,53 @@
 import { existsSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** The package root is one level above this file in a checkout, and two levels above it in a build. */
-const ROOT = rootOf(["..", "../.."]);
+/** The build of the library defines this, so that it also loads from an application's bundle, far from its package. */
+declare const BUILT_VERSION: string | undefined;
 
-export const VERSION = (JSON.parse(readFileSync(packagePath("package.json"), "utf8")) as { readonly version: string })
-  .version;
+let root: string | undefined;
+
+export const VERSION =
+  typeof BUILT_VERSION === "string"
+    ? BUILT_VERSION
+    : (JSON.parse(readFileSync(packagePath("package.json"), "utf8")) as { readonly version: string }).version;
 
 /** Resolves a path relative to the folder that contains package.json. */
 export function packagePath(path: string): string {
-  return fileURLToPath(new URL(path, ROOT));
+  return join((root ??= findRoot()), path);
 }
 
-function rootOf(candidates: readonly string[]): URL {
-  const roots = candidates.map((candidate) => new URL(`${candidate}/`, new URL(".", import.meta.url)));
-  const root = roots.find((each) => existsSync(new URL("node/cli/concord.js", each)));
-  if (root === undefined)
-    throw new Error("The Concord package is incomplete: node/cli/concord.js is missing. Reinstall it");
-  return root;
+/** Loads a dependency with native code from where it is installed. An application's bundler does not follow this. */
+export function requireInstalled(name: string): unknown {
+  return createRequire(packagePath("package.json"))(name);
+}
+
+function findRoot(): string {
+  // A CommonJS bundle has no URL.
+  const { url } = import.meta as { readonly url?: string };
+  const here = url?.startsWith("file:") === true ? fileURLToPath(url) : resolve(process.argv[1] ?? "main.js");
+  const found = rootAbove(here) ?? installedFor(here) ?? installedFor(resolve("main.js"));
+  if (found === undefined)
+    throw new Error(
+      `Cannot find the files of the package concord-kv from ${here}. Reinstall it. If Concord is part of a bundle, ` +
+        "install the package where the bundle runs",
+    );
+  return found;
+}
+
+/** The package root is one level above a file in a checkout, and two levels above it in a build. */
+function rootAbove(file: string): string | undefined {
+  return ["..", "../.."]
+    .map((up) => join(dirname(file), up))
+    .find((folder) => existsSync(join(folder, "node/cli/concord.js")));
+}
+
+/** Returns the root of the package that a file would get if it imported Concord. */
+function installedFor(file: string): string | undefined {
+  try {
+    return rootAbove(createRequire(file).resolve("concord-kv"));
+  } catch {
+    return undefined;
+  }
 }

@@ -9,7 +9,8 @@ import { runInNewContext } from "node:vm";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { IS_DEEP, RUNS_SLOW } from "../support/depth.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
-import { NODE_CHECK, OUTSIDE } from "../../tools/build/bundle.ts";
+import { OUTSIDE } from "../../tools/build/bundle.ts";
+import { NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
 
 test("the package depends only on what is not bundled, and on typebox for its types", () => {
   const { dependencies, optionalDependencies } = JSON.parse(textOf("package.json")) as Record<string, object>;
@@ -19,15 +20,12 @@ test("the package depends only on what is not bundled, and on typebox for its ty
   expect(Object.keys({ ...dependencies, ...optionalDependencies })).toEqual(expect.arrayContaining([...OUTSIDE]));
 });
 
-/** Bundled packages use these if they are installed. */
-const OPTIONAL = ["bufferutil", "supports-color", "utf-8-validate"];
-
 test("the executable loads no package that is not installed with it", () => {
   const directory = join(ROOT, "dist/program");
   const code = readdirSync(directory).map((name) => readFileSync(join(directory, name), "utf8"));
   // A call right after a backtick is text: ajv has templates for the code that it can export. One after a dot is a method.
   const requested = code.flatMap((text) =>
-    [...text.matchAll(/(?:(?<![`.])(?:require|import)\(|^import .* from )"([^"./][^"]*)"/gm)].map(
+    [...text.matchAll(/(?:(?<![`.])(?:require|requireInstalled|import)\(|^import .* from )"([^"./][^"]*)"/gm)].map(
       ([, name = ""]) => name,
     ),
   );

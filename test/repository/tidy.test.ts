@@ -13,7 +13,20 @@ import { STARTED_FILE } from "../../tools/build/bundle.ts";
 
 /** These tests enforce the repository's rules that no compiler checks. Each failure lists the offending files. */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const FOLDERS = ["common", "node", "operator", "hub", "charts", "crds", "docs", "test", "tools", ".ci", ".github"];
+const FOLDERS = [
+  "common",
+  "node",
+  "operator",
+  "hub",
+  "charts",
+  "crds",
+  "docs",
+  "examples",
+  "test",
+  "tools",
+  ".ci",
+  ".github",
+];
 const listed = (...flags: string[]): string[] =>
   execFileSync("git", ["ls-files", ...flags], { cwd: ROOT })
     .toString()
@@ -98,7 +111,9 @@ test("common/ imports no product, and the hub only listed files of the store", (
 });
 
 test("the delivery has one entrance to the history, and only types point back within the history", () => {
-  const entrances = SOURCES.filter((path) => path.startsWith("hub/delivery/") && path !== "hub/delivery/schema.ts")
+  const entrances = SOURCES.filter(
+    (path) => path.startsWith("hub/delivery/") && !/^hub\/delivery\/(turn-)?schema\.ts$/.test(path),
+  )
     .flatMap((path) => imports(path).map(({ to }) => to))
     .filter((to) => to.startsWith("hub/history/"));
   expect([...new Set(entrances)]).toEqual(["hub/history/internal.ts"]);
@@ -179,6 +194,8 @@ test("every source file is used", () => {
     "hub/main.ts",
     "hub/console/main.tsx",
     "hub/history/index.ts",
+    "hub/client/index.ts",
+    "hub/client/browser.ts",
   ];
   // Tests do not count as users, so that code cannot stay only because it has a test.
   const used = new Set(CODE.filter((path) => !isTest(path)).flatMap((path) => imports(path).map(({ to }) => to)));

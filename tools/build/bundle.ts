@@ -8,14 +8,18 @@ import { licenceTexts, packageFolders } from "./licences.ts";
 // Bundles the executable and the library with the packages that they use. A command then loads only the few files that
 // it needs, and an install needs only the packages with native code.
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** These packages have native code, which they load from their own folders. */
 export const OUTSIDE: readonly string[] = ["classic-level", "@duckdb/node-bindings"];
 /** Only a small part of these packages is used, and they do not declare that the rest may be left out. */
 const WITHOUT_SIDE_EFFECTS = /\/node_modules\/(@kubernetes\/client-node|@platformatic\/kafka)\//;
+/** This module loads files from the installed package, in a way that an application's bundler must not follow. */
+const PACKAGE_FILES = join(ROOT, "common/package.ts");
 const BUILTIN = "\0node:";
 /** Commander can spawn subcommands. Concord has none, and `node:child_process` would add 15 ms to each start. */
 const LAZY_SPAWN = "\0lazy-spawn";
+
+const outside: Plugin = { name: "outside", resolveId: (id) => (OUTSIDE.includes(id) ? { id, external: true } : null) };
 
 /**
  * Importing a Node.js module evaluates all of its exports, and some are expensive: those of `node:http` load an unused
@@ -29,7 +33,7 @@ const quickBuiltins: Plugin = {
     if (!isBuiltin(id)) return null;
     if (id === "node:child_process" && importer?.includes("/node_modules/commander/") === true) return LAZY_SPAWN;
     // Rolldown's `require` shim needs `node:module` before anything else is evaluated.
-    if (kind === "require-call" || id === "node:module") return { id, external: true };
+    if (kind === "require-call" || (id === "node:module" && importer !== PACKAGE_FILES)) return { id, external: true };
     // Each importer gets its own copy, so that it does not pay for the exports that another one uses.
     return `${BUILTIN}${id.replace(/^node:/, "")}?${(importCount += 1)}`;
   },
@@ -93,16 +97,11 @@ const strictResolution: Plugin = {
   },
 };
 
-function licencesIn({ moduleIds }: RenderedChunk): string {
+export function licencesIn({ moduleIds }: RenderedChunk): string {
   return licenceTexts(packageFolders(moduleIds))
     .map((text) => `/*!\n${text.replaceAll("*/", "* /")}\n*/\n`)
     .join("");
 }
-
-/** The library starts with this check, so that an older Node.js fails with a clear message. */
-export const NODE_CHECK =
-  'if (Number(process.versions.node.split(".")[0]) < 24) ' +
-  "throw new Error(`Concord needs Node.js 24 or newer, this is ${process.version}`);\n";
 
 /**
  * Each file adds about 0.5 ms to a start, and by default the bundler spreads a client command over twenty. A group
@@ -113,58 +112,51 @@ const PROGRAM_GROUPS = [
   { name: "client", test: /\/node\/(cli\/commands\/kv|client\/connect)\.ts$/ },
 ];
 
-async function bundle(
+interface BundleOptions {
+  /** These run before the plugins that all bundles share. */
+  readonly plugins?: readonly Plugin[];
+  readonly groups?: typeof PROGRAM_GROUPS;
+  readonly define?: Record<string, string>;
+}
+
+/** Bundles entries for Node.js into a folder of `dist/`, and returns the modules in them. */
+export async function bundle(
   directory: string,
   input: Readonly<Record<string, string>>,
-  banner: (chunk: RenderedChunk) => string,
-  groups: typeof PROGRAM_GROUPS = [],
+  { plugins = [], groups = [], define = {} }: BundleOptions,
 ): Promise<string[]> {
   const { output } = await build({
     cwd: ROOT,
     input: { ...input },
     platform: "node",
-    external: [...OUTSIDE],
     // This variant contains its WebAssembly, which the other one reads from the package's folder.
     resolve: { alias: { "@platformatic/wasm-utils": "@platformatic/wasm-utils/bundled" } },
     treeshake: { moduleSideEffects: (id) => !WITHOUT_SIDE_EFFECTS.test(id) },
-    plugins: [quickBuiltins, followedRequires, startedFiles, strictResolution],
-    // Node.js 20 must be able to parse the bundle in order to reach the version check.
-    transform: { target: "es2023" },
+    plugins: [...plugins, outside, quickBuiltins, followedRequires, startedFiles, strictResolution],
+    // Node.js 20 runs the clients, and must be able to parse the rest in order to reach the version check.
+    transform: { target: "es2023", define },
     output: {
       dir: join(ROOT, "dist", directory),
       format: "esm",
       chunkFileNames: "[name]-[hash].js",
       codeSplitting: { groups },
-      banner,
+      banner: licencesIn,
     },
   });
   return output.flatMap((each) => (each.type === "chunk" ? each.moduleIds : []));
 }
 
-const clean = (directory: string): void => rmSync(join(ROOT, "dist", directory), { recursive: true, force: true });
+export const clean = (directory: string): void =>
+  rmSync(join(ROOT, "dist", directory), { recursive: true, force: true });
 
 /** Builds the executable, and returns the modules in it. */
 export async function buildProgram(): Promise<string[]> {
   clean("program");
-  const store = await bundle(
-    "program",
-    { node: "node/main.ts", operator: "operator/main.ts" },
-    licencesIn,
-    PROGRAM_GROUPS,
-  );
+  const options = { groups: PROGRAM_GROUPS };
+  const store = await bundle("program", { node: "node/main.ts", operator: "operator/main.ts" }, options);
   // In one bundle with the hub, the code of a member would be split into more files, and it would start slower.
-  const hub = await bundle("program", { hub: "hub/main.ts" }, licencesIn, PROGRAM_GROUPS);
+  const hub = await bundle("program", { hub: "hub/main.ts" }, options);
   return [...store, ...hub];
 }
 
-/** Builds the package's exports, and returns the modules in them. Their types come from `build:types`. */
-export function buildLibrary(): Promise<string[]> {
-  const entries = { index: "node/index.ts", client: "node/client/index.ts", history: "hub/history/index.ts" };
-  clean("library");
-  return bundle("library", entries, (chunk) => licencesIn(chunk) + NODE_CHECK);
-}
-
-if (import.meta.main) {
-  await buildProgram();
-  await buildLibrary();
-}
+if (import.meta.main) await buildProgram();

@@ -27,3 +27,9 @@ export function licenceTexts(folders: readonly string[]): string[] {
     return [`Includes ${name} ${version} (${license ?? "see below"})`, ...texts].join("\n\n");
   });
 }
+
+/** Returns the text of THIRD-PARTY-NOTICES.txt. */
+export function licenceNotices(folders: readonly string[]): string {
+  const notices = ["Concord includes code of the following packages.", ...licenceTexts(folders)];
+  return `${notices.join(`\n\n${"-".repeat(80)}\n\n`)}\n`;
+}

@@ -2,7 +2,9 @@ import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildConsole } from "../build/console.ts";
-import { buildLibrary, buildProgram } from "../build/bundle.ts";
+import { buildProgram } from "../build/bundle.ts";
+import { buildLibrary } from "../build/library.ts";
+import { copySwaggerUi } from "../build/swagger-ui.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const SOURCES = ["common", "node", "operator", "hub", "tools/build", "package-lock.json"];
@@ -11,8 +13,9 @@ const SOURCES = ["common", "node", "operator", "hub", "tools/build", "package-lo
 export async function setup(): Promise<void> {
   const changed = Math.max(...SOURCES.map(newest));
   if (changed > modifiedAt("dist/program/hub.js")) await buildProgram();
-  if (changed > modifiedAt("dist/library/history.js")) await buildLibrary();
+  if (changed > modifiedAt("dist/library/hub.browser.js")) await buildLibrary();
   if (changed > modifiedAt("dist/console/index.html")) await buildConsole();
+  if (modifiedAt("package-lock.json") > modifiedAt("dist/swagger-ui/NOTICE")) copySwaggerUi();
 }
 
 function newest(path: string): number {

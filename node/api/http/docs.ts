@@ -1,13 +1,12 @@
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
 import { Type } from "typebox";
 import { ConcordError } from "../../../common/errors.ts";
 import { packagePath } from "../../../common/package.ts";
 import { endpoint, type EndpointResponse, type Endpoint } from "./endpoint.ts";
 
 /**
- * The REST API reference: Swagger UI over `/api/openapi.json`. Its files come from the build, or from its package in a
- * source tree. That package sends install telemetry, so it is not a runtime dependency of Concord.
+ * The REST API reference: Swagger UI over `/api/openapi.json`. The build copies its files, because its package sends
+ * telemetry when it is installed.
  */
 const PAGE = `<!doctype html>
 <html lang="en">
@@ -99,6 +98,6 @@ function readPackaged(name: FileName): Buffer {
     return readFileSync(packagePath(`dist/swagger-ui/${name}`));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-    return readFileSync(createRequire(import.meta.url).resolve(`swagger-ui-dist/${name}`));
+    throw new ConcordError("CONCORD_NOT_FOUND", "The API reference is not built. Run npm run build in the checkout");
   }
 }

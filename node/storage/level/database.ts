@@ -1,13 +1,14 @@
 import { readdir } from "node:fs/promises";
 import { setImmediate } from "node:timers/promises";
-import { type BatchOperation, ClassicLevel } from "classic-level";
+import type * as classic from "classic-level";
 import { ConcordError } from "../../../common/errors.ts";
+import { requireInstalled } from "../../../common/package.ts";
 import type { Pace } from "../checkpoint-store.ts";
 import type { JobQueue } from "./job-queue.ts";
 import type { Row } from "./scan.ts";
 
-type Level = ClassicLevel<Uint8Array, Uint8Array>;
-export type Change = BatchOperation<Level, Uint8Array, Uint8Array>;
+type Level = classic.ClassicLevel<Uint8Array, Uint8Array>;
+export type Change = classic.BatchOperation<Level, Uint8Array, Uint8Array>;
 
 /** Limits on the rows read by one job: about a millisecond of event loop time. */
 const SCAN_BYTES = 256 << 10;
@@ -62,6 +63,7 @@ export class Database {
    */
   async open(): Promise<void> {
     await this.#checkCurrent();
+    const { ClassicLevel } = requireInstalled("classic-level") as typeof classic;
     const level: Level = new ClassicLevel(this.#path, { keyEncoding: "view", valueEncoding: "view" });
     try {
       await this.#jobs.run(() => level.open(OPEN_OPTIONS));

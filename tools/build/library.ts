@@ -1,0 +1,94 @@
+// Builds the package's exports. Unlike the executable, they also run on other runtimes and inside applications' bundles:
+// see node/adr/0057. Their types come from `build:types`.
+import { existsSync } from "node:fs";
+import { isBuiltin } from "node:module";
+import { join } from "node:path";
+import { build, type Plugin } from "rolldown";
+import { bundle, clean, licencesIn, OUTSIDE, ROOT } from "./bundle.ts";
+import { packageInfo } from "./licences.ts";
+
+const CLIENTS = { client: "node/client/index.ts", hub: "hub/client/index.ts" };
+const EMBEDDED = { index: "node/index.ts", history: "hub/history/index.ts" };
+
+/** Bundled packages use these if they are installed. */
+export const OPTIONAL: readonly string[] = ["bufferutil", "supports-color", "utf-8-validate"];
+const REQUIRED = "\0required:";
+
+/**
+ * Replaces the `require` calls that are left in bundled CommonJS packages. They would need
+ * `createRequire(import.meta.url)`, which fails in a CommonJS bundle of an application.
+ */
+const withoutRequire: Plugin = {
+  name: "without-require",
+  resolveId(id, _, { kind }) {
+    if (kind !== "require-call") return null;
+    if (OUTSIDE.includes(id)) return `${REQUIRED}${id}.mjs`;
+    return isBuiltin(id) || OPTIONAL.includes(id) ? `${REQUIRED}${id}.cjs` : null;
+  },
+  load(id) {
+    if (!id.startsWith(REQUIRED)) return null;
+    const name = id.slice(REQUIRED.length, id.lastIndexOf("."));
+    if (OUTSIDE.includes(name)) return `export { default as "module.exports" } from "${name}";`;
+    if (OPTIONAL.includes(name)) return `module.exports = {};\nthrow new Error("${name} is not part of the build");`;
+    return `module.exports = process.getBuiltinModule("node:${name.replace(/^node:/, "")}");`;
+  },
+};
+
+/** The embedded store and history start with this check, so that an older Node.js fails with a clear message. */
+export const NODE_CHECK =
+  'if (Number(process.versions.node.split(".")[0]) < 24) throw new Error(`Concord needs Node.js 24 or newer, ' +
+  "this is ${process.version}. Only concord-kv/client and concord-kv/hub run on older versions`);\n";
+
+/** The clients start with this check. It tests a feature, because Bun and Deno have versions of their own. */
+export const CLIENT_CHECK =
+  "if (process.getBuiltinModule === undefined) throw new Error(`Concord's clients need Node.js 20.19 or newer, " +
+  "and its store needs 24. This is ${process.version}`);\n";
+
+/** Starts each file with a check of the runtime. The files that a client can load get the weaker one. */
+const runtimeChecks: Plugin = {
+  name: "runtime-checks",
+  renderChunk(code, { fileName }, _, { chunks }) {
+    const ofClients = new Set(Object.keys(CLIENTS).map((name) => `${name}.js`));
+    for (const name of ofClients)
+      for (const imported of [...(chunks[name]?.imports ?? []), ...(chunks[name]?.dynamicImports ?? [])])
+        ofClients.add(imported);
+    return (ofClients.has(fileName) ? CLIENT_CHECK : NODE_CHECK) + code;
+  },
+};
+
+/** Safari lacks the symbols of `using`. Compilers then look for these registered ones, also in an application. */
+const disposalSymbols: Plugin = {
+  name: "disposal-symbols",
+  transform: (code) =>
+    code.replace(/\[(Symbol\.(?:asyncDispose|dispose))\]/g, (_, name: string) => `[${name} ?? Symbol.for("${name}")]`),
+};
+
+/** Bundles the hub's client for runtimes without the modules of Node.js, and returns the modules in it. */
+async function bundleForBrowsers(directory: string): Promise<string[]> {
+  const { output } = await build({
+    cwd: ROOT,
+    input: existsSync(join(ROOT, "hub/client/browser.ts")) ? "hub/client/browser.ts" : "common/errors.ts",
+    platform: "browser",
+    plugins: [disposalSymbols],
+    transform: { target: "es2022" },
+    output: { file: join(ROOT, "dist", directory, "hub.browser.js"), format: "esm", banner: licencesIn },
+  });
+  return output[0].moduleIds;
+}
+
+/** Builds the clients and further exports into a folder of `dist/`, and returns the modules in them. */
+export async function buildExports(directory: string, further: Record<string, string> = {}): Promise<string[]> {
+  clean(directory);
+  const define = { BUILT_VERSION: JSON.stringify(packageInfo(ROOT).version) };
+  // The exports share their files, so that each class exists once and `instanceof` works across them.
+  const modules = await bundle(
+    directory,
+    { ...CLIENTS, ...further },
+    { plugins: [withoutRequire, runtimeChecks], define },
+  );
+  return [...modules, ...(await bundleForBrowsers(directory))];
+}
+
+export const buildLibrary = (): Promise<string[]> => buildExports("library", EMBEDDED);
+
+if (import.meta.main) await buildLibrary();
