@@ -57,6 +57,12 @@ export const NEEDS_DOCUMENT = beginning(
   ...["PHOTO_", "photo has unsupported extension", "IMAGE_PROCESS_FAILED", "file .*too big for a photo"],
   ...["VIDEO_(CONTENT_TYPE|FILE)_INVALID", "VOICE_MESSAGES_FORBIDDEN", "user restricted receiving of voice"],
 );
+export const BAD_FORMATTING = beginning(
+  "can't (parse|find) .{0,30}entit",
+  "entity\\b",
+  "ENTIT(Y|IES)_",
+  "wrong (HTTP )?URL",
+);
 export const TEXT_TOO_LONG = beginning("message (caption )?is too long");
 
 /** The Bot API server names this pause for its limits on a bot's running requests and uploads. */

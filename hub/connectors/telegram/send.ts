@@ -1,9 +1,10 @@
 import type { Exchange, HttpRequest, HttpResponse, Outgoing, Rejected, Retry, Sent } from "../connector.ts";
 import { describeFile, type Fields, fieldsOf, idOf, MB, merged, present, textOf } from "../content.ts";
+import { urlOfChoice } from "../text/links.ts";
 import { chatFieldsOf, topicOf } from "./address.ts";
 import { type Bot, call, descriptionOf, isOk, parametersOf, resultOf } from "./api.ts";
 import { type Ephemeral, ephemeralFields, ephemeralId, ephemeralOf } from "./ephemeral.ts";
-import { failureOf, NEEDS_DOCUMENT, TEXT_TOO_LONG } from "./errors.ts";
+import { BAD_FORMATTING, failureOf, NEEDS_DOCUMENT, TEXT_TOO_LONG } from "./errors.ts";
 import { type Part, partsOf } from "./parts.ts";
 import { messageIn } from "./updates.ts";
 import { emojiOf } from "./validate.ts";
@@ -23,6 +24,7 @@ interface Attempt {
   readonly parts: readonly Part[];
   readonly ephemeral: Ephemeral | undefined;
   readonly asDocument: boolean;
+  readonly isPlain?: boolean;
 }
 
 const rejected = (detail: string): Rejected => ({ result: "rejected", reason: "content", detail });
@@ -67,6 +69,8 @@ function nextAttempt(message: Outgoing, attempt: Attempt, response: HttpResponse
   const [movedTo, description] = [idOf(parametersOf(response)["migrate_to_chat_id"]), descriptionOf(response)];
   if (movedTo !== undefined && movedTo !== chat && chat === message.address) return { ...attempt, chat: movedTo };
   if (!asDocument && NEEDS_DOCUMENT.test(description)) return { ...attempt, asDocument: true };
+  if (attempt.isPlain !== true && parts[message.part]?.plain !== undefined && BAD_FORMATTING.test(description))
+    return { ...attempt, parts: partsOf(message, true), isPlain: true };
   const shorter = TEXT_TOO_LONG.test(description) ? partsOf(message, true) : parts;
   if (shorter.length > parts.length) return { ...attempt, parts: shorter };
   // After 15 seconds, a message or a press can no longer be answered, but an administrator can still write to a member.
@@ -84,14 +88,19 @@ function quotedId({ original }: Outgoing, chat: string): number | undefined {
   return (isSameChat && Number(original?.channelId)) || undefined;
 }
 
-const markupOf = ({ choices = [] }: Outgoing): Fields | undefined =>
-  choices.length > 0 ? { inline_keyboard: choices.map(({ id, text }) => [{ text, callback_data: id }]) } : undefined;
+export function markupOf({ choices = [] }: Pick<Outgoing, "choices">): Fields | undefined {
+  const rows = choices.map((choice, at) => {
+    const url = urlOfChoice("Telegram", choice, at);
+    return [{ text: choice.text, ...(url === undefined ? { callback_data: choice.id } : { url }) }];
+  });
+  return rows.length > 0 ? { inline_keyboard: rows } : undefined;
+}
 
 /** Returns the topic of the person who wrote, if the chat holds the direct messages of a channel. */
 const directTopicOf = (native: unknown): unknown =>
   fieldsOf(messageIn(native)["direct_messages_topic"])["topic_id"] ?? fieldsOf(native)["direct_messages_topic_id"];
 
-function requestOf(message: Outgoing, { chat, parts, ephemeral, asDocument }: Attempt, bot: Bot): HttpRequest {
+function requestOf(message: Outgoing, { chat, parts, ephemeral, asDocument, isPlain }: Attempt, bot: Bot): HttpRequest {
   const { original, reaction, native } = message;
   const quoted = quotedId(message, chat);
   if (reaction !== undefined) {
@@ -103,7 +112,7 @@ function requestOf(message: Outgoing, { chat, parts, ephemeral, asDocument }: At
     ...chatFieldsOf(chat),
     message_thread_id: topicOf(message.thread ?? original?.thread),
     direct_messages_topic_id: directTopicOf(original?.native),
-    ...part.fields,
+    ...((isPlain === true ? part.plain : undefined) ?? part.fields),
     reply_parameters:
       message.part === 0 && quoted ? { message_id: quoted, allow_sending_without_reply: true } : undefined,
     reply_markup: part === parts.at(-1) ? markupOf(message) : undefined,
@@ -127,12 +136,16 @@ function requestOf(message: Outgoing, { chat, parts, ephemeral, asDocument }: At
 function* answerGuest(message: Outgoing, query: string, bot: Bot): Exchange<Sent | Retry | Rejected> {
   if ((message.files?.[0] ?? message.location ?? message.reaction) !== undefined)
     return rejected("As a guest in a chat, the bot can answer only with `text` and `choices`");
-  const { text, reply_markup, ...format } = merged(
-    { text: message.text, reply_markup: markupOf(message) },
-    message.native,
-  );
-  const input_message_content = { ...format, message_text: text };
-  const result = present({ type: "article", id: "answer", title: "Answer", input_message_content, reply_markup });
-  const response = yield call(bot, "answerGuestQuery", { guest_query_id: query, result });
+  const [part, another] = partsOf(message);
+  if (another !== undefined) return rejected("As a guest in a chat, the bot can answer only once. Shorten the text");
+  const answerWith = (fields: Fields | undefined): HttpRequest => {
+    const { text, reply_markup, ...format } = merged({ ...fields, reply_markup: markupOf(message) }, part?.native);
+    const input_message_content = { ...format, message_text: text };
+    const result = present({ type: "article", id: "answer", title: "Answer", input_message_content, reply_markup });
+    return call(bot, "answerGuestQuery", { guest_query_id: query, result });
+  };
+  let response = yield answerWith(part?.fields);
+  if (part?.plain !== undefined && BAD_FORMATTING.test(descriptionOf(response)))
+    response = yield answerWith(part.plain);
   return isOk(response) ? { result: "sent" } : failureOf(response, message.address);
 }

@@ -1,11 +1,12 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import type { Draft } from "../connector.ts";
 import { characters, checkLimit, fieldsOf, MB, textOf } from "../content.ts";
+import { urlOfChoice } from "../text/links.ts";
+import { isBlank } from "../text/styled.ts";
 import { chatFieldsOf } from "./address.ts";
 import type { Bot } from "./api.ts";
-
-export const TEXT_LENGTH = 4096;
-export const CAPTION_LENGTH = 1024;
+import { hasOwnFormatting } from "./parts.ts";
+import { CAPTION_LENGTH, TEXT_LENGTH, textsOf } from "./text.ts";
 
 /** The emoji of `ReactionTypeEmoji`. Telegram writes them without U+FE0F, which keyboards add to some. */
 const REACTIONS = new Set(
@@ -15,10 +16,6 @@ const REACTIONS = new Set(
   ),
 );
 export const emojiOf = (reaction: string): string => reaction.replaceAll("\ufe0f", "");
-
-/** Returns whether a text is empty for Telegram, which first removes spaces and these invisible characters. */
-export const isBlank = (text: string): boolean =>
-  !/[^\s\p{Cc}\u180e\u200b-\u200f\u202a-\u202e\u2800\ufffc]/u.test(text);
 
 /**
  * Returns the length to which Telegram applies its limits: code points, after formatting is parsed. Whatever may be
@@ -62,7 +59,12 @@ export function validate(draft: Draft, bot: Bot): void {
     );
   }
   const text = textOf(native["text"]) ?? draft.text ?? "";
-  checkText("text", text, native["parse_mode"], TEXT_LENGTH);
+  if (draft.format === undefined) {
+    if (draft.split !== true || hasOwnFormatting(native)) checkText("text", text, native["parse_mode"], TEXT_LENGTH);
+  } else if (hasOwnFormatting(native))
+    throw invalidArgument("format and native both format the text. Remove format, or native's parse_mode and entities");
+  else if (draft.split !== true)
+    for (const each of textsOf(text, true, false)) checkText("The formatted text", each.text, undefined, TEXT_LENGTH);
   if (files.length > 0)
     checkText("native.caption", textOf(native["caption"]) ?? "", native["parse_mode"], CAPTION_LENGTH);
   if (isBlank(text) && files.length === 0 && draft.location === undefined)
@@ -70,9 +72,10 @@ export function validate(draft: Draft, bot: Bot): void {
       "text is empty or invisible, but Telegram needs at least 1 character. Add text, a file or a location",
     );
   checkLimit("Telegram", "choices", choices.length, 100, "items");
-  for (const [at, { id, text: label }] of choices.entries()) {
-    checkLimit("Telegram", `choices[${at}].id`, Buffer.byteLength(id), 64, "bytes");
-    if (isBlank(label)) throw invalidArgument(`choices[${at}].text is invisible. Give the button a label`);
+  for (const [at, choice] of choices.entries()) {
+    if (urlOfChoice("Telegram", choice, at) === undefined)
+      checkLimit("Telegram", `choices[${at}].id`, Buffer.byteLength(choice.id), 64, "bytes");
+    if (isBlank(choice.text)) throw invalidArgument(`choices[${at}].text is invisible. Give the button a label`);
   }
   for (const [at, { url, bytes }] of files.entries()) {
     const limit = url !== undefined ? 20 : bot.settings.localServer ? 2000 : 50;
