@@ -5,6 +5,7 @@ import { checked, checkedName } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
 import type { Admission } from "./access/access.ts";
+import { reaches, withinOf } from "./access/narrow-tokens.ts";
 import { addMessages, addsMessages, withMembers } from "./batches.ts";
 import { DELIVERY_ROUTES } from "./delivery-routes.ts";
 import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
@@ -62,7 +63,10 @@ export const ROUTES: readonly Route[] = [
     summary: "Lists messages, newest first",
     query: schema.ListOptions,
     response: json(schema.MessagePage),
-    handle: ({ engine, names, query }) => engine.listJson(names.person, query),
+    handle({ engine, access, admission, names, query }) {
+      access.checkConversation(admission, query.conversation);
+      return engine.listJson(names.person, query, withinOf(admission.caller));
+    },
   }),
   route({
     id: "get",
@@ -72,9 +76,9 @@ export const ROUTES: readonly Route[] = [
     priority: "read",
     summary: "Returns a message",
     response: json(schema.Message),
-    async handle({ engine, names }) {
+    async handle({ engine, admission, names }) {
       const message = await engine.get(names.person, names.id);
-      if (message !== undefined) return message;
+      if (message !== undefined && reaches(admission.caller, message.conversation)) return message;
       throw new ConcordError("CONCORD_NOT_FOUND", `The history has no message ${JSON.stringify(names.id)}`);
     },
   }),
@@ -91,7 +95,9 @@ export const ROUTES: readonly Route[] = [
     async handle({ engine, access, admission, exchange, names: { person, id }, body }) {
       const isMinimal = prefersMinimal(exchange);
       // An edit of a group's message also changes the copies of its members.
-      access.checkCopies(admission, (await engine.get(person, id))?.copyTo ?? []);
+      const old = await engine.get(person, id);
+      if (old?.copyTo !== undefined && reaches(admission.caller, old.conversation))
+        access.checkCopies(admission, old.copyTo);
       const patch = body as schema.MessagePatch;
       const message = await access.acting(admission, (by) => engine.update(person, id, patch, { ...by, isMinimal }));
       if (isMinimal) exchange.setHeader("Preference-Applied", "return=minimal");
@@ -117,7 +123,8 @@ export const ROUTES: readonly Route[] = [
     summary: "Lists conversations",
     query: schema.PageOptions,
     response: json(schema.pageOf(schema.Conversation)),
-    handle: ({ engine, names, query }) => engine.conversationsJson(names.person, query),
+    handle: ({ engine, admission, names, query }) =>
+      engine.conversationsJson(names.person, query, withinOf(admission.caller)),
   }),
   route({
     id: "deleteConversation",
@@ -127,6 +134,7 @@ export const ROUTES: readonly Route[] = [
     priority: "write",
     summary: "Deletes the messages of a conversation",
     async handle({ engine, access, admission, exchange, names }) {
+      access.checkConversation(admission, names.name);
       const spared = await access.acting(admission, (by) => engine.deleteConversation(names.person, names.name, by));
       if (spared > 0)
         warn(exchange, `A person's token cannot delete the messages of a channel. Messages kept: ${spared}`);
@@ -147,7 +155,7 @@ export const ROUTES: readonly Route[] = [
     handle({ engine, access, admission, exchange, names, query }) {
       const lastId = exchange.header("Last-Event-ID") ?? "";
       const after = lastId === "" ? query.after : readInteger("Last-Event-ID", lastId);
-      return access.untilErased(admission, engine.follow(names.person, { after }));
+      return access.untilErased(admission, engine.follow(names.person, { after }, withinOf(admission.caller)));
     },
   }),
   route({
@@ -211,8 +219,8 @@ export const ROUTES: readonly Route[] = [
     summary: "Returns the content of an attachment",
     response: { [BYTES_TYPE]: BYTES, "*/*": BYTES },
     responseHeaders: { "Concord-File": "The attachment's `id`, `name`, `type` and `bytes` as percent-encoded JSON." },
-    async handle({ engine, exchange, names }) {
-      const { content, ...file } = await engine.download(names.person, names.id);
+    async handle({ engine, admission, exchange, names }) {
+      const { content, ...file } = await engine.download(names.person, names.id, withinOf(admission.caller));
       await exchange.download(content, file);
     },
   }),

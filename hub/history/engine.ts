@@ -15,6 +15,7 @@ import type {
   SqlFormat,
   UpdateOptions,
   UploadOptions,
+  Within,
 } from "./model/backend.ts";
 import { runBackgroundJobs } from "./files/background.ts";
 import { defineBackup } from "./backup/save.ts";
@@ -31,6 +32,7 @@ import type { PersonKey } from "./keys/keys.ts";
 import type { Revocations } from "./keys/revocations.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { defineOperations, type Operations } from "./operations.ts";
+import type { Reach } from "./partition/own-messages.ts";
 import { listPeople } from "./partition/pages.ts";
 import { closedError, type People } from "./partition/people.ts";
 import { Runner } from "./partition/runner.ts";
@@ -111,6 +113,7 @@ export class Engine implements Backend {
   }
 
   async delete(name: string, id: string, by?: Acting): Promise<void> {
+    await this.#checkReach(name, "deleteMessage", id, by);
     await this.#deletions(by).delete(this.pseudonymOf(name), checkedName("id", id));
   }
 
@@ -129,8 +132,12 @@ export class Engine implements Backend {
   }
 
   /** Like `list`, but an item can be JSON text, which a server need not parse. */
-  async listJson(name: string, given: schema.ListOptions): ReturnType<Operations["list"]> {
-    return this.#owner.list(this.pseudonymOf(name), { ...checked("options", schema.ListOptions, given), asJson: true });
+  async listJson(name: string, given: schema.ListOptions, by?: Within): ReturnType<Operations["list"]> {
+    return this.#owner.list(this.pseudonymOf(name), {
+      ...checked("options", schema.ListOptions, given),
+      ...by,
+      asJson: true,
+    });
   }
 
   async conversations(name: string, given: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
@@ -139,9 +146,13 @@ export class Engine implements Backend {
   }
 
   /** Like `conversations`, but an item can be JSON text. */
-  async conversationsJson(name: string, given: schema.PageOptions): ReturnType<Operations["conversations"]> {
+  async conversationsJson(
+    name: string,
+    given: schema.PageOptions,
+    by?: Within,
+  ): ReturnType<Operations["conversations"]> {
     const options = checked("options", schema.PageOptions, given);
-    return this.#owner.conversations(this.pseudonymOf(name), { ...options, asJson: true });
+    return this.#owner.conversations(this.pseudonymOf(name), { ...options, ...by, asJson: true });
   }
 
   async people(given: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
@@ -149,8 +160,8 @@ export class Engine implements Backend {
     return listPeople(this.#people.services.keys, (pseudonym) => this.#owner.describe(pseudonym, undefined), options);
   }
 
-  follow(name: string, options: FollowOptions = {}): Following {
-    return this.#followers.follow((person) => this.pseudonymOf(person), name, options);
+  follow(name: string, options: FollowOptions = {}, by?: Within): Following {
+    return this.#followers.follow((person) => this.pseudonymOf(person), name, options, by?.within);
   }
 
   /** Opens the one durable reader of a partition's changes. Stop it before closing the engine. */
@@ -197,11 +208,13 @@ export class Engine implements Backend {
     return this.transfers.upload(checkedName("person", name), content, checkedUpload(given));
   }
 
-  async download(name: string, id: string): Promise<Download> {
+  async download(name: string, id: string, by?: Within): Promise<Download> {
+    await this.#checkReach(name, "readFile", id, by);
     return this.transfers.download(checkedName("person", name), checkedName("id", id));
   }
 
   async deleteFile(name: string, id: string, by?: Acting): Promise<void> {
+    await this.#checkReach(name, "deleteFile", id, by);
     await this.#deletions(by).deleteFile(this.pseudonymOf(name), checkedName("id", id));
   }
 
@@ -282,6 +295,11 @@ export class Engine implements Backend {
     await this.#people.stop();
     await this.#parts[Symbol.asyncDispose]();
     this.runner.checkNoneLost();
+  }
+
+  async #checkReach(name: string, use: Reach["use"], id: string, { within }: Within = {}): Promise<void> {
+    if (within !== undefined)
+      await this.#owner.checkReach(this.pseudonymOf(name), { use, id: checkedName("id", id), within });
   }
 
   #deletions(by: Acting | undefined): Operations["byPerson"] {

@@ -5,11 +5,12 @@ import type { Eraser } from "./files/eraser.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Flusher } from "./files/flusher.ts";
 import type { MessageInput } from "./model/messages.ts";
+import { checkReach } from "./partition/own-messages.ts";
 import { listConversations, listMessages } from "./partition/pages.ts";
 import type { People } from "./partition/people.ts";
 import { findRow } from "./partition/reads.ts";
 import { sourceOf } from "./partition/source.ts";
-import { isLive, messageOf } from "./model/row.ts";
+import { isLive, messageOf, withRole } from "./model/row.ts";
 import type { Runner } from "./partition/runner.ts";
 import type { MessagePatch, SqlQuery } from "./model/schema.ts";
 import type { SqlRunner } from "./sql/runner.ts";
@@ -56,8 +57,9 @@ export function defineOperations({ people, runner, flusher, eraser, sql, transfe
     byPerson: defineDeletions(runner, flusher, true),
     get: runner.defineRead("get", async (person, id: string) => {
       const row = await findRow(person, id);
-      return row !== undefined && isLive(row) ? messageOf(row) : undefined;
+      return row !== undefined && isLive(row) ? withRole(messageOf(row)) : undefined;
     }),
+    checkReach: runner.defineRead("checkReach", checkReach),
     list: runner.defineRead("list", listMessages),
     conversations: runner.defineRead("conversations", listConversations),
     describe: runner.defineRead("describe", ({ key, tail }) =>

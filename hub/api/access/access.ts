@@ -7,7 +7,9 @@ import type { NameUse, PeopleByName } from "../../delivery/people-by-name.ts";
 import type { Engine } from "../../history/engine.ts";
 import type { Identity, PersonToken, TokenRequest } from "../../history/model/access-schema.ts";
 import type { Acting, Following } from "../../history/model/backend.ts";
+import { checkedName } from "../../history/model/input.ts";
 import { withoutContent } from "../../history/model/messages.ts";
+import { conversationDenial } from "../../history/model/missing.ts";
 import type { Message } from "../../history/model/schema.ts";
 import { type Action, Audit } from "./audit.ts";
 import {
@@ -16,12 +18,14 @@ import {
   type Caller,
   endpointKey,
   type Permission,
+  PERSON_VERBS,
   personKey,
   type Verb,
   VERBS,
 } from "./caller.ts";
 import type { StoreAddress } from "./members.ts";
-import { type PersonIssuer, PersonTokens } from "./person-tokens.ts";
+import { actingOf, isLimitable, isNarrow, mayPost, reaches } from "./narrow-tokens.ts";
+import { claimsLimits, type PersonIssuer, PersonTokens } from "./person-tokens.ts";
 import { Rate } from "./rates.ts";
 import { Users } from "./users.ts";
 
@@ -73,6 +77,7 @@ const NAME_USES: Readonly<Record<string, NameUse>> = {
   erase: "whole",
   export: "whole",
 };
+const NARROW_TOKEN = "A token with post or conversations";
 const BEARER = /^bearer +([!-~]+)$/i;
 const tokenOf = (authorization = ""): string | undefined => BEARER.exec(authorization)?.[1];
 
@@ -82,6 +87,7 @@ export class Access {
   readonly audit: Audit;
   readonly #prefix: string;
   readonly #names: PeopleByName | undefined;
+  readonly #hubs: Hubs | undefined;
   readonly #users: Users;
   readonly #personTokens: PersonTokens;
   readonly #rates: Readonly<Record<"person" | "user" | "total", Rate>>;
@@ -92,6 +98,7 @@ export class Access {
     this.audit = new Audit(options.auditDir, secrets.secret("pseudonyms"), logger);
     this.#prefix = options.prefix;
     this.#names = options.names;
+    this.#hubs = options.hubs;
     this.#users = new Users(options.store, options.prefix);
     this.#personTokens = new PersonTokens(
       secrets.secret("person-tokens"),
@@ -112,6 +119,8 @@ export class Access {
     const identified = { ...request, caller: await this.#identify(request) };
     const admission = demand.person === undefined ? identified : await this.#resolved(identified);
     this.#require(admission, demand.permission);
+    // An older hub that owns the person would ignore the limits.
+    if (isNarrow(admission.caller)) this.#hubs?.requireUpgraded(NARROW_TOKEN);
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
     if (person !== undefined) await this.#rates.person.count(person);
@@ -160,32 +169,46 @@ export class Access {
     for (const account of new Set(accounts)) this.#requireAny(admission, ["write"], accountKey(account));
   }
 
+  /** Throws if the caller's token is limited to other conversations. */
+  checkConversation(admission: Admission, conversation: string | undefined): void {
+    if (conversation !== undefined && !reaches(admission.caller, conversation))
+      this.#deny(admission, conversationDenial(conversation).message);
+  }
+
   /** Removes the content from a stored message unless the caller may read its person. */
   visible({ caller }: Admission, message: Message): Message {
     return caller.may("read", personKey(message.person)) ? message : withoutContent(message);
   }
 
-  /** Runs a change in which a person's token may touch no channel's message, and audits a denial. */
+  /** Runs a change within the limits of a person's token, and audits a denial. */
   async acting<Result>(admission: Admission, change: (by: Acting) => Promise<Result>): Promise<Result> {
     if (admission.caller.person === undefined) return change({});
-    return change({ isByPerson: true }).catch((error: unknown) => {
+    return change(actingOf(admission.caller)).catch((error: unknown) => {
       if (ConcordError.is(error) && error.code === "CONCORD_PERMISSION_DENIED") this.audit.denied(admission, error);
       throw error;
     });
   }
 
   /** Describes the caller to itself. */
-  identity({ caller: { user, person, verbs, expiresAtMs } }: Admission): Identity {
+  identity({ caller: { user, person, verbs = [], conversations, expiresAtMs = 0 } }: Admission): Identity {
     if (person === undefined) return user === undefined ? {} : { user };
-    return { person, verbs: [...(verbs ?? [])], expiresAt: new Date(expiresAtMs ?? 0).toISOString() };
+    return {
+      person,
+      verbs: [...verbs],
+      ...(conversations && { conversations: [...conversations] }),
+      expiresAt: new Date(expiresAtMs).toISOString(),
+    };
   }
 
   /** Issues a person's token with no verb that the caller lacks. The request must match `TokenRequest`. */
   async createToken(admission: Admission, person: string, request: TokenRequest): Promise<PersonToken> {
-    const verbs = VERBS.filter((verb) => (request.verbs ?? ["read"]).includes(verb));
-    for (const verb of verbs) this.#require({ ...admission, person }, verb);
-    const { id, token, expiresAt } = await this.#personTokens.issue(person, verbs, request.ttlSeconds);
-    this.audit.record(admission, { target: { token: id, verbs, expiresAt } });
+    const verbs = PERSON_VERBS.filter((verb) => (request.verbs ?? ["read"]).includes(verb));
+    for (const verb of verbs) this.#require({ ...admission, person }, verb === "post" ? "write" : verb);
+    const { conversations } = request;
+    conversations?.forEach((name, at) => checkedName(`conversations[${at}]`, name));
+    if (conversations !== undefined || verbs.includes("post")) this.#hubs?.requireUpgraded(NARROW_TOKEN);
+    const { id, token, expiresAt } = await this.#personTokens.issue(person, verbs, request);
+    this.audit.record(admission, { target: { token: id, verbs, conversations, expiresAt } });
     return { token, expiresAt };
   }
 
@@ -225,6 +248,7 @@ export class Access {
     const isPermitted = (name: string): boolean => {
       if (permission === "admin") return caller.may("read", ADMIN_KEY);
       if (permission === "token" && caller.person !== undefined) return false;
+      if (mayPost(caller, operation, name)) return true;
       return VERBS.some((verb) => [verb, "token"].includes(permission) && caller.may(verb, personKey(name)));
     };
     const [only, another] = fits;
@@ -249,8 +273,9 @@ export class Access {
   }
 
   async #authenticate({ headerToken, queryToken }: Omit<Admission, "caller">): Promise<Caller> {
-    if (this.isOff) return EVERYBODY;
     const token = headerToken ?? queryToken ?? "";
+    // A web chat needs its person even in development, because a bot answers only what a person's token has added.
+    if (this.isOff) return (claimsLimits(token) ? await this.#personTokens.verify(token) : undefined) ?? EVERYBODY;
     if (token === "")
       throw new ConcordError(
         "CONCORD_CREDENTIALS_MISSING",
@@ -265,8 +290,13 @@ export class Access {
   }
 
   #require(admission: Admission, permission: Permission): void {
-    const { caller, person = "", endpoint = "", isReadOnly } = admission;
-    if (permission === "any") return;
+    const { caller, person = "", endpoint = "", operation, isReadOnly } = admission;
+    if (caller.conversations !== undefined && !isLimitable(operation))
+      this.#deny(
+        admission,
+        "A token that is limited to conversations cannot use this route. Use one without the limit",
+      );
+    if (permission === "any" || mayPost(caller, operation, person)) return;
     if (caller.person !== undefined && (permission === "token" || permission === "send"))
       this.#deny(
         admission,

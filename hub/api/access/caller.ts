@@ -27,6 +27,8 @@ export interface Caller {
   readonly expiresAtMs?: number;
   /** The verbs of a person's token. */
   readonly verbs?: readonly PersonVerb[];
+  /** The only conversations that a person's token reaches. */
+  readonly conversations?: readonly string[] | undefined;
   /** Whether the caller may read every person, including those who have no history yet. */
   readonly readsAll?: boolean;
   /** @param key - `person/<name>`, `account/<name>`, `endpoint/<name>` or `admin`, without the hub's prefix */

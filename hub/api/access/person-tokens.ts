@@ -4,12 +4,14 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { downloadKeys, downloadUrlOf, type Environment } from "../../../node/security/jwks-download.ts";
 import type { Engine } from "../../history/engine.ts";
-import { type PersonToken, TTL_SECONDS_MAX } from "../../history/model/access-schema.ts";
+import { type PersonToken, type TokenRequest, TTL_SECONDS_MAX } from "../../history/model/access-schema.ts";
 import type { Following } from "../../history/model/backend.ts";
 import type { HistoryEvent } from "../../history/model/schema.ts";
 import { type Caller, personKey, PERSON_VERBS, type PersonVerb } from "./caller.ts";
 
 const OWN_ISSUER = "concord-hub";
+/** A verifier must reject a token with a critical header that it does not know, so no older hub drops the limit. */
+const LIMITED = { limited: true };
 export const TTL_SECONDS = 3600;
 const DOWNLOAD_TIMEOUT_MS = 5_000;
 /** Tokens with an unknown key cause at most one download in this time. */
@@ -43,14 +45,15 @@ export class PersonTokens {
   async issue(
     person: string,
     verbs: readonly PersonVerb[],
-    ttlSeconds = TTL_SECONDS,
+    { conversations, ttlSeconds = TTL_SECONDS }: TokenRequest,
   ): Promise<PersonToken & { id: string }> {
     const id = randomBytes(6).toString("hex");
     const exp = Math.ceil(Date.now() / 1000) + ttlSeconds;
     // The token records the last erasure instead of its own time, so that no clock can make it look newer.
     const erased = await this.#revocations.lastErasureOf(person)(true);
-    const claims = { iss: OWN_ISSUER, sub: person, verbs, exp, jti: id, erased };
-    const token = await new SignJWT(claims).setProtectedHeader({ alg: "HS256" }).sign(this.#key);
+    const claims = { iss: OWN_ISSUER, sub: person, verbs, conversations, exp, jti: id, erased };
+    const header = { alg: "HS256", ...(conversations && { crit: Object.keys(LIMITED), ...LIMITED }) };
+    const token = await new SignJWT(claims).setProtectedHeader(header).sign(this.#key, { crit: LIMITED });
     return { id, token, expiresAt: new Date(1000 * exp).toISOString() };
   }
 
@@ -61,7 +64,7 @@ export class PersonTokens {
     const requiredClaims = ["sub", "exp"];
     try {
       if (iss === OWN_ISSUER) {
-        const { payload } = await jwtVerify(token, this.#key, { algorithms: ["HS256"], requiredClaims });
+        const { payload } = await jwtVerify(token, this.#key, { algorithms: ["HS256"], crit: LIMITED, requiredClaims });
         return await this.#checked(callerOf(payload, payload.jti), payload, payload["erased"]);
       }
       // The same provider may also issue access tokens for applications. Those have another audience.
@@ -130,13 +133,25 @@ function unverifiedClaims(token: string): JWTPayload {
   }
 }
 
-function callerOf({ sub: person, exp = 0, verbs = ["read"] }: JWTPayload, tokenId?: string): Caller {
+/** Returns whether a token says that it has `post` or `conversations`. It may still be invalid. */
+export function claimsLimits(token: string): boolean {
+  const { verbs, conversations } = unverifiedClaims(token);
+  return conversations !== undefined || (Array.isArray(verbs) && verbs.includes("post"));
+}
+
+const isListOfNames = (value: unknown): value is string[] =>
+  Array.isArray(value) && value.every((name) => typeof name === "string");
+
+function callerOf({ sub: person, exp = 0, verbs = ["read"], conversations }: JWTPayload, tokenId?: string): Caller {
   if (typeof person !== "string" || !Array.isArray(verbs)) throw new Error("sub must be a string, and verbs an array");
+  if (conversations !== undefined && !isListOfNames(conversations))
+    throw new Error("conversations must be an array of strings");
   return {
     person,
     tokenId,
     expiresAtMs: 1000 * exp,
     verbs: PERSON_VERBS.filter((verb) => verbs.includes(verb)),
+    conversations,
     may: (verb, key) => key === personKey(person) && verbs.includes(verb),
   };
 }

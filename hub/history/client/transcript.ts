@@ -3,12 +3,12 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Backend } from "../model/backend.ts";
 import { checkedMessages, tooLarge } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
+import { OVERFLOW_TYPE } from "../model/row.ts";
 import type { ListOptions, Message, NewMessage } from "../model/schema.ts";
 
 // Stores whatever a model or a tool produces, and reads any conversation in the form that a model needs (ADR 28).
 
-/** The attachment that holds the `text` and `content` of a message if they do not fit into it. */
-const OVERFLOW = { name: "message.json", type: "application/vnd.concord.message+json" } as const;
+const OVERFLOW = { name: "message.json", type: OVERFLOW_TYPE } as const;
 /** A reader holds the whole attachment in memory. */
 const OVERFLOW_BYTES = 64 * 2 ** 20;
 const PREVIEW_LENGTH = 500;

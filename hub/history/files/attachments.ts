@@ -9,6 +9,7 @@ import { decrypt, encrypt } from "../keys/cipher.ts";
 import { tooLarge } from "../model/input.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { LIMITS } from "../model/limits.ts";
+import { unknownFile } from "../model/missing.ts";
 import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { attachmentsFolder } from "../parquet/layout.ts";
 import type { FileInfo } from "../model/schema.ts";
@@ -113,9 +114,3 @@ export class Attachments {
 
 const pathOf = (key: PersonKey, id: string): string => attachmentsFolder(key.id) + id;
 const encryptionKeyOf = ({ id, cipher }: PersonKey): EncryptionKey => ({ id: id.slice(0, 16), wrapping: cipher });
-
-export const unknownFile = (id: string): ConcordError =>
-  new ConcordError(
-    "CONCORD_NOT_FOUND",
-    `The file "${id.slice(0, 256)}" is not in this person's history. Upload it first`,
-  );

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { isNotFound, newAttachmentId, unknownFile } from "./attachments.ts";
+import { isNotFound, newAttachmentId } from "./attachments.ts";
 import type { Download, UploadOptions } from "../model/backend.ts";
+import { unknownFile } from "../model/missing.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import type { People } from "../partition/people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";

@@ -2,7 +2,7 @@ import { isoTime } from "../../../common/text/iso-time.ts";
 import type { Delta } from "../model/messages.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, rowAt } from "../partition/reads.ts";
-import { isLive, messageOf, type Row } from "../model/row.ts";
+import { isLive, isWithin, messageOf, type Row, withRole } from "../model/row.ts";
 import type { HistoryEvent } from "../model/schema.ts";
 import { personTurn } from "../model/turns.ts";
 import type { Change } from "../partition/tail.ts";
@@ -23,6 +23,8 @@ export class Follower {
   readonly start: number;
   readonly #person: Person;
   readonly #name: string;
+  /** The only conversations whose changes it gets. */
+  readonly #within: readonly string[] | undefined;
   #queue: Notice[] = [];
   #queueBytes = 0;
   #isEnded = false;
@@ -35,7 +37,8 @@ export class Follower {
   #unseen: Set<number> | undefined;
   #resume: (() => void) | undefined;
 
-  constructor(person: Person, name: string, after = person.tail.changed) {
+  constructor(person: Person, name: string, after = person.tail.changed, within?: readonly string[]) {
+    this.#within = within;
     this.#person = person;
     this.#name = name;
     this.#behindUntil = person.tail.changed;
@@ -47,6 +50,7 @@ export class Follower {
   }
 
   notify(notice: Notice): void {
+    if (!isWithin(notice.row, this.#within)) return;
     this.#queue.push(notice);
     this.#queueBytes += notice.row.json.length;
     if (this.#queueBytes > QUEUE_BYTES) this.#dropQueue(notice.row.changed);
@@ -119,6 +123,7 @@ export class Follower {
       if (block === undefined) return;
       first = block.last + 1;
       for (const place of block.places) {
+        if (!isWithin(place, this.#within)) continue;
         if (place.changed > upTo) unseen.add(place.position);
         else {
           later.push(place);
@@ -155,7 +160,7 @@ export class Follower {
   }
 }
 
-type Place = Pick<Row, "position" | "changed">;
+type Place = Pick<Row, "position" | "changed" | "conversation">;
 
 /** Finds the messages from a position to the end of its block that have changed after a number. */
 async function placesFrom(
@@ -167,7 +172,7 @@ async function placesFrom(
   const block = await blockAt(person, first, (file) => file.changed <= after);
   const last = Math.min(block.last, upTo);
   const rows = block.rows.filter(({ position, changed }) => position >= first && position <= last && changed > after);
-  return { last, places: rows.map(({ position, changed }) => ({ position, changed })) };
+  return { last, places: rows.map(({ position, changed, conversation }) => ({ position, changed, conversation })) };
 }
 
 /** Returns undefined if the message has changed again. */
@@ -182,11 +187,11 @@ export function erasedEvent(person: string): HistoryEvent {
 
 function fullEvent(row: Row): HistoryEvent {
   const type = isLive(row) ? "message.stored" : "message.deleted";
-  return { type, timestamp: isoTime(Date.now()), data: messageOf(row) };
+  return { type, timestamp: isoTime(Date.now()), data: withRole(messageOf(row)) };
 }
 
 export function eventOf({ type, row, delta, timeMs }: Notice, person: string): HistoryEvent {
   const timestamp = isoTime(timeMs);
-  if (delta === undefined) return { type: `message.${type}`, timestamp, data: messageOf(row) };
+  if (delta === undefined) return { type: `message.${type}`, timestamp, data: withRole(messageOf(row)) };
   return { type: "message.delta", timestamp, data: { id: row.id, person, changed: row.changed, ...delta } };
 }

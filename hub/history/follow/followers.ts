@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { Stream } from "../../cluster/stream.ts";
-import type { Following, FollowOptions } from "../model/backend.ts";
+import type { Following, FollowOptions, Within } from "../model/backend.ts";
 import { Follower } from "./follower.ts";
 import { checked } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
@@ -13,7 +13,7 @@ const DONE = { done: true, value: undefined } as const;
 
 type Events = Stream<number, HistoryEvent>;
 
-interface Start {
+interface Start extends Within {
   readonly name: string;
   readonly after: number | undefined;
 }
@@ -33,8 +33,13 @@ export class Followers {
   }
 
   /** Subscribes immediately, not at the first iteration, so that events in between are delivered as they happened. */
-  follow(pseudonymOf: (name: string) => string, name: string, options: FollowOptions): Following {
-    return new Subscription(this, pseudonymOf, name, options);
+  follow(
+    pseudonymOf: (name: string) => string,
+    name: string,
+    options: FollowOptions,
+    within: Within["within"],
+  ): Following {
+    return new Subscription(this, pseudonymOf, name, options, within);
   }
 
   close(): void {
@@ -43,9 +48,9 @@ export class Followers {
   }
 }
 
-async function followHere(people: People, pseudonym: string, { name, after }: Start): Promise<Events> {
+async function followHere(people: People, pseudonym: string, { name, after, within }: Start): Promise<Events> {
   const person = await people.acquire(pseudonym);
-  const follower = new Follower(person, name, after);
+  const follower = new Follower(person, name, after, within);
   const events = follower.events();
   const end = (): Promise<IteratorResult<HistoryEvent>> => {
     if (person.followers.has(follower)) person.partition.release(person);
@@ -67,6 +72,7 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
   readonly started: Promise<number>;
   readonly #followers: Followers;
   readonly #name: string;
+  readonly #within: Within["within"];
   readonly #signal: AbortSignal | undefined;
   #pseudonym = "";
   #opened: Promise<Events>;
@@ -74,7 +80,14 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
   #after: number | undefined;
   #isEnded = false;
 
-  constructor(followers: Followers, pseudonymOf: (name: string) => string, name: string, options: FollowOptions) {
+  constructor(
+    followers: Followers,
+    pseudonymOf: (name: string) => string,
+    name: string,
+    options: FollowOptions,
+    within: Within["within"],
+  ) {
+    this.#within = within;
     this.#followers = followers;
     this.#name = name;
     this.#signal = options.signal;
@@ -131,6 +144,6 @@ class Subscription implements Following, AsyncIterator<HistoryEvent> {
   }
 
   #open(): Promise<Events> {
-    return this.#followers.open(this.#pseudonym, { name: this.#name, after: this.#after });
+    return this.#followers.open(this.#pseudonym, { name: this.#name, after: this.#after, within: this.#within });
   }
 }

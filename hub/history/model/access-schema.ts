@@ -5,11 +5,17 @@ import { CLOSED, name, optional, text } from "./schema-fields.ts";
 
 /** The longest lifetime of a token. A single token cannot be revoked, and `Revocations` keeps an erasure this long. */
 export const TTL_SECONDS_MAX = 7 * 24 * 3600;
+/** Keeps a token small enough for a header or a URL. */
+const TOKEN_CONVERSATIONS = 20;
 
 const verbs = (description: string) =>
   Type.Array(Type.Enum(["read", "post", "write", "delete"]), { minItems: 1, description });
 const conversations = optional(
-  Type.Array(name("A conversation."), { minItems: 1, description: "The token reaches only these conversations." }),
+  Type.Array(name("A conversation."), {
+    minItems: 1,
+    maxItems: TOKEN_CONVERSATIONS,
+    description: "The token reaches only these conversations.",
+  }),
 );
 
 export const TokenRequest = Type.Object(
@@ -30,7 +36,7 @@ export const PersonToken = Type.Object({
 });
 export type PersonToken = Static<typeof PersonToken>;
 
-/** Describes the caller. With `--auth=off`, it has no fields. */
+/** Describes the caller. If `--auth=off` has ignored the token, it has no fields. */
 export const Identity = Type.Object({
   user: optional(name("The Concord user of an application's token.")),
   person: optional(name("The person of a person's token.")),

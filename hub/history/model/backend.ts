@@ -22,9 +22,16 @@ export interface AppendOptions {
   readonly onConflict?: "reject" | "skip" | undefined;
 }
 
-export interface Acting {
+export interface Within {
+  /** The only conversations that the caller may reach. The messages of others count as unknown. */
+  readonly within?: readonly string[] | undefined;
+}
+
+export interface Acting extends Within {
   /** The caller has a person's token, which must leave the messages of channels as they are. */
   readonly isByPerson?: boolean | undefined;
+  /** That token has `post` without `write`, so it adds and changes only the person's own words. */
+  readonly isPost?: boolean | undefined;
 }
 
 export interface UpdateOptions extends Acting {

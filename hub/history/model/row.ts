@@ -1,4 +1,4 @@
-import type { Message } from "./schema.ts";
+import { type Message, SENDING_STATUSES } from "./schema.ts";
 
 /** A stored message. The fields beside `json` can be read without decrypting or parsing it. */
 export interface Row {
@@ -39,6 +39,28 @@ export function rowOf(message: Message, origin: string | undefined, mark?: strin
 
 /** Returns a new object each time, so callers cannot change what is stored. */
 export const messageOf = ({ json }: Pick<Row, "json">): Message => JSON.parse(json) as Message;
+
+/** Returns a message as readers get it: without a role of its own, a received one is `user` and a sent one `assistant`. */
+export function withRole(message: Message): Message {
+  if (message.role !== undefined || message.direction === undefined) return message;
+  return { ...message, role: message.direction === "in" ? "user" : "assistant" };
+}
+
+/** Like `withRole`, for JSON text. It parses only the few messages whose status and text do not tell their role. */
+export function jsonWithRole({ json, status }: Pick<Row, "json" | "status">): string {
+  if (!json.includes('"direction":')) return json;
+  const role = status === "received" ? "user" : SENDING_STATUSES.some((each) => each === status) && "assistant";
+  if (role !== false && !json.includes('"role":')) return `${json.slice(0, -1)},"role":"${role}"}`;
+  const stored = messageOf({ json });
+  const read = withRole(stored);
+  return read === stored ? json : JSON.stringify(read);
+}
+
+export const isWithin = ({ conversation }: Pick<Row, "conversation">, within: readonly string[] | undefined): boolean =>
+  within?.includes(conversation) ?? true;
+
+/** The type of the attachment that holds the `text` and `content` of a message if they do not fit into it. */
+export const OVERFLOW_TYPE = "application/vnd.concord.message+json";
 
 export const isLive = ({ status }: Pick<Row, "status">): boolean => status !== "deleted";
 

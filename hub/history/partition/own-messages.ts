@@ -1,41 +1,152 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
-import type { MessageInput } from "../model/messages.ts";
-import { attachmentsOf, isPersonsOwn, messageOf, type Row } from "../model/row.ts";
-import type { Message } from "../model/schema.ts";
+import type { Acting } from "../model/backend.ts";
+import { DEFAULT_CONVERSATION, type MessageInput } from "../model/messages.ts";
+import { conversationDenial, unknownFile, unknownMessage } from "../model/missing.ts";
+import { attachmentsOf, isPersonsOwn, isWithin, messageOf, OVERFLOW_TYPE, type Row } from "../model/row.ts";
+import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
 import type { Person } from "./person.ts";
-import { findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
+import { consistently, findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
 
-// What keeps a person's token away from the messages of channels. The caller holds `person.writing`.
+// What a person's token may add and change. The caller of a change holds `person.writing`.
+
+/** The fields that `post` permits. `content` is not one, because sessions and models read roles and tool calls in it. */
+const POSTED_FIELDS = ["id", "conversation", "text", "files", "replyTo", "metadata", "role", "status"];
+const POSTED_CHANGES = ["text", "metadata", "attach"];
+/** A conversation counts as a channel's if one of this many newest messages has an account. */
+const RECENT_MESSAGES = 100;
+
+const denial = (message: string): ConcordError => new ConcordError("CONCORD_PERMISSION_DENIED", message);
+const postDenial = (action: string): ConcordError =>
+  denial(`A token with the verb post cannot ${action}. Leave that to your server`);
 
 /** Returns whether an account has sent or received a message, or is about to send it. */
 export const isOfChannel = (row: Row): boolean => messageOf(row).account !== undefined;
 
 export const channelDenial = (what: string, action: string): ConcordError =>
-  new ConcordError(
-    "CONCORD_PERMISSION_DENIED",
-    `${what} belongs to a channel, so a person's token cannot ${action} it. Use a user's token`,
-  );
+  denial(`${what} belongs to a channel, so a person's token cannot ${action} it. Use a user's token`);
 
 export function checkNotOfChannel({ id, account }: Message, action: "change" | "delete"): void {
   if (account !== undefined) throw channelDenial(`The message "${id}"`, action);
 }
 
-export function checkChangeable(message: Message): void {
+/** Checks the new messages of a narrow token, and returns them as they are stored. */
+export async function permittedInputs(
+  person: Person,
+  inputs: readonly MessageInput[],
+  by: Acting,
+): Promise<readonly MessageInput[]> {
+  if (by.isPost === true) inputs.forEach(checkPosted);
+  for (const conversation of new Set(inputs.map((input) => input.conversation ?? DEFAULT_CONVERSATION))) {
+    if (!isWithin({ conversation }, by.within)) throw conversationDenial(conversation);
+    if (by.isPost === true) await checkNoChannelIn(person, conversation);
+  }
+  await checkAttachable(
+    person,
+    inputs.flatMap(({ files = [] }) => files),
+    by,
+  );
+  return by.isPost === true ? inputs.map((input) => ({ ...input, role: "user" })) : inputs;
+}
+
+function checkPosted(input: MessageInput): void {
+  const { role = "user", status = "complete" } = input;
+  checkFields(input, POSTED_FIELDS);
+  if (role !== "user") throw postDenial("use another role than user");
+  if (status !== "complete") throw postDenial("use another status than complete");
+}
+
+function checkFields(given: object, permitted: readonly string[]): void {
+  const other = Object.keys(given).find((field) => !permitted.includes(field));
+  if (other !== undefined) throw postDenial(`set ${other}`);
+}
+
+/** A model that reads the conversation would take the message for one that the channel has delivered. */
+async function checkNoChannelIn(person: Person, conversation: string): Promise<void> {
+  let count = 0;
+  for await (const row of newestRows(person, person.tail.changed, conversation)) {
+    if (row.json.includes('"account":') && isOfChannel(row))
+      throw channelDenial(`The conversation "${conversation}"`, "post to");
+    if (++count === RECENT_MESSAGES) return;
+  }
+}
+
+export async function checkChangeable(person: Person, row: Row, patch: MessagePatch, by: Acting): Promise<void> {
+  if (!isWithin(row, by.within)) throw unknownMessage(row.id);
+  const message = messageOf(row);
   checkNotOfChannel(message, "change");
   // The change would reach the histories of the members.
-  if (message.copyTo !== undefined)
-    throw new ConcordError("CONCORD_PERMISSION_DENIED", "A person's token cannot use copyTo");
+  if (message.copyTo !== undefined) throw denial("A person's token cannot use copyTo");
+  if (by.isPost === true) {
+    if (!isPersonsOwn(row) || message.role !== "user")
+      throw postDenial(`change the message "${row.id}", which the person has not posted`);
+    checkFields(patch, POSTED_CHANGES);
+  }
+  await checkAttachable(person, patch.attach ?? [], by);
+}
+
+/** A limited token could read the file of another conversation by attaching it to a message of its own. */
+async function checkAttachable(person: Person, files: readonly FileReference[], by: Acting): Promise<void> {
+  // A bot or a model would fetch the link.
+  if (by.isPost === true && files.some(({ url }) => url !== undefined)) throw postDenial("link to a file");
+  if (by.within === undefined || files.length === 0) return;
+  for (const [id, holders] of await holdersOf(person, new Set(files.flatMap(({ id }) => id ?? []))))
+    if (!holders.some((row) => isWithin(row, by.within))) throw unknownFile(id);
+}
+
+/** @param files - completed references, which have the type of their upload unless they name another */
+export function checkNoOverflow(files: readonly FileReference[] = []): void {
+  if (files.some(({ type }) => type === OVERFLOW_TYPE)) throw postDenial(`attach a file of the type ${OVERFLOW_TYPE}`);
+}
+
+/** What a limited token asks for by its id. */
+export interface Reach {
+  readonly use: "deleteMessage" | "readFile" | "deleteFile";
+  readonly id: string;
+  readonly within: readonly string[];
+}
+
+/** Rejects a message or a file of other conversations as unknown. */
+export async function checkReach(person: Person, { use, id, within }: Reach): Promise<void> {
+  if (use === "deleteMessage") {
+    const row = (await findRows(person, [id])).get(id);
+    if (row === undefined || !isWithin(row, within)) throw unknownMessage(id);
+    return;
+  }
+  const holders = (await holdersOf(person, new Set([id]))).get(id) ?? [];
+  if (!holders.some((row) => isWithin(row, within))) throw unknownFile(id);
+  if (use === "deleteFile" && !holders.every((row) => isWithin(row, within)))
+    throw denial(
+      `The file "${id}" is also in a conversation that the token does not reach. Delete the message instead`,
+    );
 }
 
 export async function checkAttachmentNotOfChannel(person: Person, id: string): Promise<void> {
-  const summaries = await mapInParallel(person.files, (file) => summaryOf(person, file));
-  const positions = summaries.flatMap(({ attachments }) => attachments).filter(([each]) => each === id);
-  for (const position of new Set([...positions.map(([, at]) => at), ...person.tail.rows.keys()])) {
-    const row = await rowAt(person, position);
-    if (row?.json.includes(id) === true && isOfChannel(row) && attachmentsOf(messageOf(row)).includes(id))
-      throw channelDenial(`The file "${id}"`, "delete");
-  }
+  if ((await holdersOf(person, new Set([id]))).get(id)?.some(({ account }) => account !== undefined) === true)
+    throw channelDenial(`The file "${id}"`, "delete");
+}
+
+type Holder = Pick<Message, "conversation"> & { readonly account: string | undefined };
+
+/** Finds the live messages that have each of these attachments. One that no message has is left out. */
+function holdersOf(person: Person, ids: ReadonlySet<string>): Promise<Map<string, Holder[]>> {
+  return consistently(person, async () => {
+    const summaries = await mapInParallel(person.files, (file) => summaryOf(person, file));
+    const filed = summaries.flatMap(({ attachments }) => attachments).filter(([id]) => ids.has(id));
+    const holders = new Map<string, Holder[]>();
+    for (const position of new Set([...filed.map(([, at]) => at), ...person.tail.rows.keys()])) {
+      const row = await rowAt(person, position);
+      if (row?.json.includes('"files":') !== true) continue;
+      const message = messageOf(row);
+      const { conversation, account } = message;
+      for (const id of attachmentsOf(message).filter((each) => ids.has(each)))
+        holders
+          .set(id, holders.get(id) ?? [])
+          .get(id)
+          ?.push({ conversation, account });
+    }
+    return holders;
+  });
 }
 
 const isDotSegment = (name: string | undefined): name is string => name === "." || name === "..";

@@ -1,11 +1,12 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import type { Keys } from "../keys/keys.ts";
+import type { Within } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "./person.ts";
 import { newestRows, tallyAll } from "./reads.ts";
-import { messageOf, type Row } from "../model/row.ts";
+import { isWithin, jsonWithRole, messageOf, type Row, withRole } from "../model/row.ts";
 import { personTurn } from "../model/turns.ts";
 import type {
   Conversation,
@@ -29,9 +30,9 @@ export interface AsJson {
 /** Returns a page of a person's messages, newest first. */
 export async function listMessages(
   person: Person,
-  options: ListOptions & AsJson,
+  options: ListOptions & AsJson & Within,
 ): Promise<Page<Message | string> & Pick<MessagePage, "changed">> {
-  const { conversation, cursor, limit = DEFAULT_LIMIT, wholeTurns = false } = options;
+  const { conversation, within, cursor, limit = DEFAULT_LIMIT, wholeTurns = false } = options;
   const { changed } = person.tail;
   const items: (Message | string)[] = [];
   let last: Pick<Row, "json" | "position"> | undefined;
@@ -40,15 +41,14 @@ export async function listMessages(
     if (items.length < limit && bytes < LIMITS.pageBytes) return false;
     // Whole turns may exceed the limits of a page, but not without bound in a history that has no turns.
     if (!wholeTurns || items.length >= limit + LIMITS.pageItems || bytes >= 4 * LIMITS.pageBytes) return true;
-    const { role, direction } = last === undefined ? {} : messageOf(last);
-    return role === undefined ? direction === "in" : role === "user";
+    return last !== undefined && withRole(messageOf(last)).role === "user";
   };
   try {
-    for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation)) {
+    for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation ?? within)) {
       if (isFull()) return { items, cursor: String(row.position), changed };
       const { json, position } = row;
       last = { json, position };
-      items.push(options.asJson ? json : messageOf(last));
+      items.push(options.asJson ? jsonWithRole(row) : withRole(messageOf(row)));
       if ((bytes % TURN_BYTES) + json.length >= TURN_BYTES) await personTurn(person.pseudonym);
       bytes += json.length;
     }
@@ -63,24 +63,26 @@ export async function listMessages(
 /** Lists the conversations with the newest last message first. */
 export async function listConversations(
   person: Person,
-  options: PageOptions & AsJson,
+  options: PageOptions & AsJson & Within,
 ): Promise<Page<Conversation | string>> {
   const { cursor, limit = DEFAULT_LIMIT } = options;
   const upTo = positionOf(cursor);
-  const tallies = [...(await tallyAll(person))].filter(([, [, last]]) => last <= upTo);
+  const tallies = [...(await tallyAll(person))].filter(
+    ([conversation, [, last]]) => last <= upTo && isWithin({ conversation }, options.within),
+  );
   const items: (Conversation | string)[] = [];
   let bytes = 0;
   for (const [name, [count, position]] of tallies.sort(([, [, a]], [, [, b]]) => b - a)) {
     if (items.length >= limit || bytes >= LIMITS.pageBytes) return { items, cursor: String(position) };
     await personTurn(person.pseudonym);
     // The message at this position may have been deleted since it was counted.
-    for await (const { json } of newestRows(person, position, name)) {
+    for await (const row of newestRows(person, position, name)) {
       items.push(
         options.asJson
-          ? `{"name":${JSON.stringify(name)},"count":${count},"last":${json}}`
-          : { name, count, last: messageOf({ json }) },
+          ? `{"name":${JSON.stringify(name)},"count":${count},"last":${jsonWithRole(row)}}`
+          : { name, count, last: withRole(messageOf(row)) },
       );
-      bytes += json.length;
+      bytes += row.json.length;
       break;
     }
   }

@@ -4,7 +4,7 @@ import type { ParquetFile } from "../parquet/format.ts";
 import { fileAt, firstIndex, type Range, type StoredFile } from "../parquet/layout.ts";
 import { addTally, hashOfId, type Summary, type Tally, tallyConversations } from "../parquet/summary.ts";
 import type { Person } from "./person.ts";
-import { attachmentsOf, channelIdsOf, channelKey, idsOf, isLive, messageOf, type Row } from "../model/row.ts";
+import { attachmentsOf, channelIdsOf, channelKey, idsOf, isLive, isWithin, messageOf, type Row } from "../model/row.ts";
 
 // Reads a person's files and tail as one history. Results can include changes that are not durable yet.
 
@@ -75,10 +75,15 @@ export async function* blocksIn(person: Person, range: Range, skips?: FileFilter
   }
 }
 
-/** Yields the live rows up to a position, newest first. */
-export async function* newestRows(person: Person, upTo: number, conversation?: string): AsyncGenerator<Row> {
-  const matches = (row: Row): boolean => isLive(row) && (conversation ?? row.conversation) === row.conversation;
-  const skips = conversation === undefined ? undefined : lacksConversation(person, conversation);
+/** Yields the live rows up to a position, newest first, of all conversations or of the given ones. */
+export async function* newestRows(
+  person: Person,
+  upTo: number,
+  only?: string | readonly string[],
+): AsyncGenerator<Row> {
+  const within = typeof only === "string" ? [only] : only;
+  const matches = (row: Row): boolean => isLive(row) && isWithin(row, within);
+  const skips = within === undefined ? undefined : lacksConversation(person, ...within);
   for (let last = upTo; last > 0;) {
     const { first, rows } = await blockAt(person, last, skips);
     yield* rows.filter((row) => row.position <= last && matches(row)).reverse();
@@ -87,9 +92,11 @@ export async function* newestRows(person: Person, upTo: number, conversation?: s
 }
 
 export const lacksConversation =
-  (person: Person, conversation: string): FileFilter =>
-  async (file) =>
-    !(await summaryOf(person, file)).conversations.has(conversation);
+  (person: Person, ...names: readonly string[]): FileFilter =>
+  async (file) => {
+    const { conversations } = await summaryOf(person, file);
+    return !names.some((name) => conversations.has(name));
+  };
 
 export async function rowAt(person: Person, position: number): Promise<Row | undefined> {
   const known = rowInMemory(person, position);

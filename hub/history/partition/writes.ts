@@ -11,11 +11,19 @@ import {
   patchedMessage,
   withoutContent,
 } from "../model/messages.ts";
+import { unknownMessage } from "../model/missing.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
-import { checkChangeable, checkNoDotSegments, checkNotOfChannel, placeOf } from "./own-messages.ts";
+import {
+  checkChangeable,
+  checkNoDotSegments,
+  checkNoOverflow,
+  checkNotOfChannel,
+  permittedInputs,
+  placeOf,
+} from "./own-messages.ts";
 import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
-import { attachmentsOf, isLive, markOf, messageOf, type Row } from "../model/row.ts";
+import { attachmentsOf, isLive, isWithin, markOf, messageOf, type Row, withRole } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
 import { personTurn } from "../model/turns.ts";
 
@@ -37,15 +45,17 @@ export interface Sending {
 export async function appendMessages(
   person: Person,
   name: string,
-  inputs: readonly MessageInput[],
-  { idempotencyKey, onConflict, accept, isDryRun, isByPerson = false }: AppendOptions & Sending & Acting,
+  batch: readonly MessageInput[],
+  options: AppendOptions & Sending & Acting,
 ): Promise<Appended> {
+  const { idempotencyKey, onConflict, accept, isDryRun, isByPerson = false, isPost, within } = options;
+  const inputs = isPost === true || within !== undefined ? await permittedInputs(person, batch, options) : batch;
   if (inputs.length === 0) return { messages: [], added: 0 };
   // An unknown person has no attachments. Checking first keeps a rejected request from creating a key.
   const accepted = accept ?? ((input: MessageInput) => input);
   const completed = (given: MessageInput, index: number, newBefore: number): MessageInput | Promise<MessageInput> =>
     isByPerson || given.files !== undefined
-      ? checkedAgainst(person, given, isByPerson).then((input) => accepted(input, index, newBefore))
+      ? checkedAgainst(person, given, options).then((input) => accepted(input, index, newBefore))
       : accepted(given, index, newBefore);
   if (person.key === undefined) {
     for (const [index, input] of inputs.entries()) await completed(input, index, index);
@@ -74,6 +84,7 @@ export async function appendMessages(
     const known = row ?? fresh.get(id);
     if (known !== undefined && known.origin !== origin && onConflict !== "skip") throw conflict(input.id);
     const stored = known === undefined ? keyed && storedWith(keyed, rows) : row;
+    if (stored !== undefined && !isWithin(stored, within)) throw conflict(input.id);
     ids.push(stored?.id ?? id);
     if (stored !== undefined) rows.set(stored.id, stored);
     else if (known === undefined) {
@@ -97,7 +108,7 @@ export async function appendMessages(
   const messages: Message[] = [];
   for (const id of ids) {
     if (isBatch) await personTurn(person.pseudonym);
-    messages.push(appended.get(id) ?? messageOf(rows.get(id) as Row));
+    messages.push(withRole(appended.get(id) ?? messageOf(rows.get(id) as Row)));
   }
   return { messages, added: fresh.size };
 }
@@ -145,35 +156,37 @@ function identityOf(
 const storedWith = ({ id, origin, tag }: Keyed, rows: ReadonlyMap<string, Row>): Row | undefined =>
   rows.get(id)?.origin === origin ? rows.get(id) : rows.get(tag);
 
-async function checkedAgainst(person: Person, input: MessageInput, isByPerson: boolean): Promise<MessageInput> {
-  if (isByPerson) await checkNoDotSegments(person, input);
-  return withAttachments(person, input);
+async function checkedAgainst(person: Person, input: MessageInput, by: Acting): Promise<MessageInput> {
+  if (by.isByPerson === true) await checkNoDotSegments(person, input);
+  return withAttachments(person, input, by);
 }
 
 /** Completes each reference to an attachment with its name, type and size. */
-async function withAttachments(person: Person, input: MessageInput): Promise<MessageInput> {
+async function withAttachments(person: Person, input: MessageInput, { isPost }: Acting): Promise<MessageInput> {
   if (input.files === undefined) return input;
   const complete = async (file: FileReference): Promise<FileReference> => {
     if (file.id === undefined) return file;
     const { info } = await person.partition.services.attachments.find(person.key, file.id);
     return { ...info, ...file, bytes: info.bytes };
   };
-  return { ...input, files: await mapInParallel(input.files, complete) };
+  const files = await mapInParallel(input.files, complete);
+  if (isPost === true) checkNoOverflow(files);
+  return { ...input, files };
 }
 
 export async function updateMessage(
   person: Person,
   id: string,
   patch: MessagePatch,
-  { isByPerson, isMinimal }: UpdateOptions = {},
+  { isMinimal, ...by }: UpdateOptions = {},
 ): Promise<Message> {
   const row = await findRow(person, id);
   if (row === undefined || !isLive(row)) throw unknownMessage(id);
   const old = messageOf(row);
-  if (isByPerson === true) checkChangeable(old);
-  const attach = patch.attach && (await withAttachments(person, { files: patch.attach })).files;
+  if (by.isByPerson === true) await checkChangeable(person, row, patch, by);
+  const attach = patch.attach && (await withAttachments(person, { files: patch.attach }, by)).files;
   const message = commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }, old);
-  return isMinimal === true ? withoutContent(message) : message;
+  return isMinimal === true ? withoutContent(message) : withRole(message);
 }
 
 /** Returns the message as it is afterwards. */
@@ -219,12 +232,6 @@ export async function removeReleased(person: Person): Promise<void> {
     tail.released.clear();
   });
 }
-
-const unknownMessage = (id: string): ConcordError =>
-  new ConcordError(
-    "CONCORD_NOT_FOUND",
-    `The message "${id}" is not in this person's history. Check the id and the person`,
-  );
 
 const conflict = (id: string | undefined): ConcordError =>
   new ConcordError(

@@ -1,0 +1,37 @@
+import type { Acting, Within } from "../../history/model/backend.ts";
+import type { Caller } from "./caller.ts";
+
+// The routes of tokens that have `post` or `conversations`. A new route is closed to them until it is listed here.
+
+/** The operations for which `post` is enough. `own-messages.ts` decides what they may store. */
+const POSTING = ["append", "update", "upload"];
+
+/** The operations whose handlers keep a token within its conversations. */
+const LIMITABLE = [
+  ...POSTING,
+  ...["me", "list", "get", "conversations", "follow", "download", "delete", "deleteConversation", "deleteFile"],
+];
+
+const onlyPosts = ({ verbs }: Caller): boolean => verbs?.includes("post") === true && !verbs.includes("write");
+
+/** Returns whether a token has limits that a hub of 0.2.0 does not know. */
+export const isNarrow = (caller: Caller): boolean => caller.conversations !== undefined || onlyPosts(caller);
+
+/** Returns whether `post` takes the place of `write` in a request. */
+export const mayPost = (caller: Caller, operation: string, person: string): boolean =>
+  person === caller.person && onlyPosts(caller) && POSTING.includes(operation);
+
+export const isLimitable = (operation: string): boolean => LIMITABLE.includes(operation);
+
+export const reaches = ({ conversations }: Caller, conversation: string): boolean =>
+  conversations?.includes(conversation) ?? true;
+
+export const withinOf = ({ conversations }: Caller): Within => ({ within: conversations });
+
+/** Returns the limits that the person's owner applies to a caller's change. */
+export function actingOf(caller: Caller): Acting {
+  if (caller.person === undefined) return {};
+  return isNarrow(caller)
+    ? { isByPerson: true, isPost: onlyPosts(caller), within: caller.conversations }
+    : { isByPerson: true };
+}
