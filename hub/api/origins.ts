@@ -4,6 +4,7 @@ import { printable } from "../../node/api/http/exchange.ts";
 import { OwnPages } from "../../node/api/http/own-page.ts";
 import { originOf } from "../../node/config/values.ts";
 import { ConcordError } from "../../common/errors.ts";
+import type { Observation } from "./observability/events.ts";
 
 const EXPOSED_HEADERS =
   "Concord-Added, Concord-Changed, Concord-File, Concord-Replayed, Concord-Unknown-Route, Content-Disposition, " +
@@ -27,13 +28,15 @@ export class Origins {
   }
 
   /** Rejects other pages, and sets the CORS headers for an allowed one. */
-  check(request: IncomingMessage, response: ServerResponse): void {
+  check(request: IncomingMessage, response: ServerResponse, observation: Observation): void {
     const { origin, host = "" } = request.headers;
     // A page that embeds a URL sends no Origin. Neither does one whose DNS name was changed to point at this hub.
     if (this.#isOpen) response.setHeader("Cross-Origin-Resource-Policy", "same-origin");
     if (this.#pages.rejection({ host, origin, local: this.#isOpen }) !== undefined) {
       const who = origin === undefined ? `The host name "${printable(host)}"` : `The origin "${printable(origin)}"`;
-      throw new ConcordError("CONCORD_PERMISSION_DENIED", `${who} is not allowed. Add it to --allow-origins`);
+      // A browser hides the response to a rejected preflight, so the log is the only place to learn the cause.
+      observation.detail = `${who} is not allowed. Add it to --allow-origins`;
+      throw new ConcordError("CONCORD_PERMISSION_DENIED", observation.detail);
     }
     if (origin !== undefined) setCorsHeaders(request, response, EXPOSED_HEADERS);
   }

@@ -216,7 +216,7 @@ class Router {
       if (request.method === "GET" && request.socket.destroyed) throw cancelled();
       // A channel calls under the hub's public name, and sends no Origin. A page that posts always sends one.
       const isFromChannel = request.headers.origin === undefined && request.url.startsWith(HOOKS);
-      if (!isFromChannel) this.#origins.check(request, response);
+      if (!isFromChannel) this.#origins.check(request, response, observation);
       if (request.method === "OPTIONS" && request.headers.origin !== undefined) response.writeHead(204).end();
       else {
         const match = this.#paths.find(pathOf(request.url));

@@ -21,6 +21,8 @@ export interface Observation extends Tally {
   /** The W3C trace context of the request's span, if it is traced. */
   readonly traceparent: string | undefined;
   route: ObservedRoute;
+  /** Explains a rejection in the log. It must not contain personal data. */
+  detail?: string;
   /** Reports the outcome of the request. Only the first call counts. */
   end(status: number, error?: unknown): void;
 }

@@ -72,7 +72,7 @@ export class Observer {
       end: (status, error) => {
         if (hasEnded) return;
         hasEnded = true;
-        const { route, rows, bytes } = observation;
+        const { route, rows, bytes, detail } = observation;
         const durationMs = Math.round(1000 * (performance.now() - startedMs)) / 1000;
         const failure =
           error === undefined ? {} : { code: ConcordError.is(error) ? error.code : ("CONCORD_INTERNAL" as const) };
@@ -95,6 +95,7 @@ export class Observer {
           event: "api.request_finished",
           ...event,
           ...span?.logFields,
+          ...(detail !== undefined && { detail }),
           ...safeDetails(error),
         });
       },

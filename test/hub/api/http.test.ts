@@ -393,6 +393,13 @@ test("an allowed origin gets CORS headers, also for a preflight and an error", a
   await expect(hub.serve({ allowOrigins: ["*"] })).rejects.toMatchObject({ code: "CONCORD_CONFIGURATION_INVALID" });
 });
 
+test("the log names a rejected origin", async () => {
+  const headers = { origin: "https://shop.example.org", "x-request-id": "preflight" };
+  await fetch(`${hub.url}/v1/me`, { method: "OPTIONS", headers });
+  const detail = 'The origin "https://shop.example.org" is not allowed. Add it to --allow-origins';
+  expect(await finished("preflight")).toMatchObject({ status: 403, detail });
+});
+
 test("without authentication, a web page can neither write nor read", async () => {
   await using openHub = await startTestHub({ access: { auth: "off" } });
   const status = async (method: string, headers: object) =>

@@ -27,6 +27,7 @@ const REQUIRED: Record<string, string[]> = {
     "deleteEndpoint",
     "retry",
   ],
+  anyToken: ["me"],
   nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi"],
   verifyToken: ["verifyHook"],
 };
@@ -90,7 +91,10 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
     expect(await outcome("wrong")).toBe(isPublic ? "admitted" : "401 CONCORD_TOKEN_INVALID");
     for (const [name, { has }] of Object.entries(callers)) {
       const token = tokenOf(name);
-      const may = isPublic || (has.includes(required) && !(id === "createToken" && name.includes("'s")));
+      const may =
+        isPublic ||
+        required === "anyToken" ||
+        (has.includes(required) && !(id === "createToken" && name.includes("'s")));
       expect([name, await outcome(token)]).toEqual([name, may ? "admitted" : `403 ${DENIED}`]);
       // An erasure revokes the person's tokens.
       if (id === "erase" && may) await issueAnnsTokens();
