@@ -6,7 +6,7 @@ import { addOutputOption } from "../../node/cli/output.ts";
 import { clientTlsFromFiles } from "../../node/client/client-tls.ts";
 import { isOfThisMachine, listenAddress } from "../../node/config/values.ts";
 import { RootTokenFile } from "../../node/storage/root-token-file.ts";
-import type { RemoteBackend } from "../history/client/remote.ts";
+import type { Hub } from "../client/hub.ts";
 import type { ConnectOptions } from "../history/client/remote-connection.ts";
 import { DATA_DIR_DEFAULT, LISTEN_DEFAULT, option, type Parser, TEXT } from "./options.ts";
 
@@ -36,13 +36,11 @@ export function connectOptions({ url, tokenFile, dataDir, cacert }: ClientFlags)
   return { url: url.href, tokenFile: tokenFile ?? rootTokenFor(url, dataDir), tls: clientTlsFromFiles({ ca: cacert }) };
 }
 
-/** Runs `work` with a connection to the hub. */
-export async function withHub<Result>(
-  flags: ClientFlags,
-  work: (hub: RemoteBackend) => Promise<Result>,
-): Promise<Result> {
-  const { RemoteBackend } = await import("../history/client/remote.ts");
-  const hub = new RemoteBackend(connectOptions(flags));
+/** Runs `work` with a client of the hub. Unlike `connect`, it makes no request of its own. */
+export async function withHub<Result>(flags: ClientFlags, work: (hub: Hub) => Promise<Result>): Promise<Result> {
+  const { Hub } = await import("../client/hub.ts");
+  const { checkedRemote } = await import("../history/client/remote-checks.ts");
+  const hub = new Hub(checkedRemote(connectOptions(flags)));
   return work(hub).finally(() => hub.close());
 }
 

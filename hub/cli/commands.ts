@@ -74,9 +74,11 @@ async function exportTo(person: string, path: string, flags: ClientFlags, io: St
     // Closing fails the download, and the partial file with decrypted messages is then removed.
     interrupted.addEventListener("abort", () => void hub.close());
     return fileLocation(path).write(
-      hub.export(person, (subject) => {
-        person = subject.person;
-        if (!subject.found || subject.others.length > 0) io.stderr(`Warning: ${formatMatches(subject, "exported")}`);
+      hub.export(person, {
+        onStart(subject) {
+          person = subject.person;
+          if (!subject.found || subject.others.length > 0) io.stderr(`Warning: ${formatMatches(subject, "exported")}`);
+        },
       }),
     );
   }).catch((error: unknown) => {

@@ -1,13 +1,12 @@
 import { randomUUID } from "node:crypto";
 import { createReadStream, statSync } from "node:fs";
 import { basename } from "node:path";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { examples, print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
-import { idempotencyHeader } from "../../node/client/rest-call.ts";
 import { ConcordError, usageError } from "../../common/errors.ts";
-import type { AccountInfo } from "../delivery/schema.ts";
-import type { RemoteBackend } from "../history/client/remote.ts";
+import type { Hub } from "../client/hub.ts";
+import type { SendRequest } from "../delivery/schema.ts";
 import type { FileReference, HistoryEvent, Message } from "../history/model/schema.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatEvent, formatOutcome, oneLine } from "./format.ts";
@@ -18,6 +17,8 @@ interface SendFlags extends ClientFlags {
   readonly person?: string;
   readonly choice?: readonly string[];
   readonly replyTo?: string;
+  readonly format?: "markdown";
+  readonly split?: boolean;
   readonly idempotencyKey?: string;
   readonly wait?: boolean;
 }
@@ -33,11 +34,11 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
     .addOption(option("--choice <id>", "the choice that the person picks", TEXT))
     .action(async (address: string, text: string, flags: ClientFlags & { readonly choice?: string }) => {
       const person = `sandbox:${address}`;
-      const { checkedName } = await import("../history/model/input.ts");
+      const { checkedName } = await import("../history/model/plain-input.ts");
       // A hook accepts anything, so the hub would store a message with an invalid address as a notice.
       for (const name of [address, person]) checkedName("address", name);
-      const json = { messages: [{ from: address, channelId: randomUUID(), text, choice: flags.choice }] };
-      await withHub(flags, (at) => at.send({ method: "POST", path: "/v1/hooks/sandbox", json, effect: "repeatable" }));
+      const messages = [{ from: address, channelId: randomUUID(), text, choice: flags.choice }];
+      await withHub(flags, (at) => at.receiveHook("sandbox", { messages }));
       print(io, flags.output, { person, address, text }, () => `Received from ${oneLine(person)}\n`);
     });
   clientCommand(hub, "send <account> <to> [text]", "send a message through an account")
@@ -45,6 +46,8 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
     .addOption(option("--person <name>", "person whose history stores the files, if their address has changed", TEXT))
     .addOption(repeatable("--choice <id=text>", "add a button; without an id, its text is the id", TEXT))
     .addOption(option("--reply-to <id>", "the message that this one replies to", TEXT))
+    .addOption(new Option("--format <format>", "convert the text to the channel's formatting").choices(["markdown"]))
+    .addOption(switchOption("--split", "send a text that is too long for the channel in several parts"))
     .addOption(option("--idempotency-key <key>", "prevent a repeated command from sending the message twice", TEXT))
     .addOption(switchOption("--wait", "wait for the channel, and exit with status 1 if the message fails"))
     .addHelpText("after", examples('hub send sandbox ann "On its way"', "hub send bot -1001234567890 Hello --wait"))
@@ -73,9 +76,9 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
 }
 
 async function send(
-  hub: RemoteBackend,
+  hub: Hub,
   request: { readonly account: string; readonly to: string; readonly text: string | undefined },
-  { file: given = [], choice, replyTo, idempotencyKey = randomUUID(), ...flags }: SendFlags,
+  { file: given = [], choice, replyTo, format, split, idempotencyKey, ...flags }: SendFlags,
 ): Promise<Message> {
   const paths = given.filter((file) => !isLink(file));
   const missing = paths.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile() !== true);
@@ -83,12 +86,11 @@ async function send(
     throw usageError(`"${missing}" is not a file. Pass a path, or an http or https URL, to --file`);
   const person = paths.length === 0 ? "" : (flags.person ?? (await personOf(hub, request.account, request.to)));
   const choices = choice?.map((each) => ({ id: each.replace(/=.*/s, ""), text: each.replace(/^.*?=/s, "") }));
-  const headers = idempotencyHeader(Buffer.from(idempotencyKey));
   const files: FileReference[] = [];
   try {
     for (const file of given) files.push(isLink(file) ? { url: file } : await upload(hub, person, file));
-    const json = { ...request, choices, replyTo, files: files.length > 0 ? files : undefined };
-    return await hub.json<Message>({ method: "POST", path: "/v1/messages", headers, json, effect: "repeatable" });
+    const message = { ...request, choices, replyTo, format, split, files: files.length > 0 ? files : undefined };
+    return await hub.send(message as SendRequest, { idempotencyKey });
   } catch (error) {
     if (ConcordError.is(error) && error.outcome === "failed")
       await Promise.allSettled(files.flatMap(({ id }) => (id === undefined ? [] : hub.deleteFile(person, id))));
@@ -96,7 +98,7 @@ async function send(
   }
 }
 
-async function upload(hub: RemoteBackend, person: string, path: string): Promise<FileReference> {
+async function upload(hub: Hub, person: string, path: string): Promise<FileReference> {
   const { default: mime } = await import("mime");
   async function* content(): AsyncGenerator<Uint8Array> {
     try {
@@ -114,10 +116,9 @@ async function upload(hub: RemoteBackend, person: string, path: string): Promise
 /**
  * Returns the person whose history gets the attachments of a message. The name has the channel's form of the address.
  */
-async function personOf(hub: RemoteBackend, account: string, to: string): Promise<string> {
+async function personOf(hub: Hub, account: string, to: string): Promise<string> {
   const { BUILT_IN } = await import("../connectors/index.ts");
-  const path = `/v1/accounts/${encodeURIComponent(account)}`;
-  const { type } = await hub.json<AccountInfo>({ method: "GET", path, effect: "read" });
+  const { type } = await hub.getAccount(account);
   const connector = BUILT_IN.find(({ name }) => name === type);
   try {
     return `${connector?.hasOwnAddresses === true ? account : type}:${connector?.address?.(to) ?? to}`;
@@ -126,7 +127,7 @@ async function personOf(hub: RemoteBackend, account: string, to: string): Promis
   }
 }
 
-async function outcomeOf(hub: RemoteBackend, message: Message, signal: AbortSignal): Promise<Message> {
+async function outcomeOf(hub: Hub, message: Message, signal: AbortSignal): Promise<Message> {
   if (message.status !== "accepted") return message;
   for await (const { type, data } of hub.follow(message.person, { after: message.changed, signal })) {
     if (type === "person.erased") return { ...message, status: "deleted" };
@@ -135,12 +136,7 @@ async function outcomeOf(hub: RemoteBackend, message: Message, signal: AbortSign
   throw new ConcordError("CONCORD_CANCELLED", `The wait was interrupted. The hub will still send ${message.id}`);
 }
 
-async function* eventsOf(
-  hub: RemoteBackend,
-  person: string,
-  flags: TailFlags,
-  io: StreamingIo,
-): AsyncGenerator<HistoryEvent> {
+async function* eventsOf(hub: Hub, person: string, flags: TailFlags, io: StreamingIo): AsyncGenerator<HistoryEvent> {
   let { after } = flags;
   if (after === undefined) {
     const { items, changed } = await hub.list(person, { limit: TAIL_MESSAGES });
@@ -152,11 +148,11 @@ async function* eventsOf(
 }
 
 /** Yields the events of all people. It cannot resume, so it fails when it breaks: reconnecting would hide a gap. */
-async function* allEvents(hub: RemoteBackend, { after }: TailFlags, io: StreamingIo): AsyncGenerator<HistoryEvent> {
+async function* allEvents(hub: Hub, { after }: TailFlags, io: StreamingIo): AsyncGenerator<HistoryEvent> {
   if (after !== undefined) throw usageError("--after applies to the changes of one person. Specify the person");
   const signal = io.interrupted();
   try {
-    const events = await hub.followAll(signal);
+    const events = await hub.followAll({ signal });
     io.stderr("Waiting for messages. Press Ctrl-C to stop\n");
     yield* events;
     throw new ConcordError("CONCORD_UNREACHABLE", "The hub has stopped");

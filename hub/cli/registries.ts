@@ -2,7 +2,8 @@ import type { Command } from "commander";
 import { examples, print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
 import { usageError } from "../../common/errors.ts";
-import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
+import type { Hub } from "../client/hub.ts";
+import type { AccountInfo, AccountRequest, EndpointInfo } from "../delivery/schema.ts";
 import type { Page } from "../history/model/schema.ts";
 import { registerAccountTest } from "./account-test/command.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
@@ -24,6 +25,9 @@ const KINDS = [
     argument: "type",
     columns: ["name", "type", "state", "waiting", "problem"],
     example: "hub account add bot telegram --set-file token=bot.token",
+    put: (hub: Hub, name: string, settings: object): Promise<Info> => hub.putAccount(name, settings as AccountRequest),
+    list: (hub: Hub, cursor?: string): Promise<Page<Info>> => hub.listAccounts({ cursor }),
+    remove: (hub: Hub, name: string) => hub.deleteAccount(name),
   },
   {
     kind: "endpoint",
@@ -31,46 +35,46 @@ const KINDS = [
     argument: "url",
     columns: ["name", "url", "state", "waiting", "failed", "problem"],
     example: "hub endpoint add app http://127.0.0.1:3000/events --set types=message.received,message.failed",
+    put: (hub: Hub, name: string, settings: object): Promise<Info> => hub.putEndpoint(name, settings),
+    list: (hub: Hub, cursor?: string): Promise<Page<Info>> => hub.listEndpoints({ cursor }),
+    remove: (hub: Hub, name: string) => hub.deleteEndpoint(name),
   },
 ] as const;
 
 /** Adds the commands `account` and `endpoint`, each with `add`, `list` and `remove`. */
 export function registerRegistries(hub: Command, io: StreamingIo, setStatus: (status: number) => void): void {
-  for (const { kind, description, argument, columns, example } of KINDS) {
+  for (const { kind, description, argument, columns, example, put, list, remove } of KINDS) {
     const parent = hub.command(kind).description(description);
-    const pathOf = (name: string): string => {
-      // A URL parser would remove these from the path.
+    const checked = (name: string): string => {
       if (/^\.{0,2}$/.test(name))
         throw usageError(`"${name}" is not a valid ${kind} name. Start it with a letter or digit`);
-      return `/v1/${kind}s/${encodeURIComponent(name)}`;
+      return name;
     };
     clientCommand(parent, `add <name> <${argument}>`, `add an ${kind}, or replace its settings`)
       .addOption(repeatable("--set <name=value>", "a setting, such as perSecond=5 or headers.X-Api-Key=1", TEXT))
       .addOption(repeatable("--set-file <name=path>", "a setting from a file, for secrets", TEXT))
       .addHelpText("after", examples(example))
       .action(async (name: string, value: string, flags: AddFlags) => {
-        const json = { ...settingsOf(kind, flags), [argument]: value };
-        // A retry would not return a secret that the lost attempt has created.
-        const info = await withHub(flags, (at) =>
-          at.json<Info>({ method: "PUT", path: pathOf(name), json, effect: "write" }),
-        );
+        const settings = { ...settingsOf(kind, flags), [argument]: value };
+        const info = await withHub(flags, (at) => put(at, checked(name), settings));
         print(io, flags.output, info, () => formatSaved(kind, info));
       });
     clientCommand(parent, "list", `list the ${kind}s with their state`).action((flags: ClientFlags) =>
       withHub(flags, async (at) => {
         const items: Info[] = [];
-        for (let query: string | undefined = ""; query !== undefined;) {
-          const page: Page<Info> = await at.json({ method: "GET", path: `/v1/${kind}s${query}`, effect: "read" });
+        let cursor: string | undefined;
+        do {
+          const page = await list(at, cursor);
           items.push(...page.items);
-          query = page.cursor && `?cursor=${encodeURIComponent(page.cursor)}`;
-        }
+          ({ cursor } = page);
+        } while (cursor !== undefined);
         print(io, flags.output, { items }, () => formatTable(columns, items));
       }),
     );
     if (kind === "account") registerAccountTest(parent, io, setStatus);
     clientCommand(parent, "remove <name>", `remove an ${kind}, and discard its queue`).action(
       async (name: string, flags: ClientFlags) => {
-        await withHub(flags, (at) => at.send({ method: "DELETE", path: pathOf(name), effect: "write" }));
+        await withHub(flags, (at) => remove(at, checked(name)));
         print(io, flags.output, { name, removed: true }, () => `Removed the ${kind} "${oneLine(name)}"\n`);
       },
     );

@@ -1,21 +1,37 @@
+import type { Status } from "../api/observability/status-schema.ts";
 import type * as delivery from "../delivery/schema.ts";
 import type * as turns from "../delivery/turn-schema.ts";
 import { HistoryMethods } from "../history/client/methods.ts";
 import type { RemoteCall } from "../history/client/remote-connection.ts";
-import { pathOf, type RemoteBackend } from "../history/client/remote.ts";
+import { pathOf, plainCopy, randomKey, type RemoteBackend, type Subject } from "../history/client/remote.ts";
 import type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
+import { checkedName } from "../history/model/plain-input.ts";
 import type * as schema from "../history/model/schema.ts";
 import { chat } from "./chat.ts";
 import { currentLease, receive } from "./receive.ts";
+import { send, type SendOptions, type StreamedSendRequest } from "./send.ts";
 
 export interface CallOptions {
   /** Ends the call and its retries with `CONCORD_CANCELLED`. */
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface SendOptions extends CallOptions {
-  /** Makes it safe to repeat the call, even from another process. */
-  readonly idempotencyKey?: string | undefined;
+export interface DeleteOptions {
+  /** Also deletes the message on its channel. A channel that cannot do that rejects the call. */
+  readonly onChannel?: boolean | undefined;
+}
+
+export interface ExportOptions {
+  /** Learns whose history the archive has, and whether there is one, before its first bytes. */
+  readonly onStart?: ((subject: Subject) => void) | undefined;
+}
+
+export type Probe = "livez" | "readyz" | "writez";
+
+/** What people have written to a `sandbox` account. `docs/hub/channels/webhook.md` lists the other fields. */
+export interface SandboxHook {
+  readonly messages?: readonly { readonly from: string | number; readonly [field: string]: unknown }[];
+  readonly receipts?: readonly object[];
 }
 
 /** The part of a function's parameters that follows the hub. */
@@ -29,12 +45,20 @@ const NEXT_WAIT_MS_MAX = 50_000;
 
 /** A connection to a hub, with a method for each route. Every method rejects with a `ConcordError`. */
 export class Hub extends HistoryMethods {
+  /** The caller, as it was at `connect`. A hub of version 0.2.0 does not tell. */
+  readonly identity: Identity | undefined;
   readonly #remote: RemoteBackend;
 
   /** Use `connect` instead. */
-  constructor(remote: RemoteBackend) {
+  constructor(remote: RemoteBackend, identity?: Identity) {
     super(remote);
+    this.identity = identity;
     this.#remote = remote;
+  }
+
+  /** Aborts when the client is closed. */
+  get closed(): AbortSignal {
+    return this.#remote.connection.closed;
   }
 
   /** Runs `handler` for each turn of the endpoint `name`, until `options.signal` aborts. */
@@ -47,23 +71,36 @@ export class Hub extends HistoryMethods {
     return chat(this, ...parameters);
   }
 
-  /** Accepts a message for delivery. */
-  async send(request: delivery.SendRequest, options: SendOptions = {}): Promise<schema.Message> {
-    const { idempotencyKey = crypto.randomUUID(), signal } = options;
-    const headers = { "idempotency-key": idempotencyKey };
-    return this.#remote.json({
-      method: "POST",
-      path: "/v1/messages",
-      headers,
-      json: request,
-      effect: "repeatable",
-      signal,
-    });
+  /**
+   * Hands a message, or a batch, to the hub for delivery. If `text` is a stream, the person sees it grow where the
+   * channel can show that. If the stream fails, the message is not sent.
+   */
+  send(request: delivery.SendRequest | StreamedSendRequest, options?: SendOptions): Promise<schema.Message>;
+  send(requests: readonly delivery.SendRequest[], options?: SendOptions): Promise<schema.Message[]>;
+  send(given: Parameters<typeof send>[1], options?: SendOptions): Promise<unknown> {
+    return send(this.#remote, given, options);
   }
 
   /** Marks the person's last message as read and shows that the account is typing, if the channel supports it. */
-  async typing(request: delivery.TypingRequest, { signal }: CallOptions = {}): Promise<void> {
-    await this.#remote.send({ method: "POST", path: "/v1/typing", json: request, effect: "read", signal });
+  typing(request: delivery.TypingRequest, options?: CallOptions): Promise<void> {
+    return this.#call("POST", "/v1/typing", {}, request, "read", options);
+  }
+
+  /** Deletes a message, and its attachments unless another message has them. */
+  override async delete(person: string, id: string, { onChannel }: DeleteOptions = {}): Promise<void> {
+    // A hub of version 0.2.0 rejects the parameter, even if it is false.
+    const path = pathOf(`${PERSON}/messages/{id}`, { person, id }, onChannel === true ? { onChannel } : {});
+    await this.#remote.json({ method: "DELETE", path, effect: "repeatable" });
+  }
+
+  /** Yields a ZIP archive with the person's messages and attachments, decrypted. */
+  override export(person: string, options?: ExportOptions): AsyncIterable<Uint8Array> {
+    return this.#remote.export(person, options?.onStart);
+  }
+
+  /** Resolves with the changes of all people from now on. It cannot resume, so it ends or fails with its connection. */
+  followAll(options?: CallOptions): Promise<AsyncIterable<schema.HistoryEvent>> {
+    return this.#remote.followAll(options?.signal);
   }
 
   /** Describes the caller's token. */
@@ -72,9 +109,8 @@ export class Hub extends HistoryMethods {
   }
 
   /** Creates a token that grants access only to this person's history. */
-  async createToken(person: string, request: TokenRequest = {}): Promise<PersonToken> {
-    const path = pathOf(`${PERSON}/tokens`, { person });
-    return this.#remote.json({ method: "POST", path, json: request, effect: "read" });
+  createToken(person: string, request: TokenRequest = {}): Promise<PersonToken> {
+    return this.#call("POST", `${PERSON}/tokens`, { person }, request, "read");
   }
 
   /** Describes a person. */
@@ -83,14 +119,23 @@ export class Hub extends HistoryMethods {
   }
 
   /** Changes who handles a person. A turn that hands its own person over can still reply. */
-  async updatePerson(person: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
-    const json = { lease: currentLease(person), ...patch };
-    return this.#remote.json({ method: "PATCH", path: pathOf(PERSON, { person }), json, effect: "repeatable" });
+  updatePerson(person: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
+    return this.#call("PATCH", PERSON, { person }, { lease: currentLease(person), ...patch }, "repeatable");
+  }
+
+  /** Returns the name under which the audit log records a person. */
+  async pseudonym(person: string): Promise<string> {
+    return (await this.#get<{ pseudonym: string }>(`${PERSON}/pseudonym`, { person })).pseudonym;
+  }
+
+  /** Returns the secret with which importers derive a person's message ids from content. */
+  importSalt(person: string): Promise<string> {
+    return this.#remote.importSalt(person);
   }
 
   /** Creates or replaces an account. */
   putAccount(name: string, request: delivery.AccountRequest): Promise<delivery.AccountInfo> {
-    return this.#change("PUT", ACCOUNT, name, request, "repeatable");
+    return this.#call("PUT", ACCOUNT, { name }, request, "repeatable");
   }
 
   /** Returns an account with its state, and without its secrets. */
@@ -103,16 +148,26 @@ export class Hub extends HistoryMethods {
     return this.#get("/v1/accounts", {}, options);
   }
 
+  /** Asks an account's channel about its token, permissions and webhook. */
+  checkAccount(name: string): Promise<schema.Diagnosis> {
+    return this.#call("POST", `${ACCOUNT}/check`, { name }, undefined, "read");
+  }
+
+  /** Returns a page of an account's failed messages, newest first. */
+  listFailedMessages(account: string, options?: schema.PageOptions): Promise<schema.Page<schema.Message>> {
+    return this.#get(`${ACCOUNT}/failed`, { name: account }, options);
+  }
+
   /** Removes an account. Its queued messages fail. */
   deleteAccount(name: string): Promise<void> {
-    return this.#change("DELETE", ACCOUNT, name, undefined, "write");
+    return this.#call("DELETE", ACCOUNT, { name }, undefined, "write");
   }
 
   /** Creates or replaces an endpoint. Only the response that creates a secret has it. */
   putEndpoint(name: string, request: delivery.EndpointRequest, options?: CallOptions): Promise<delivery.EndpointInfo> {
     // A retry would not return a secret that the lost attempt has created.
     const effect = request.pull === true || request.secret !== undefined ? "repeatable" : "write";
-    return this.#change("PUT", ENDPOINT, name, request, effect, options);
+    return this.#call("PUT", ENDPOINT, { name }, request, effect, options);
   }
 
   /** Returns an endpoint with its state, and without its secret. */
@@ -125,40 +180,97 @@ export class Hub extends HistoryMethods {
     return this.#get("/v1/endpoints", {}, options);
   }
 
+  /** Returns a page of an endpoint's failed events. */
+  listFailed(endpoint: string, options?: schema.PageOptions): Promise<schema.Page<delivery.FailedEvent>> {
+    return this.#get(`${ENDPOINT}/failed`, { name: endpoint }, options);
+  }
+
+  /** Returns failed events to the endpoint's queue. Without `ids`, it returns all of them. */
+  retry(endpoint: string, request: { readonly ids?: readonly string[] } = {}): Promise<delivery.RetryReport> {
+    return this.#call("POST", `${ENDPOINT}/retry`, { name: endpoint }, request, "repeatable");
+  }
+
   /** Removes an endpoint with its queued and failed events. */
   deleteEndpoint(name: string): Promise<void> {
-    return this.#change("DELETE", ENDPOINT, name, undefined, "write");
+    return this.#call("DELETE", ENDPOINT, { name }, undefined, "write");
   }
 
   /** Waits up to `waitMs` for turns of a pulled endpoint, and leases them. */
   next(endpoint: string, request: turns.NextRequest = {}, options?: CallOptions): Promise<turns.TurnPage> {
     const waitMs = request.waitMs ?? NEXT_WAIT_MS_MAX;
-    return this.#change("POST", `${ENDPOINT}/next`, endpoint, request, "read", { ...options, waitMs });
+    return this.#call("POST", `${ENDPOINT}/next`, { name: endpoint }, request, "read", { ...options, waitMs });
   }
 
   /** Keeps leases for another `leaseMs`. */
   extend(endpoint: string, request: turns.LeasesRequest, options?: CallOptions): Promise<turns.LeasesReport> {
-    return this.#change("POST", `${ENDPOINT}/extend`, endpoint, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/extend`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Finishes turns. */
   confirm(endpoint: string, request: turns.LeasesRequest, options?: CallOptions): Promise<turns.LeasesReport> {
-    return this.#change("POST", `${ENDPOINT}/confirm`, endpoint, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/confirm`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Ends an attempt, so that its turn is retried. */
   fail(endpoint: string, request: turns.FailRequest, options?: CallOptions): Promise<void> {
-    return this.#change("POST", `${ENDPOINT}/fail`, endpoint, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/fail`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Answers a turn. Each `index` is sent once. */
   reply(endpoint: string, request: turns.ReplyRequest, options?: CallOptions): Promise<schema.Message> {
-    return this.#change("POST", `${ENDPOINT}/reply`, endpoint, request, "repeatable", options);
+    return this.#call("POST", `${ENDPOINT}/reply`, { name: endpoint }, request, "repeatable", options);
   }
 
   /** Returns the conversation of a turn as a model should see it. */
   context(endpoint: string, request: turns.ContextRequest, options?: CallOptions): Promise<turns.TurnContext> {
-    return this.#change("POST", `${ENDPOINT}/context`, endpoint, request, "read", options);
+    return this.#call("POST", `${ENDPOINT}/context`, { name: endpoint }, request, "read", options);
+  }
+
+  /**
+   * Passes a channel's request to the hub. An object simulates people on a `sandbox` account. Bytes are passed as they
+   * are, with the headers that have the channel's signature.
+   */
+  async receiveHook(
+    account: string,
+    body: SandboxHook | string | Uint8Array,
+    headers?: Readonly<Record<string, string>>,
+  ): Promise<void> {
+    const isRaw = typeof body === "string" || body instanceof Uint8Array;
+    // The hub recognizes a repeated message by its `channelId`, or else by this header.
+    const content = isRaw
+      ? { bytes: body, headers }
+      : { json: plainCopy("body", body), headers: { "webhook-id": randomKey(), ...headers } };
+    await this.#remote.json({ method: "POST", path: hookPath(account), ...content, effect: "repeatable" });
+  }
+
+  /** Passes on the challenge with which a channel tests its hook, and returns the response. */
+  async verifyHook(account: string, query: Readonly<Record<string, string>>): Promise<string> {
+    return this.#text(`${hookPath(account)}?${new URLSearchParams(query).toString()}`);
+  }
+
+  /** Reports partitions, backlogs, caches, followers and the problems of delivery. */
+  status(): Promise<Status> {
+    return this.#get("/v1/status", {});
+  }
+
+  /** Resolves if the hub is running (`livez`), ready (`readyz`) or able to write (`writez`). It is not retried. */
+  async probe(name: Probe, options?: CallOptions): Promise<void> {
+    const path = pathOf("/{name}", { name });
+    await this.#remote.json({ method: "GET", path, effect: "read", retries: "none", signal: options?.signal });
+  }
+
+  /** Returns the metrics in Prometheus's text format. */
+  metrics(): Promise<string> {
+    return this.#text("/metrics");
+  }
+
+  /** Returns the OpenAPI document. */
+  openapi(): Promise<Record<string, unknown>> {
+    return this.#get("/openapi.json", {});
+  }
+
+  #text(path: string): Promise<string> {
+    return this.#remote.connection.call({ method: "GET", path, effect: "read" }, (response) => response.text());
   }
 
   async #get<Result>(
@@ -171,14 +283,18 @@ export class Hub extends HistoryMethods {
     return this.#remote.json({ method: "GET", path, effect: "read", signal: options?.signal });
   }
 
-  async #change<Result>(
+  async #call<Result>(
     method: RemoteCall["method"],
     route: string,
-    name: string,
-    json: unknown,
+    names: Record<string, string>,
+    request: object | undefined,
     effect: RemoteCall["effect"],
     { signal, waitMs }: Pick<RemoteCall, "signal" | "waitMs"> = {},
   ): Promise<Result> {
-    return this.#remote.json({ method, path: pathOf(route, { name }), json, effect, signal, waitMs });
+    const json = request && plainCopy("request", request);
+    return this.#remote.json({ method, path: pathOf(route, names), json, effect, signal, waitMs });
   }
 }
+
+/** The query of a hook is the channel's, so the name must be in the path. */
+const hookPath = (account: string): string => `/v1/hooks/${encodeURIComponent(checkedName("account", account))}`;

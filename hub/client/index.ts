@@ -1,18 +1,16 @@
 /**
- * The client of a messaging hub.
+ * The client of a messaging hub, for bots, servers and web pages.
  *
  * @packageDocumentation
  */
-import { type ConnectOptions, RemoteBackend } from "../history/client/remote.ts";
-import { Hub } from "./hub.ts";
+import type { ConnectOptions } from "../history/client/remote-connection.ts";
+import { nodeConnection } from "../history/client/remote-node.ts";
+import type { Hub } from "./hub.ts";
+import { identified } from "./identity.ts";
 
-export { ConcordError, type ErrorCode } from "../../common/errors.ts";
-export type * from "./chat.ts";
-export { type CallOptions, Hub, type SendOptions } from "./hub.ts";
-export type * from "./receive.ts";
-export type { ConnectOptions };
+export * from "./exports.ts";
 
-/** Connects to a hub. */
-export function connect(options: ConnectOptions): Promise<Hub> {
-  return new Promise((resolve) => resolve(new Hub(new RemoteBackend(options))));
+/** Connects to a hub. It rejects if the URL or the token is wrong. */
+export async function connect(options: ConnectOptions): Promise<Hub> {
+  return identified(nodeConnection("connect", options));
 }

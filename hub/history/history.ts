@@ -1,6 +1,7 @@
 import type { Logger } from "../../common/observability/log.ts";
 import { HistoryMethods } from "./client/methods.ts";
-import { type ConnectOptions, RemoteBackend } from "./client/remote.ts";
+import { checkedRemote } from "./client/remote-checks.ts";
+import type { ConnectOptions } from "./client/remote-connection.ts";
 import { HistorySession, type SessionOptions } from "./client/session.ts";
 import { readTranscript, recordMessages, type TranscriptEntry, type TranscriptOptions } from "./client/transcript.ts";
 import type { Backend } from "./model/backend.ts";
@@ -63,7 +64,7 @@ export class History extends HistoryMethods {
    * ```
    */
   static connect(options: ConnectOptions): Promise<History> {
-    return new Promise((resolve) => resolve(new History(new RemoteBackend(options))));
+    return new Promise((resolve) => resolve(new History(checkedRemote(options))));
   }
 
   /**

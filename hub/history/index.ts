@@ -17,7 +17,7 @@ export type { SqlOptions } from "./client/methods.ts";
 export { History } from "./history.ts";
 export { LIMITS } from "./model/limits.ts";
 export type { OpenOptions } from "./model/options.ts";
-export type { ConnectOptions } from "./client/remote.ts";
+export type { ConnectOptions } from "./client/remote-connection.ts";
 export type {
   BackupReport,
   Conversation,

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Static, Type } from "typebox";
 import { gathered } from "../../cluster/hubs.ts";
 import { OTHER_HUBS_MS } from "../../delivery/context.ts";
 import type { Delivery } from "../../delivery/delivery.ts";
@@ -7,31 +6,15 @@ import type { Scope } from "../../delivery/registry/registry.ts";
 import type { AccountInfo, EndpointInfo } from "../../delivery/schema.ts";
 import type { Engine } from "../../history/engine.ts";
 import { LIMITS } from "../../history/model/limits.ts";
-import {
-  count,
-  optional,
-  type Page,
-  type PageOptions,
-  Status as HistoryStatus,
-  text,
-} from "../../history/model/schema.ts";
+import type { Page, PageOptions } from "../../history/model/schema.ts";
+import type { Status } from "./status-schema.ts";
+
+export { Status } from "./status-schema.ts";
 
 // Collects the state of the hubs and their queues for `GET /v1/status` and for the metrics.
 
 /** How long to wait for the state of the queues. Prometheus abandons a scrape after 10 seconds. */
 const HEALTH_MS = 5000;
-
-export const Status = Type.Object({
-  ...HistoryStatus.properties,
-  queuedMessages: count("Messages queued for a channel."),
-  queuedEvents: count("Events queued for an endpoint."),
-  failedEvents: count("Failed events that are kept for a manual retry."),
-  accountProblems: Type.Array(Type.String(), { description: "Accounts that are not active, or have a problem." }),
-  endpointProblems: Type.Array(Type.String(), { description: "Endpoints that are not active, or have a problem." }),
-  deliveryProblem: optional(
-    text("The reason why the queues cannot be read or saved. The numbers above may be incomplete."),
-  ),
-});
 
 export interface DeliveryHealth {
   readonly accounts: readonly AccountInfo[];
@@ -61,7 +44,7 @@ const SUMMED = [
 ] as const;
 
 /** Returns a function that describes all hubs together. A hub that does not respond is left out of the numbers. */
-export function statusOfAll(engine: Engine, delivery: Delivery): () => Promise<Static<typeof Status>> {
+export function statusOfAll(engine: Engine, delivery: Delivery): () => Promise<Status> {
   const atEach = engine.hubs.atEach("status", () =>
     Promise.resolve({ ...engine.status(), hubs: [], problem: delivery.problem }),
   );

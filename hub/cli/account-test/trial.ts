@@ -1,10 +1,9 @@
 import { randomUUID } from "node:crypto";
-import { Readable } from "node:stream";
 import { ConcordError } from "../../../common/errors.ts";
 import { pause } from "../../../common/timers.ts";
+import type { Hub } from "../../client/hub.ts";
 import type { AccountInfo, SendRequest } from "../../delivery/schema.ts";
-import type { RemoteBackend } from "../../history/client/remote.ts";
-import type { Diagnosis, Finding, Message } from "../../history/model/schema.ts";
+import type { Finding, Message } from "../../history/model/schema.ts";
 import { SAMPLE_FILES } from "./sample-files.ts";
 
 export interface Step extends Omit<Finding, "step"> {
@@ -35,18 +34,16 @@ const LOCATION = { location: { latitude: 51.4779, longitude: -0.0015, name: "Gre
 
 /** Proves an account with a real recipient. It uses only the hub's API, so messages take their usual path. */
 export class Trial {
-  readonly #hub: RemoteBackend;
+  readonly #hub: Hub;
   readonly #options: TrialOptions;
-  readonly #path: string;
   /** The messages that the channel has accepted, by step. */
   readonly #sent = new Map<string, Message>();
   /** A message has waited in vain, so the next one would too. */
   #isStuck = false;
 
-  constructor(hub: RemoteBackend, options: TrialOptions) {
+  constructor(hub: Hub, options: TrialOptions) {
     this.#hub = hub;
     this.#options = options;
-    this.#path = `/v1/accounts/${encodeURIComponent(options.account)}`;
   }
 
   async run(): Promise<void> {
@@ -54,11 +51,7 @@ export class Trial {
     const { type, state, problem } = await this.#account();
     const result = state === "active" && problem === undefined ? "ok" : "warning";
     report({ step: "account", result, detail: `The ${type} account is ${stateText(state, problem)}` });
-    const { findings } = await this.#hub.json<Diagnosis>({
-      method: "POST",
-      path: `${this.#path}/check`,
-      effect: "read",
-    });
+    const { findings } = await this.#hub.checkAccount(this.#options.account);
     for (const finding of findings) report(finding);
     if (findings.some(({ step, result }) => step === "token" && result === "failed")) return;
 
@@ -94,8 +87,7 @@ export class Trial {
   async #converse(opening: Message, type: string): Promise<void> {
     const { account, to, timeoutMs, report, prompt } = this.#options;
     if (type === "sandbox") {
-      const json = { messages: [{ from: to, channelId: randomUUID(), text: "It works" }] };
-      await this.#hub.send({ method: "POST", path: `/v1/hooks/${account}`, json, effect: "repeatable" });
+      await this.#hub.receiveHook(account, { messages: [{ from: to, channelId: randomUUID(), text: "It works" }] });
     } else if ((await this.#replyAfter(opening, 0)) === undefined) prompt(`Reply from ${to} with any text now`);
     const reply = await this.#replyAfter(opening);
     if (reply === undefined) {
@@ -130,7 +122,7 @@ export class Trial {
 
   async #fileStep(step: string, file: (typeof SAMPLE_FILES)["image"], person: string): Promise<void> {
     if (this.#isStuck) return;
-    const { id } = await this.#hub.upload(person, Readable.from([file.content]), { name: file.name, type: file.type });
+    const { id } = await this.#hub.upload(person, file.content, { name: file.name, type: file.type });
     if (!(await this.#step(step, { files: [{ id }] }))) await this.#hub.deleteFile(person, id).catch(() => undefined);
   }
 
@@ -161,13 +153,8 @@ export class Trial {
     // After a file, WhatsApp's next message waits for the file's receipt.
     const waitMs = timeoutMs + ([...this.#sent.values()].at(-1)?.files === undefined ? 0 : RECEIPT_MS);
     // The message expires, so that it does not surprise the person when the account works again.
-    const json = { account, to, id: `test-${randomUUID()}`, ttlSeconds: Math.ceil(waitMs / 1000), ...content };
-    const accepted = await this.#hub.json<Message>({
-      method: "POST",
-      path: "/v1/messages",
-      json,
-      effect: "repeatable",
-    });
+    const request = { account, to, id: `test-${randomUUID()}`, ttlSeconds: Math.ceil(waitMs / 1000), ...content };
+    const accepted = await this.#hub.send(request as SendRequest);
     const message = await this.#whileStatus(accepted, "accepted", waitMs);
     if (message.status !== "accepted") return message;
     const { state, problem } = await this.#account();
@@ -203,7 +190,7 @@ export class Trial {
   }
 
   #account(): Promise<AccountInfo> {
-    return this.#hub.json({ method: "GET", path: this.#path, effect: "read" });
+    return this.#hub.getAccount(this.#options.account);
   }
 }
 

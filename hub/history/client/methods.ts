@@ -11,6 +11,7 @@ import type {
 } from "../model/backend.ts";
 import type * as schema from "../model/schema.ts";
 import type { Tally } from "../model/telemetry.ts";
+import { chunksIn, type Content } from "./remote-attempt.ts";
 import { streamMessage } from "./stream.ts";
 
 type SqlParams = schema.SqlQuery["params"];
@@ -199,7 +200,7 @@ export class HistoryMethods implements AsyncDisposable {
    */
   upload(
     person: string,
-    content: Uint8Array | Blob | AsyncIterable<Uint8Array>,
+    content: Uint8Array | Blob | ReadableStream<Uint8Array> | AsyncIterable<Uint8Array>,
     options: UploadOptions,
   ): Promise<schema.FileInfo> {
     return this.#meter.call("upload", async (tally) => {
@@ -335,9 +336,16 @@ export class HistoryMethods implements AsyncDisposable {
   }
 }
 
-function chunksOf(content: unknown): AsyncIterable<Uint8Array> {
-  if (content instanceof Uint8Array) return ReadableStream.from([content]);
-  if (content instanceof Blob) return content.stream() as AsyncIterable<Uint8Array>;
+function chunksOf(content: unknown): Content {
+  if (content instanceof Uint8Array || content instanceof Blob)
+    return {
+      whole: content,
+      async *[Symbol.asyncIterator]() {
+        if (content instanceof Uint8Array) yield content;
+        else yield* chunksIn(content.stream());
+      },
+    };
+  if (content instanceof ReadableStream) return chunksIn(content);
   if (Symbol.asyncIterator in Object(content)) return content as AsyncIterable<Uint8Array>;
   throw invalidArgument(
     "The content must be a Buffer, a Blob or a stream. To upload a file, pass createReadStream(path)",

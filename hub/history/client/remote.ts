@@ -1,8 +1,3 @@
-import { randomUUID } from "node:crypto";
-import type { IncomingMessage } from "node:http";
-import { createParser, type EventSourceMessage } from "eventsource-parser";
-import { problemError } from "../../../common/rejections.ts";
-import { idempotencyHeader } from "../../../node/client/rest-call.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type {
   Appended,
@@ -16,40 +11,47 @@ import type {
   UpdateOptions,
   UploadOptions,
 } from "../model/backend.ts";
-import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "../model/input.ts";
-import { type ConnectOptions, pauseMs, type RemoteCall, RemoteConnection } from "./remote-connection.ts";
-import * as schema from "../model/schema.ts";
+import { checkedName, JsonCopier } from "../model/plain-input.ts";
+import type * as schema from "../model/schema.ts";
+import { joined, type RemoteCall, type RemoteConnection, type RemoteResponse } from "./remote-connection.ts";
+import { followRemote, openEvents } from "./remote-events.ts";
 
-export type { ConnectOptions } from "./remote-connection.ts";
+export type InputKind = "messages" | "patch" | "upload" | "append" | "list" | "page" | "follow" | "sql" | "backup";
+
+/** Returns a copy of an argument that JSON can carry unchanged, or throws a `ConcordError` that names `what`. */
+export type Check = <Given>(what: string, given: Given, kind: InputKind) => Given;
+
+/** Checks only what the hub cannot see afterwards, such as a `Map` that JSON would turn into `{}`. */
+export const plainCopy = <Given>(what: string, given: Given): Given => new JsonCopier().copy(what, given) as Given;
 
 const P = "/v1/people/{person}";
 /** No proxy changes a path segment of this form. */
 const PLAIN_NAME = /^[\w~-]+(\.[\w~-]+)*$/;
 const ACCEPT = { json: "application/json", arrow: "application/vnd.apache.arrow.stream" } as const;
-/** Three missed heartbeats show that a connection is dead. */
-const SILENT_STREAM_MS = 45_000;
 
 /** Runs the operations of a history on a hub. */
 export class RemoteBackend implements Backend {
-  readonly #connection: RemoteConnection;
+  readonly connection: RemoteConnection;
+  readonly #check: Check;
 
-  constructor(options: ConnectOptions) {
-    this.#connection = new RemoteConnection(options);
+  constructor(connection: RemoteConnection, check: Check = plainCopy) {
+    this.connection = connection;
+    this.#check = check;
   }
 
   async append(person: string, given: readonly schema.NewMessage[], options: AppendOptions = {}): Promise<Appended> {
-    const messages = checkedMessages(given);
-    const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
+    const messages = this.#check("messages", given, "messages");
+    const { idempotencyKey, onConflict } = this.#check("options", options, "append");
     const path = pathOf(`${P}/messages`, { person }, { onConflict });
-    const key = idempotencyKey === undefined ? randomUUID() : checkedName("idempotencyKey", idempotencyKey);
-    const isKeyNeeded = idempotencyKey !== undefined || messages.some(({ id }) => id === undefined);
-    const headers = isKeyNeeded ? idempotencyHeader(Buffer.from(key)) : {};
+    // The hub rejects a message that is not an object.
+    const withoutId = messages.filter((message: schema.NewMessage | null) => (message?.id ?? null) === null).length;
+    const headers = idempotencyKey !== undefined || withoutId > 0 ? idempotencyHeader(idempotencyKey) : {};
     // A retry finds the messages of a lost attempt stored. Those whose ids come from a fresh key are new all the same.
-    const certainlyNew = idempotencyKey === undefined ? messages.filter(({ id }) => id === undefined).length : 0;
+    const certainlyNew = idempotencyKey === undefined ? withoutId : 0;
     const call = { method: "POST", path, headers, json: { messages }, effect: "repeatable" } as const;
-    return this.#connection.call(call, async (response) => ({
-      ...(await this.#read<{ messages: schema.Message[] }>(response)),
-      added: Math.max(certainlyNew, Number(response.headers["concord-added"])),
+    return this.connection.call(call, async (response) => ({
+      ...(await jsonOf<{ messages: schema.Message[] }>(response)),
+      added: Math.max(certainlyNew, Number(response.header("concord-added"))),
     }));
   }
 
@@ -65,7 +67,7 @@ export class RemoteBackend implements Backend {
   }
 
   async list(person: string, options: schema.ListOptions = {}): Promise<schema.MessagePage> {
-    return this.#get(pathOf(`${P}/messages`, { person }, checked("options", schema.ListOptions, options)));
+    return this.#get(pathOf(`${P}/messages`, { person }, this.#check("options", options, "list")));
   }
 
   async update(
@@ -75,7 +77,7 @@ export class RemoteBackend implements Backend {
     options: UpdateOptions = {},
   ): Promise<schema.Message> {
     const path = pathOf(`${P}/messages/{id}`, { person, id });
-    const json = checkedPatch(patch);
+    const json = this.#check("patch", patch, "patch");
     // Repeating a replacement could undo another client's edit.
     const isRepeatable = Object.keys(json).every(
       (field) => ["status", "offset"].includes(field) || (field === "delta" && "offset" in json),
@@ -85,15 +87,15 @@ export class RemoteBackend implements Backend {
   }
 
   async delete(person: string, id: string): Promise<void> {
-    await this.send({ method: "DELETE", path: pathOf(`${P}/messages/{id}`, { person, id }), effect: "repeatable" });
+    await this.json({ method: "DELETE", path: pathOf(`${P}/messages/{id}`, { person, id }), effect: "repeatable" });
   }
 
   async conversations(person: string, options: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
-    return this.#get(pathOf(`${P}/conversations`, { person }, checked("options", schema.PageOptions, options)));
+    return this.#get(pathOf(`${P}/conversations`, { person }, this.#check("options", options, "page")));
   }
 
   async deleteConversation(person: string, conversation: string): Promise<void> {
-    await this.send({
+    await this.json({
       method: "DELETE",
       path: pathOf(`${P}/conversations/{name}`, { person, name: conversation }),
       effect: "write",
@@ -101,55 +103,47 @@ export class RemoteBackend implements Backend {
   }
 
   follow(person: string, { signal, ...start }: FollowOptions = {}): Following {
-    const stop = new AbortController();
-    const ended = signal === undefined ? stop.signal : AbortSignal.any([stop.signal, signal]);
-    const first = this.#subscribe(person, start, ended);
-    const started = first.then(({ headers }) => Number(headers["concord-changed"]));
-    // The iteration reports the same failure, so a caller need not await this promise.
-    started.catch(() => undefined);
-    const events = this.#events(person, first, started, ended);
-    const iterator: AsyncIterator<schema.HistoryEvent> = {
-      next: () => events.next(),
-      return() {
-        stop.abort();
-        return events.return(undefined);
-      },
-    };
-    return { started, [Symbol.asyncIterator]: () => iterator };
+    const pathAfter = (after?: number): string =>
+      pathOf(`${P}/events`, { person }, after === undefined ? this.#check("options", start, "follow") : { after });
+    return followRemote(this.connection, pathAfter, signal);
   }
 
   /** Resolves when the subscription to all people has started. It does not reconnect, because it cannot resume. */
-  async followAll(signal: AbortSignal): Promise<AsyncIterable<schema.HistoryEvent>> {
-    return this.#parse(await this.#open("/v1/events", signal));
+  async followAll(signal?: AbortSignal): Promise<AsyncIterable<schema.HistoryEvent>> {
+    return (await openEvents(this.connection, "/v1/events", signal)).events;
   }
 
   async sql(person: string, query: schema.SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
-    const call = { path: pathOf(`${P}/sql`, { person }), json: checked("query", schema.SqlQuery, query), signal };
+    const call = { path: pathOf(`${P}/sql`, { person }), json: this.#check("query", query, "sql"), signal };
     const headers = { accept: ACCEPT[format] };
-    // A copy has a buffer of its own, so that Arrow's columns are aligned.
-    return new Uint8Array(await this.send({ ...call, method: "POST", headers, effect: "read" }));
+    return this.connection.call({ ...call, method: "POST", headers, effect: "read" }, async (response) => {
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of response.chunks()) chunks.push(chunk);
+      // A copy has a buffer of its own, so that Arrow's columns are aligned.
+      return joined(chunks);
+    });
   }
 
   async upload(person: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<schema.FileInfo> {
-    const path = pathOf(`${P}/files`, { person }, checkedUpload(options));
+    const path = pathOf(`${P}/files`, { person }, this.#check("options", options, "upload"));
     return this.json({ method: "POST", path, content, effect: "write" });
   }
 
   async download(person: string, id: string): Promise<Download> {
     const response = await this.#open(pathOf(`${P}/files/{id}`, { person, id }));
-    const file = JSON.parse(decodeURIComponent(String(response.headers["concord-file"]))) as schema.FileInfo;
-    return { ...file, content: this.#connection.chunks(response) };
+    const file = JSON.parse(decodeURIComponent(String(response.header("concord-file")))) as schema.FileInfo;
+    return { ...file, content: response.chunks() };
   }
 
   async deleteFile(person: string, id: string): Promise<void> {
-    await this.send({ method: "DELETE", path: pathOf(`${P}/files/{id}`, { person, id }), effect: "write" });
+    await this.json({ method: "DELETE", path: pathOf(`${P}/files/{id}`, { person, id }), effect: "write" });
   }
 
   /** @param onStart - learns whose history the archive has */
   async *export(person: string, onStart?: (subject: Subject) => void): AsyncGenerator<Uint8Array> {
     const response = await this.#open(pathOf(`${P}/export`, { person }));
     onStart?.(subjectOf(person, response));
-    yield* this.#connection.chunks(response);
+    yield* response.chunks();
   }
 
   async importSalt(person: string): Promise<string> {
@@ -158,18 +152,18 @@ export class RemoteBackend implements Backend {
 
   async nameOf(person: string): Promise<string> {
     const call = { method: "GET", path: pathOf(`${P}/import-salt`, { person }), effect: "read" } as const;
-    return this.#connection.call(call, async (response) => {
-      await this.#connection.bytes(response);
+    return this.connection.call(call, async (response) => {
+      await response.text();
       return subjectOf(person, response).person;
     });
   }
 
   async erase(person: string): Promise<ErasureReport> {
-    return this.#connection.call(
+    return this.connection.call(
       { method: "DELETE", path: pathOf(P, { person }), effect: "write" },
       async (response) => {
-        await this.#connection.bytes(response);
-        const { "concord-erased-messages": messages, "concord-erased-files": files } = response.headers;
+        await response.text();
+        const [messages, files] = [response.header("concord-erased-messages"), response.header("concord-erased-files")];
         const counts = messages !== undefined && { messages: Number(messages), files: Number(files) };
         return { ...subjectOf(person, response), ...counts };
       },
@@ -177,104 +171,66 @@ export class RemoteBackend implements Backend {
   }
 
   async people(options: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
-    return this.#get(pathOf("/v1/people", {}, checked("options", schema.PageOptions, options)));
+    return this.#get(pathOf("/v1/people", {}, this.#check("options", options, "page")));
   }
 
   async flush(): Promise<void> {
-    await this.send({ method: "POST", path: "/v1/flush", effect: "repeatable", isLong: true });
+    await this.json({ method: "POST", path: "/v1/flush", effect: "repeatable", waitMs: Infinity });
   }
 
   async convert(): Promise<schema.ConversionReport> {
-    return this.json({ method: "POST", path: "/v1/convert", effect: "repeatable", isLong: true });
+    return this.json({ method: "POST", path: "/v1/convert", effect: "repeatable", waitMs: Infinity });
   }
 
   async backup(target: string): Promise<schema.BackupReport> {
-    const json = checked("backup", schema.BackupRequest, { target });
-    return this.json({ method: "POST", path: "/v1/backup", json, effect: "write", isLong: true });
+    const json = this.#check("backup", { target }, "backup");
+    return this.json({ method: "POST", path: "/v1/backup", json, effect: "write", waitMs: Infinity });
   }
 
   close(): Promise<void> {
-    this.#connection.close();
+    this.connection.close();
     return Promise.resolve();
   }
 
-  async #subscribe(person: string, start: object, signal: AbortSignal): Promise<IncomingMessage> {
-    return this.#open(pathOf(`${P}/events`, { person }, checked("options", schema.FollowStart, start)), signal);
+  /** Resolves with the JSON of the response, or with undefined if it has no body. */
+  json<Result = void>(call: RemoteCall): Promise<Result> {
+    return this.connection.call(call, jsonOf<Result>);
   }
 
-  /** Reconnects for as long as failures are temporary, and resumes after the last event that the caller has taken. */
-  async *#events(
-    person: string,
-    first: Promise<IncomingMessage>,
-    started: Promise<number>,
-    signal: AbortSignal,
-  ): AsyncGenerator<schema.HistoryEvent> {
-    let after: number | undefined;
-    const hasEnded = (): boolean => signal.aborted || (after !== undefined && this.#connection.closed.aborted);
-    for (let attempt = 0, isFirst = true; !hasEnded(); attempt += 1, isFirst = false) {
-      try {
-        after ??= await started;
-        for await (const event of this.#parse(await (isFirst ? first : this.#subscribe(person, { after }, signal)))) {
-          if (hasEnded()) return;
-          [after, attempt] = [event.data.changed, 0];
-          yield event;
-        }
-      } catch (error) {
-        if (hasEnded()) return;
-        // The token file may have a new token by now. If not, the next subscription is rejected with a status.
-        const hasExpired =
-          ConcordError.is(error) && error.code === "CONCORD_TOKEN_INVALID" && error.details["status"] === 200;
-        if (after === undefined || !ConcordError.is(error) || !(error.retryable || hasExpired)) throw error;
-      }
-      await this.#connection.pause(pauseMs(attempt), signal);
-    }
-  }
-
-  async *#parse(response: IncomingMessage): AsyncGenerator<schema.HistoryEvent> {
-    const received: EventSourceMessage[] = [];
-    const parser = createParser({ onEvent: (message) => received.push(message) });
-    const decoder = new TextDecoder();
-    for await (const chunk of this.#connection.chunks(response, SILENT_STREAM_MS)) {
-      parser.feed(decoder.decode(chunk, { stream: true }));
-      for (const { event, data } of received.splice(0)) {
-        if (event === "problem") throw problemError(200, data, "") ?? new ConcordError("CONCORD_INTERNAL");
-        yield JSON.parse(data) as schema.HistoryEvent;
-      }
-    }
-  }
-
-  #open(path: string, signal?: AbortSignal): Promise<IncomingMessage> {
-    return this.#connection.call({ method: "GET", path, effect: "read", signal }, (response) => response);
+  #open(path: string): Promise<RemoteResponse> {
+    return this.connection.call({ method: "GET", path, effect: "read" }, (response) => response);
   }
 
   #get<Result>(path: string): Promise<Result> {
     return this.json({ method: "GET", path, effect: "read" });
   }
+}
 
-  /** The commands call the routes of delivery with this method and with `json`. */
-  send(call: RemoteCall): Promise<Buffer> {
-    return this.#connection.call(call, (response) => this.#connection.bytes(response));
-  }
+async function jsonOf<Result>(response: RemoteResponse): Promise<Result> {
+  const text = await response.text();
+  return (text === "" ? undefined : JSON.parse(text)) as Result;
+}
 
-  json<Result>(call: RemoteCall): Promise<Result> {
-    return this.#connection.call(call, (response) => this.#read<Result>(response));
-  }
+const base64 = (bytes: Uint8Array): string => btoa(String.fromCharCode(...bytes));
 
-  async #read<Result>(response: IncomingMessage): Promise<Result> {
-    const text = (await this.#connection.bytes(response)).toString();
-    return (text === "" ? undefined : JSON.parse(text)) as Result;
-  }
+/** Pages without HTTPS lack `randomUUID`. */
+export const randomKey = (): string => base64(crypto.getRandomValues(new Uint8Array(18)));
+
+/** Returns the header with the caller's key or a random one. A key that a header cannot carry goes as `:base64:`. */
+export function idempotencyHeader(key = randomKey()): Record<string, string> {
+  const isPlain = /^(?!:)[!-~]([ -~]*[!-~])?$/.test(checkedName("idempotencyKey", key));
+  return { "idempotency-key": isPlain ? key : `:${base64(new TextEncoder().encode(key))}:` };
 }
 
 /** The history that a request has reached. */
 export type Subject = Pick<ErasureReport, "person" | "found" | "others">;
 
-function subjectOf(given: string, { headers }: IncomingMessage): Subject {
-  const { "concord-person": person, "concord-found": found, "concord-others": others = "[]" } = headers;
+function subjectOf(given: string, response: RemoteResponse): Subject {
+  const person = response.header("concord-person");
   return {
-    person: person === undefined ? given : decodeURIComponent(String(person)),
-    found: found !== "false",
-    others: JSON.parse(decodeURIComponent(String(others))) as string[],
+    person: person === undefined ? given : decodeURIComponent(person),
+    found: response.header("concord-found") !== "false",
+    others: JSON.parse(decodeURIComponent(response.header("concord-others") ?? "[]")) as string[],
   };
 }
 
@@ -288,5 +244,6 @@ export function pathOf(route: string, names: Readonly<Record<string, string>>, p
     query.set(parameter, name);
     return "-";
   });
-  return query.size === 0 ? path : `${path}?${query.toString()}`;
+  const search = query.toString();
+  return search === "" ? path : `${path}?${search}`;
 }

@@ -5,7 +5,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { type ConnectOptions, RemoteBackend } from "../../../hub/history/client/remote.ts";
+import { checkedRemote } from "../../../hub/history/client/remote-checks.ts";
+import type { ConnectOptions } from "../../../hub/history/client/remote-connection.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
@@ -16,7 +17,7 @@ beforeAll(async () => void (hub = await startTestHub()));
 afterAll(() => hub[Symbol.asyncDispose]());
 
 function connect(options: Partial<ConnectOptions> = {}) {
-  const remote = new RemoteBackend({ url: hub.url, token: hub.token, ...options });
+  const remote = checkedRemote({ url: hub.url, token: hub.token, ...options });
   onTestFinished(() => remote.close());
   return remote;
 }

@@ -183,7 +183,7 @@ export const HUB: readonly Module[] = [
     folder: "hub/client/",
     purpose: "`concord-kv/hub`: the typed client, `receive` for bots, and `chat` for browsers.",
     imports: [...HUB_BASE, ...history("client/", "model/")],
-    types: [...delivery("schema.ts", "turn-schema.ts"), "hub/api/observability/status.ts"],
+    types: [...delivery("schema.ts", "turn-schema.ts"), "hub/api/observability/status-schema.ts"],
     packages: [ANY],
   },
   {

@@ -1,0 +1,64 @@
+// Everything that `index.ts` and `browser.ts` export besides `connect`.
+
+export { ConcordError, type ErrorCode } from "../../common/errors.ts";
+export type { Status } from "../api/observability/status-schema.ts";
+export type {
+  AccountInfo,
+  AccountRequest,
+  EndpointInfo,
+  EndpointRequest,
+  FailedEvent,
+  RetryReport,
+  SendRequest,
+  TypingRequest,
+} from "../delivery/schema.ts";
+export type {
+  ContextRequest,
+  FailRequest,
+  LeasedTurn,
+  LeasesReport,
+  LeasesRequest,
+  NextRequest,
+  ReplyRequest,
+  TurnContext,
+  TurnPage,
+} from "../delivery/turn-schema.ts";
+export type { SqlOptions } from "../history/client/methods.ts";
+export type { ConnectOptions } from "../history/client/remote-connection.ts";
+export type { IssuedToken, TokenFunction } from "../history/client/remote-tokens.ts";
+export type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
+export type {
+  AppendOptions,
+  Download,
+  ErasureReport,
+  Following,
+  FollowOptions,
+  UploadOptions,
+} from "../history/model/backend.ts";
+export type {
+  BackupReport,
+  Conversation,
+  ConversionReport,
+  Diagnosis,
+  Failure,
+  FileInfo,
+  FileReference,
+  HistoryEvent,
+  ListOptions,
+  Message,
+  MessageEvent,
+  MessageFile,
+  MessagePage,
+  MessagePatch,
+  NewMessage,
+  Page,
+  PageOptions,
+  PersonInfo,
+  PersonPatch,
+  SqlResult,
+} from "../history/model/schema.ts";
+export type * from "./chat.ts";
+export { type CallOptions, type DeleteOptions, type ExportOptions, Hub, type Probe, type SandboxHook } from "./hub.ts";
+export type * from "./receive.ts";
+export type { SendOptions, StreamedSendRequest } from "./send.ts";
+export { verifyWebhook, type WebhookEvent, type WebhookHeaders } from "./verify-webhook.ts";

@@ -1,0 +1,38 @@
+import { ConcordError, invalidArgument } from "../../common/errors.ts";
+import type { RemoteConnection } from "../history/client/remote-connection.ts";
+import { RemoteBackend } from "../history/client/remote.ts";
+import type { Identity } from "../history/model/access-schema.ts";
+import { Hub } from "./hub.ts";
+
+/** Checks the URL and the token, and returns the client. */
+export async function identified(connection: RemoteConnection): Promise<Hub> {
+  const remote = new RemoteBackend(connection);
+  try {
+    const identity = await identityAt(remote);
+    // The hub takes only a person's token in a URL, and a WebSocket of a browser has no other place for it.
+    connection.hasSockets = identity !== undefined && identity.user === undefined;
+    return new Hub(remote, identity);
+  } catch (error) {
+    connection.close();
+    throw error;
+  }
+}
+
+/** Returns undefined for a hub of version 0.2.0, which cannot describe a token. */
+async function identityAt(remote: RemoteBackend): Promise<Identity | undefined> {
+  const get = (path: string): Promise<Identity> =>
+    remote.json({ method: "GET", path, effect: "read", retries: "rejections" });
+  try {
+    return await get("/v1/me");
+  } catch (error) {
+    if (!isUnknownRoute(error)) throw error;
+  }
+  // Every version has this route. Only a valid token can lack the permission for it.
+  await get("/v1/people?limit=1").catch((error: unknown) => {
+    if (isUnknownRoute(error)) throw invalidArgument("url has a path that the hub does not serve. Remove the path");
+    if (!ConcordError.is(error) || error.code !== "CONCORD_PERMISSION_DENIED") throw error;
+  });
+  return undefined;
+}
+
+const isUnknownRoute = (error: unknown): boolean => ConcordError.is(error) && error.details["isUnknownRoute"] === true;

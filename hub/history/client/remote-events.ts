@@ -1,0 +1,112 @@
+import { createParser, type EventSourceMessage } from "eventsource-parser";
+import { ConcordError } from "../../../common/errors.ts";
+import { problemError } from "../../../common/rejections.ts";
+import type { Following } from "../model/backend.ts";
+import type { HistoryEvent } from "../model/schema.ts";
+import { onAbort } from "./remote-attempt.ts";
+import { pauseMs, type RemoteConnection, type RemoteResponse, SILENT_STREAM_MS } from "./remote-connection.ts";
+
+// Follows a hub's events, over Server-Sent Events or a WebSocket.
+
+export interface Subscription {
+  /** The number after which no change is missed. */
+  readonly changed: number;
+  readonly events: AsyncIterable<HistoryEvent>;
+}
+
+/** Returns the path of a stream. Without `after`, it starts where the caller has asked. */
+type PathAfter = (after?: number) => string;
+
+/** Opens a stream of Server-Sent Events. */
+export function openEvents(
+  connection: RemoteConnection,
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<Subscription & Pick<RemoteResponse, "discard">> {
+  return connection.call({ method: "GET", path, effect: "read", signal }, (response) => ({
+    changed: Number(response.header("concord-changed")),
+    events: eventsInStream(response),
+    discard: () => response.discard(),
+  }));
+}
+
+/**
+ * A browser has six connections for a host, so a stream moves to a WebSocket where it can. It starts as a request,
+ * because a page cannot learn why a handshake was rejected.
+ */
+async function subscribe(
+  connection: RemoteConnection,
+  pathAfter: PathAfter,
+  after: number | undefined,
+  signal: AbortSignal,
+): Promise<Subscription> {
+  const stream = await openEvents(connection, pathAfter(after), signal);
+  const messages = await connection.socket(pathAfter(stream.changed), signal);
+  if (messages === undefined) return stream;
+  stream.discard();
+  return { changed: stream.changed, events: eventsInSocket(messages) };
+}
+
+/** Reconnects for as long as failures are temporary, and resumes after the last event that the caller has taken. */
+export function followRemote(connection: RemoteConnection, pathAfter: PathAfter, given?: AbortSignal): Following {
+  const stop = new AbortController();
+  const { signal } = stop;
+  const release = onAbort(given, () => stop.abort());
+  const first = subscribe(connection, pathAfter, undefined, signal);
+  const started = first.then(({ changed }) => changed);
+  // The iteration reports the same failure, so a caller need not await this promise.
+  started.catch(release);
+
+  async function* resumed(): AsyncGenerator<HistoryEvent> {
+    let after: number | undefined;
+    const hasEnded = (): boolean => signal.aborted || (after !== undefined && connection.closed.aborted);
+    for (let attempt = 0, isFirst = true; !hasEnded(); attempt += 1, isFirst = false) {
+      try {
+        after ??= await started;
+        for await (const event of (await (isFirst ? first : subscribe(connection, pathAfter, after, signal))).events) {
+          if (hasEnded()) return;
+          [after, attempt] = [event.data.changed, 0];
+          yield event;
+        }
+      } catch (error) {
+        if (hasEnded()) return;
+        // There may be a new token by now. If not, the next subscription is rejected with a status.
+        const hasExpired =
+          ConcordError.is(error) && error.code === "CONCORD_TOKEN_INVALID" && error.details["status"] === 200;
+        if (after === undefined || !ConcordError.is(error) || !(error.retryable || hasExpired)) {
+          release();
+          throw error;
+        }
+      }
+      await connection.pause(pauseMs(attempt), signal);
+    }
+  }
+
+  const events = resumed();
+  const iterator: AsyncIterator<HistoryEvent> = {
+    next: () => events.next(),
+    return() {
+      release();
+      stop.abort();
+      return events.return(undefined);
+    },
+  };
+  return { started, [Symbol.asyncIterator]: () => iterator };
+}
+
+async function* eventsInStream(response: RemoteResponse): AsyncGenerator<HistoryEvent> {
+  const received: EventSourceMessage[] = [];
+  const parser = createParser({ onEvent: (message) => received.push(message) });
+  const decoder = new TextDecoder();
+  for await (const chunk of response.chunks(SILENT_STREAM_MS)) {
+    parser.feed(decoder.decode(chunk, { stream: true }));
+    for (const { event, data } of received.splice(0)) {
+      if (event === "problem") throw problemError(200, data, "") ?? new ConcordError("CONCORD_INTERNAL");
+      yield JSON.parse(data) as HistoryEvent;
+    }
+  }
+}
+
+async function* eventsInSocket(messages: AsyncIterable<string>): AsyncGenerator<HistoryEvent> {
+  for await (const message of messages) if (message !== "") yield JSON.parse(message) as HistoryEvent;
+}
