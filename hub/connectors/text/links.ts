@@ -1,5 +1,6 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import type { Draft } from "../connector.ts";
+import { characters } from "../content.ts";
 
 export type Choice = NonNullable<Draft["choices"]>[number];
 export type LinkChoice = Choice & { readonly url: string };
@@ -32,6 +33,9 @@ export const linksOf = (channel: string, choices: readonly Choice[]): LinkChoice
     const url = urlOfChoice(channel, choice, index);
     return url === undefined ? [] : { ...choice, url };
   });
+
+/** Returns whether a text can be the label of a button. */
+export const isLabel = (text: string, limit: number): boolean => text.trim() !== "" && characters(text) <= limit;
 
 /** Writes links as lines of text, for a channel that has no buttons for them. */
 export const linkLines = (links: readonly LinkChoice[]): string =>

@@ -18,9 +18,26 @@ parser.block.ruler.before("code", "too_deep", (state, line) => {
   return true;
 });
 
+// A bare URL stays as it is, although a path such as `/__init__.py` looks like emphasis.
+const AFTER_SCHEME = /(?<=https?):\/\/[\w.~:/?#@!$&'()+,;=%-]*[a-z\d/=#%-]/iy;
+parser.inline.ruler.after("text", "bare_url", (state, isSilent) => {
+  AFTER_SCHEME.lastIndex = state.pos;
+  const rest = AFTER_SCHEME.exec(state.src)?.[0].slice(0, state.posMax - state.pos);
+  if (rest === undefined) return false;
+  if (!isSilent) state.pending += rest;
+  state.pos += rest.length;
+  return true;
+});
+
 const EMPHASIS: Readonly<Record<string, Style>> = { strong: "bold", em: "italic", s: "strike" };
 const INLINE_STYLES = Object.values(EMPHASIS);
-const LANGUAGE = /^[\w+#.-]{1,32}$/;
+/** Any other label of a code block may be a word of the message, and becomes the block's first line. */
+const LANGUAGES = new Set(
+  `bash bat c c# c++ clojure cmd console cpp cs csharp css csv dart diff docker dockerfile elixir env erlang go golang
+  graphql groovy haskell hcl html http ini java javascript js json json5 jsonc jsx julia kotlin latex lua makefile
+  markdown matlab md mermaid nginx objc perl php plain plaintext powershell proto protobuf py python r rb regex ruby rust
+  scala scss sh shell sql svelte swift terraform tex text toml ts tsx txt typescript vue xml yaml yml zsh`.split(/\s+/),
+);
 
 const isTableRule = (line: string): boolean => /^[\s|:-]+$/.test(line) && line.includes("|") && line.includes("-");
 const attribute = (token: Token, name: string): string => String(token.attrGet(name) ?? "");
@@ -100,7 +117,7 @@ class Writer {
 
   #codeBlock({ info, content }: Token): void {
     const [label, code] = [info.trim(), content.trimEnd()];
-    const isLanguage = LANGUAGE.test(label) && code !== "";
+    const isLanguage = LANGUAGES.has(label.toLowerCase()) && code !== "";
     if (this.#isAfterBullet) this.#gap = "\n";
     const text = isLanguage ? code : `${label}\n${code}`;
     this.#code(text.replace(/^\n+/, "").trimEnd(), "block", isLanguage ? label : undefined);

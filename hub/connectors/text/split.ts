@@ -48,11 +48,13 @@ function* breaksIn(window: Styled): Generator<number[]> {
   for (const pattern of SMALLER_BREAKS) yield placesOf(pattern);
 }
 
-/** Returns where the first piece of a text ends. The result is at least 1, so that splitting always ends. */
-function firstCut(window: Styled, room: Room): number {
+/**
+ * Returns where the first piece of a text ends. The result is at least 1, so that splitting always ends.
+ *
+ * @param most - the length of the longest beginning that fits
+ */
+function firstCut(window: Styled, most: number, fits: (end: number) => boolean): number {
   const { text } = window;
-  const fits = (end: number): boolean => room.size(slice(window, { start: 0, end })) <= room.limit;
-  const most = longestFit(Math.min(text.length, room.limit), fits);
   if (most === text.length) return most;
   const graphemes = GRAPHEMES.segment(text);
   const characterAt = (at: number): number => graphemes.containing(at)?.index ?? at;
@@ -67,7 +69,7 @@ function firstCut(window: Styled, room: Room): number {
       // An early break is worth a short piece only if it keeps what follows in one piece.
       const next = places.find((place) => place > most) ?? text.length;
       const cut = characterAt(at);
-      if ((at >= most / 2 || next - at <= room.limit) && isAllowed(cut) && fits(cut)) return cut;
+      if ((at >= most / 2 || next - at <= most) && isAllowed(cut) && fits(cut)) return cut;
     }
     // A shorter piece can have a marker that a longer one lacks, so each cut is measured.
     for (let at = most; at > 0; at -= 1) {
@@ -91,16 +93,19 @@ function startAfter(text: string, cut: number, isInCode: boolean): number {
   return cut + skipped.length - (kept > DEEPEST_INDENT ? 0 : kept);
 }
 
-/** Each step looks only at a window of twice the limit, so the time grows linearly. */
+/** Each step looks only at a window of twice the size of a piece, so the time grows linearly. */
 function* piecesOf({ text, spans }: Styled, room: Room): Generator<Styled & { readonly start: number }> {
   let near: Span[] = [];
   for (let [start, next] = [0, 0]; start < text.length;) {
     const end = Math.min(text.length, start + 2 * room.limit + 2);
     near = near.filter((span) => span.end > start);
     for (let span = spans[next]; span !== undefined && span.start < end; span = spans[(next += 1)]) near.push(span);
-    const window = slice({ text, spans: near }, { start, end });
-    const cut = firstCut(window, room);
-    const piece = slice(window, { start: 0, end: window.text.slice(0, cut).trimEnd().length });
+    const beginning = (length: number): Styled => slice({ text, spans: near }, { start, end: start + length });
+    const fits = (length: number): boolean => room.size(beginning(length)) <= room.limit;
+    const most = longestFit(Math.min(text.length - start, room.limit), fits);
+    const window = beginning(2 * most + 2);
+    const cut = firstCut(window, most, fits);
+    const piece = beginning(window.text.slice(0, cut).trimEnd().length);
     if (!isBlank(piece.text)) yield { ...piece, start };
     start = startAfter(text, start + cut, dividing(window.text, withStyle(window, "block"))(cut));
   }

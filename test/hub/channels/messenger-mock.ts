@@ -1,4 +1,5 @@
 import { graphError, MockGraph } from "./meta-mock.ts";
+import { type MessengerMessage, messengerProblemOf, messengerTextOf } from "./meta-rules.ts";
 import type { MockFile, MockRequest, MockResponse } from "./mock.ts";
 
 interface SendRequest {
@@ -6,11 +7,7 @@ interface SendRequest {
   sender_action?: string;
   messaging_type?: string;
   tag?: string;
-  message?: {
-    text?: string;
-    metadata?: string;
-    attachment?: { type: string; payload: { url?: string; attachment_id?: string } };
-  };
+  message?: MessengerMessage;
 }
 
 /** Messenger's Send API for one Page. */
@@ -76,22 +73,18 @@ export class MockMessenger extends MockGraph {
     return graphError(613);
   }
 
-  protected isTooLong(text: string): boolean {
-    return Array.from(text).length > 2000;
-  }
-
   #send(request: MockRequest): MockResponse {
     const { recipient, sender_action, messaging_type, tag, message } = request.fields as SendRequest;
     if (typeof recipient?.id !== "string" || !sender_action === !message) return graphError(100);
     if (!message) return { json: { recipient_id: recipient.id } };
-    const { text, attachment } = message;
-    const upload = attachment?.payload.attachment_id;
-    if (!messaging_type || !text === !attachment || this.isTooLong(text ?? "")) return graphError(100);
+    const upload = message.attachment?.payload.attachment_id;
+    if (!messaging_type || messengerProblemOf(message, this.object === "instagram") !== undefined)
+      return graphError(100);
     if (upload !== undefined && !this.media.has(upload)) return graphError(100, 2018074);
     if (this.closedWindows.has(recipient.id) && tag !== "HUMAN_AGENT")
       return graphError(10, this.object === "page" ? 2018278 : 2534022);
     const channelId = this.newId("m_out");
-    this.show(recipient.id, { channelId, text, request });
+    this.show(recipient.id, { channelId, text: messengerTextOf(message), request });
     return { json: { recipient_id: recipient.id, message_id: channelId } };
   }
 }
@@ -116,9 +109,5 @@ export class MockInstagram extends MockMessenger {
     this.token = this.newId("IGrenewed");
     this.isTokenNew = true;
     return { json: { access_token: this.token, token_type: "bearer", expires_in: 5_184_000 } };
-  }
-
-  protected override isTooLong(text: string): boolean {
-    return Buffer.byteLength(text) > 1000;
   }
 }

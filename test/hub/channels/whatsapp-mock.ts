@@ -1,12 +1,6 @@
 import { graphError, MockGraph } from "./meta-mock.ts";
+import { whatsappProblemOf, whatsappTextOf } from "./meta-rules.ts";
 import type { MockFile, MockRequest, MockResponse } from "./mock.ts";
-
-interface Content {
-  id?: string;
-  link?: string;
-  body?: string | { text: string };
-  caption?: string;
-}
 
 const seconds = () => String(Math.floor(Date.now() / 1000));
 
@@ -94,18 +88,16 @@ export class MockWhatsApp extends MockGraph {
     if (messaging_product !== "whatsapp") return graphError(100);
     if (status === "read") return { json: { success: true } };
     const address = this.recipientOf(request);
-    const content = request.fields[type] as Content | undefined;
+    const content = request.fields[type] as { id?: string } | undefined;
     if (address === undefined || content === undefined) return graphError(100);
     const isGroup = recipient_type === "group";
     if (to !== undefined && /^\+?\d+$/.test(to) === isGroup) return graphError(131009);
     if (content.id !== undefined && !this.media.has(content.id)) return graphError(131053);
-    const text = typeof content.body === "object" ? content.body.text : (content.body ?? content.caption);
-    if (Array.from(text ?? "").length > (type === "text" ? 4096 : 1024)) return graphError(100);
-    if (type === "audio" && text !== undefined) return graphError(100);
+    if (whatsappProblemOf(request.fields) !== undefined) return graphError(100);
     if (type !== "template" && this.closedWindows.has(address)) return graphError(131047);
 
     const channelId = this.newId("wamid.out");
-    this.show(address, { channelId, text, request });
+    this.show(address, { channelId, text: whatsappTextOf(request.fields), request });
     const contact =
       to === undefined ? { input: recipient, user_id: recipient } : { input: to, ...(!isGroup && { wa_id: address }) };
     return { json: { messaging_product, contacts: [contact], messages: [{ id: channelId }] } };

@@ -11,9 +11,15 @@ const ANN = "15555550101";
 const link = (name: string) => ({ url: `https://files.example/${name}` });
 const choices = (count: number) => Array.from({ length: count }, (_, at) => ({ id: `c${at}`, text: `Choice ${at}` }));
 
-/** Meta closes single members of `allOf`, which no message can satisfy under JSON Schema. This opens only those. */
+/**
+ * Meta closes single members of `allOf`, which no message can satisfy under JSON Schema. This opens only those. It also
+ * corrects the pattern of a button's index, which rejects the `0` of Meta's own example.
+ */
 function validatorOf(schema: string) {
-  const file = readFileSync(samplePath("specs/whatsapp-openapi-v23.0.yaml"), "utf8");
+  const file = readFileSync(samplePath("specs/whatsapp-openapi-v23.0.yaml"), "utf8").replaceAll(
+    "^[2-6, 11-14]$",
+    "^[0-9]$",
+  );
   const { schemas } = (load(file) as { components: { schemas: Record<string, { allOf?: object[] }> } }).components;
   for (const { allOf = [] } of Object.values(schemas))
     for (const member of allOf) Reflect.deleteProperty(member, "additionalProperties");
@@ -26,6 +32,7 @@ test.runIf(HAS_SAMPLES && RUNS_SLOW)("every kind of request matches Meta's descr
   const hub = await startWith(new MockWhatsApp());
   await hub.deliver(hub.mock.message(ANN, "hello"));
   const replyTo = (await hub.messages())[0]!.id;
+  const buttons = ["url", "reply"].map((type) => ({ type, value: "17" }));
   const messages = [
     { text: "reply", replyTo },
     { reaction: "👍", replyTo },
@@ -36,6 +43,7 @@ test.runIf(HAS_SAMPLES && RUNS_SLOW)("every kind of request matches Meta's descr
     ...[3, 10].map((count) => ({ text: "?", choices: choices(count) })),
     { template: { name: "hello_world", language: "en_US" } },
     { template: { name: "order", language: "en", values: ["17"] }, files: [link("a.png")] },
+    { template: { name: "order", language: "en", header: { type: "text", values: ["17"] }, buttons } },
   ];
   for (const message of messages) {
     await hub.settle(ANN, message);

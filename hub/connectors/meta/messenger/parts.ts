@@ -11,8 +11,10 @@ import {
   locationText,
   MB,
 } from "../../content.ts";
+import { type Choice, isLabel, linkLines, linksOf } from "../../text/links.ts";
 import { valueAt } from "../fields.ts";
-import { checkDraft, checkFile, visibleText } from "../graph.ts";
+import { checkDraft, checkFile } from "../graph.ts";
+import { textLimitOf, textsOf } from "../text.ts";
 import type { Platform } from "./events.ts";
 
 /** One request of a message. */
@@ -22,6 +24,10 @@ export interface Part {
   /** The fields of `native.message` that are about this part. */
   readonly native?: Fields;
 }
+
+const LABEL_CHARACTERS = 20;
+/** The limits of a button template. */
+const TEMPLATE = { buttons: 3, characters: 640 };
 
 /** The formats of each type of attachment. The first match counts. */
 const FORMATS: Record<Platform, Record<string, RegExp>> = {
@@ -48,15 +54,67 @@ function filePart(file: MessageFile, platform: Platform): Part {
   return { attachment: { type, file } };
 }
 
-function quickRepliesOf(choices: NonNullable<Draft["choices"]>, platform: Platform): Fields[] {
-  checkLimit(platform, "The message", choices.length, 13, "choices");
-  return choices.map(({ id, text }, index) => {
-    checkLimit(platform, `choices[${index}].text`, characters(text), 20);
-    checkLimit(platform, `choices[${index}].id`, characters(id), 1000);
-    if (text.trim() === "")
+/** Returns the choices that are not links. Throws if the channel would reject one. */
+function repliesOf(choices: readonly Choice[], platform: Platform): Choice[] {
+  const replies = [...choices.entries()].filter(([, { url }]) => url === undefined);
+  checkLimit(platform, "The message", replies.length, 13, "choices");
+  return replies.map(([index, choice]) => {
+    checkLimit(platform, `choices[${index}].text`, characters(choice.text), LABEL_CHARACTERS);
+    checkLimit(platform, `choices[${index}].id`, characters(choice.id), 1000);
+    if (choice.text.trim() === "")
       throw invalidArgument(`${platform} rejects choices[${index}], whose text is blank. Give it a label`);
-    return { content_type: "text", title: text, payload: id };
+    return choice;
   });
+}
+
+function templateOf(text: string, choices: readonly Choice[]): Fields {
+  const buttons = choices.map(({ id, text: title, url }) =>
+    url === undefined ? { type: "postback", title, payload: id } : { type: "web_url", title, url },
+  );
+  return { attachment: { type: "template", payload: { template_type: "button", text, buttons } } };
+}
+
+/** Returns the whole text with the link of its location. Throws if that is too long. */
+function undividedText(draft: Draft, platform: Platform, below: string): string {
+  const [text = ""] = textsOf(draft, platform, { below });
+  const what = draft.location ? "The text with the location's link" : draft.format ? "The formatted text" : "text";
+  if (platform === "Instagram") checkLimit(platform, what, Buffer.byteLength(text), textLimitOf(platform), "bytes");
+  else checkLimit(platform, what, characters(text), textLimitOf(platform));
+  return text;
+}
+
+/** Links are the buttons of a template if they fit one, and otherwise lines of the text. */
+function layoutOf(draft: Draft, platform: Platform): { messages: Fields[]; quickReplies: readonly Choice[] } {
+  const { choices = [], location, split = false } = draft;
+  const [links, replies] = [linksOf(platform, choices), repliesOf(choices, platform)];
+  const place = location ? locationText(location) : "";
+  const own = split ? "" : undividedText(draft, platform, place);
+  const asMessages = (texts: readonly string[]): Fields[] => texts.filter(Boolean).map((text) => ({ text }));
+
+  // Instagram shows quick replies only below a plain text, so there the template must hold all choices.
+  const hasAll = choices.length <= TEMPLATE.buttons;
+  const fitsTemplate =
+    links.length > 0 &&
+    (hasAll || (platform === "Messenger" && links.length <= TEMPLATE.buttons)) &&
+    links.every(({ text }) => isLabel(text, LABEL_CHARACTERS)) &&
+    characters(own) <= TEMPLATE.characters &&
+    valueAt(draft.native, "message") === undefined;
+  if (fitsTemplate) {
+    const texts = split
+      ? textsOf(draft, platform, { below: place, splits: true, lastLimit: TEMPLATE.characters })
+      : [own];
+    const last = texts.at(-1);
+    const buttons = hasAll ? choices.map((choice) => links.find(({ id }) => id === choice.id) ?? choice) : links;
+    if (last)
+      return {
+        messages: [...asMessages(texts.slice(0, -1)), templateOf(last, buttons)],
+        quickReplies: hasAll ? [] : replies,
+      };
+  }
+  // The lines are the hub's addition, so they must not make a valid message too long.
+  const below = [place, linkLines(links)].filter(Boolean).join("\n");
+  const texts = split || links.length > 0 ? textsOf(draft, platform, { below, splits: true }) : [own];
+  return { messages: asMessages(texts), quickReplies: replies };
 }
 
 /**
@@ -80,20 +138,18 @@ function withNative(parts: readonly Part[], native: Fields): Part[] {
 /** Splits a message into its requests: each file, and then the text. Throws if the channel would reject one. */
 export function messengerParts(draft: Draft, platform: Platform): Part[] {
   checkDraft(platform, draft);
-  const { files = [], choices = [], location } = draft;
+  const { files = [] } = draft;
   if (draft.template) throw invalidArgument(`${platform} has no approved templates. Send text, or a layout in native`);
-  const text = [visibleText(draft), location && locationText(location)].filter(Boolean).join("\n");
-  const what = location ? "The text with the location's link" : "text";
-  if (platform === "Instagram") checkLimit(platform, what, Buffer.byteLength(text), 1000, "bytes");
-  else checkLimit(platform, what, characters(text), 2000);
-
-  const own = [...files.map((file) => filePart(file, platform)), ...(text ? [{ message: { text } }] : [])];
+  const { messages, quickReplies } = layoutOf(draft, platform);
+  const own = [...files.map((file) => filePart(file, platform)), ...messages.map((message) => ({ message }))];
   if (own.length === 0 && draft.reaction === undefined && !("message" in fieldsOf(draft.native)))
     throw invalidArgument(`The message has no text or file, which ${platform} requires. Add one, or native.message`);
   const parts = withNative(own, fieldsOf(valueAt(draft.native, "message")));
-  if (choices.length === 0) return parts;
-  if (platform === "Instagram" && !text) throw invalidArgument("Instagram shows choices only below a text. Add text");
+  if (quickReplies.length === 0) return parts;
+  if (platform === "Instagram" && messages.length === 0)
+    throw invalidArgument("Instagram shows choices only below a text. Add text");
   // Quick replies disappear with the next message, so they belong to the last part.
   const last = parts.pop();
-  return [...parts, { ...last, message: { ...last?.message, quick_replies: quickRepliesOf(choices, platform) } }];
+  const quick_replies = quickReplies.map(({ id, text }) => ({ content_type: "text", title: text, payload: id }));
+  return [...parts, { ...last, message: { ...last?.message, quick_replies } }];
 }

@@ -1,5 +1,5 @@
 import type { Outgoing } from "../../connector.ts";
-import { type Fields, fieldsOf, listOf, merged } from "../../content.ts";
+import { type Fields, fieldsOf, idOf, listOf, merged } from "../../content.ts";
 import { textAt, valueAt } from "../fields.ts";
 import type { Part } from "./parts.ts";
 
@@ -14,11 +14,12 @@ function partFor(field: string, { native, original }: Outgoing, parts: readonly 
   return own < 0 ? parts.length - 1 : own;
 }
 
-/** Keeps the header and the body that the hub has built, unless `native` has its own. */
+/** Keeps each component that the hub has built, unless `native` has one for the same place. */
 function withComponents(request: Fields, result: Fields): Fields {
   const given = valueAt(result, "template", "components");
   if (!Array.isArray(given)) return result;
-  const kindOf = (component: unknown) => textAt(component, "type")?.toLowerCase();
+  const kindOf = (component: unknown) =>
+    `${textAt(component, "type")?.toLowerCase() ?? ""} ${idOf(valueAt(component, "index")) ?? "0"}`;
   const built = listOf(valueAt(request, "template", "components"));
   const kept = built.filter((component) => !given.some((other) => kindOf(other) === kindOf(component)));
   return merged(result, { template: { components: [...kept, ...listOf(given)] } });

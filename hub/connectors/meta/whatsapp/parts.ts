@@ -2,7 +2,11 @@ import { invalidArgument } from "../../../../common/errors.ts";
 import type { MessageFile } from "../../../history/model/schema.ts";
 import type { Draft } from "../../connector.ts";
 import { characters, checkLimit, describeFile, type Fields, fieldsOf, isFields, MB, present } from "../../content.ts";
+import { type Choice, isLabel, type LinkChoice, linkLines, linksOf } from "../../text/links.ts";
 import { checkDraft, checkFile, visibleText } from "../graph.ts";
+import { textLimitOf, textsOf } from "../text.ts";
+import { isGroup } from "./address.ts";
+import { componentsOf } from "./template.ts";
 
 /** One request of a message. `media` refers to its file, once that is uploaded. */
 export interface Part {
@@ -59,12 +63,22 @@ function filePart(file: MessageFile, caption?: string): Part {
   return { type: kind, file, content: ({ media }) => typed(kind, { ...media, ...present({ caption, filename }) }) };
 }
 
-function choicesPart(text: string | undefined, choices: NonNullable<Draft["choices"]>): Part {
+function locationPart(location: NonNullable<Draft["location"]>): Part {
+  return plain("location", { ...location, latitude: String(location.latitude), longitude: String(location.longitude) });
+}
+
+function linkPart(text: string, { text: display_text, url }: LinkChoice): Part {
+  const action = { name: "cta_url", parameters: { display_text, url } };
+  return plain("interactive", { type: "cta_url", body: { text }, action });
+}
+
+/** Shows the choices that are not links. */
+function repliesPart(text: string | undefined, choices: readonly Choice[]): Part {
   if (text === undefined) throw invalidArgument("WhatsApp shows choices only below a text. Add text");
-  check("The text above choices", text, CAPTION_CHARACTERS);
-  checkLimit("WhatsApp", "The message", choices.length, LIST.most, "choices");
-  const limits = choices.length <= BUTTONS.most ? BUTTONS : LIST;
-  const rows = choices.map(({ id, text: title }, index) => {
+  const replies = [...choices.entries()].filter(([, { url }]) => url === undefined);
+  checkLimit("WhatsApp", "The message", replies.length, LIST.most, "choices");
+  const limits = replies.length <= BUTTONS.most ? BUTTONS : LIST;
+  const rows = replies.map(([index, { id, text: title }]) => {
     check(`choices[${index}].text`, title, limits.label);
     check(`choices[${index}].id`, id, limits.id);
     if (id !== id.trim() || title.trim() === "")
@@ -82,55 +96,72 @@ function choicesPart(text: string | undefined, choices: NonNullable<Draft["choic
   return plain("interactive", { type: "button", body, action: { buttons } });
 }
 
-function templatePart(draft: Draft, { name, language, values = [] }: NonNullable<Draft["template"]>): Part {
+function templatePart(draft: Draft, given: NonNullable<Draft["template"]>): Part {
+  const { name, language } = given;
   const [file, ...others] = draft.files ?? [];
-  if (visibleText(draft) ?? draft.location ?? draft.choices?.[0] ?? others[0])
-    throw invalidArgument("A WhatsApp template can have only one file, for its header. Send other content separately");
+  const location = given.header?.type === "location" && file === undefined ? draft.location : undefined;
+  if ((visibleText(draft) ?? draft.choices?.[0] ?? others[0]) !== undefined || draft.location !== location)
+    throw invalidArgument(
+      "A WhatsApp template can have only one file, or a location, for its header. Send other content separately",
+    );
   if (file && mediaOf(file).kind === "audio")
     throw invalidArgument("The header of a WhatsApp template cannot be audio. Use an image, a video or a document");
-  const header = file && filePart(file);
-  const parameters = Object.entries(values).map(([key, text]) => {
-    if (/^\s*$|[\n\t]| {5}/.test(text))
-      throw invalidArgument(
-        `WhatsApp rejects the template value ${JSON.stringify(key)}. Use one line of text without tabs, and with at most 4 spaces in a row`,
-      );
-    check("A template value", text, 32_768);
-    return { type: "text", text, ...(!Array.isArray(values) && { parameter_name: key }) };
-  });
-  const content: Part["content"] = (given) => {
-    const components = [
-      ...(header ? [{ type: "header", parameters: [header.content(given)] }] : []),
-      ...(parameters.length > 0 ? [{ type: "body", parameters }] : []),
-    ];
+  const header = file ? filePart(file) : location && locationPart(location);
+  const rest = componentsOf(draft, given);
+  const content: Part["content"] = (upload) => {
+    const components = header ? [{ type: "header", parameters: [header.content(upload)] }, ...rest] : rest;
     const template = { name, language: { policy: "deterministic", code: language } };
     return typed("template", components.length > 0 ? { ...template, components } : template);
   };
   return { type: "template", file, content };
 }
 
+interface Layout {
+  readonly texts: readonly string[];
+  /** The last text with its buttons. It is not among `texts`. */
+  readonly buttons?: Part;
+}
+
+/** A message can have one link button or some reply buttons, but not both. Other links become lines of its text. */
+function layoutOf(draft: Draft): Layout {
+  const { choices = [], split = false } = draft;
+  const links = linksOf("WhatsApp", choices);
+  const hasReplies = links.length < choices.length;
+  const limit = hasReplies ? CAPTION_CHARACTERS : textLimitOf("WhatsApp");
+  const [own = ""] = split ? [] : textsOf(draft, "WhatsApp");
+  if (!split) check(hasReplies ? "The text above choices" : draft.format ? "The formatted text" : "text", own, limit);
+
+  const link = choices.length === 1 && !isGroup(draft.address) ? links[0] : undefined;
+  if (link && isLabel(link.text, BUTTONS.label) && (split || characters(own) <= CAPTION_CHARACTERS)) {
+    const texts = split ? textsOf(draft, "WhatsApp", { splits: true, lastLimit: CAPTION_CHARACTERS }) : [own];
+    const last = texts.at(-1);
+    if (last) return { texts: texts.slice(0, -1), buttons: linkPart(last, link) };
+  }
+  // The lines are the hub's addition, so they must not make a valid message too long.
+  const layout = { below: linkLines(links), splits: true, lastLimit: limit };
+  const texts = split || links.length > 0 ? textsOf(draft, "WhatsApp", layout) : [own].filter(Boolean);
+  return hasReplies ? { texts: texts.slice(0, -1), buttons: repliesPart(texts.at(-1), choices) } : { texts };
+}
+
 /** Splits a message into its requests: files, location, and then text. Throws if WhatsApp would reject one. */
 export function whatsappParts(draft: Draft): Part[] {
   checkDraft("WhatsApp", draft);
-  const { files = [], choices = [], location, template, reaction: emoji } = draft;
+  const { files = [], location, template, reaction: emoji } = draft;
   if (emoji !== undefined)
     return [{ type: "reaction", content: ({ originalId }) => typed("reaction", { message_id: originalId, emoji }) }];
   if (template) return [templatePart(draft, template)];
 
-  const text = visibleText(draft);
-  check("text", text ?? "", 4096);
+  const { texts, buttons } = layoutOf(draft);
   const last = files.at(-1);
-  const takesCaption = last !== undefined && mediaOf(last).kind !== "audio" && choices.length === 0;
+  const takesCaption = last !== undefined && mediaOf(last).kind !== "audio" && !buttons && texts.length === 1;
   const { type: ownType, text: textOptions } = fieldsOf(draft.native);
   const needsOwnPart = ownType === undefined && isFields(textOptions);
   // Meta does not say what a character is. A caption that fits in UTF-16 units fits in code points too.
-  const caption = takesCaption && !needsOwnPart && (text ?? "").length <= CAPTION_CHARACTERS ? text : undefined;
+  const caption = takesCaption && !needsOwnPart && (texts[0] ?? "").length <= CAPTION_CHARACTERS ? texts[0] : undefined;
   const parts = files.map((file, index) => filePart(file, index === files.length - 1 ? caption : undefined));
-  if (location) {
-    const { latitude, longitude } = location;
-    parts.push(plain("location", { ...location, latitude: String(latitude), longitude: String(longitude) }));
-  }
-  if (choices.length > 0) parts.push(choicesPart(text, choices));
-  else if (text !== caption) parts.push(plain("text", { body: text }));
+  if (location) parts.push(locationPart(location));
+  if (caption === undefined) parts.push(...texts.map((body) => plain("text", { body })));
+  if (buttons) parts.push(buttons);
   if (parts.length > 0) return parts;
   if (!("type" in fieldsOf(draft.native)))
     throw invalidArgument("The message has nothing that WhatsApp can show. Add text, a file, or native with a type");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { account, address, bodiesOf, link, template } from "../../../../test/support/hub/meta.ts";
+import { account, address, bodiesOf, link, location, template } from "../../../../test/support/hub/meta.ts";
 import type { Draft } from "../../connector.ts";
 import { whatsapp } from "./whatsapp.ts";
 
@@ -11,8 +11,47 @@ test("a template has named values and a file as its header", () => {
   ]);
 });
 
+test("a template has the values of its header and its buttons", () => {
+  const buttons = [
+    { type: "reply", value: "stop" },
+    { type: "url", value: "17", index: 3 },
+    { type: "code", value: "SAVE20" },
+  ];
+  const header = { type: "text", values: { who: "Ann" } };
+  expect(bodiesOf(whatsapp, { template: { ...template, header, buttons } })[0]).toHaveProperty("template.components", [
+    { type: "header", parameters: [{ type: "text", parameter_name: "who", text: "Ann" }] },
+    { type: "button", sub_type: "quick_reply", index: "0", parameters: [{ type: "payload", payload: "stop" }] },
+    { type: "button", sub_type: "url", index: "3", parameters: [{ type: "text", text: "17" }] },
+    { type: "button", sub_type: "copy_code", index: "2", parameters: [{ type: "coupon_code", coupon_code: "SAVE20" }] },
+  ]);
+});
+
+test("a location is the header of a template that asks for it", () => {
+  const parameters = [{ type: "location", location: { latitude: "59.9", longitude: "10.7" } }];
+  expect(bodiesOf(whatsapp, { template: { ...template, header: { type: "location" } }, location })).toMatchObject([
+    { template: { components: [{ type: "header", parameters }] } },
+  ]);
+});
+
+test("a button in `native` replaces only the one in its place", () => {
+  const buttons = ["a", "b"].map((value) => ({ type: "reply", value }));
+  const native = { template: { components: [{ type: "button", sub_type: "flow", index: 1 }] } };
+  expect(bodiesOf(whatsapp, { template: { ...template, buttons }, native })).toMatchObject([
+    { template: { components: [{ sub_type: "quick_reply", index: "0" }, { sub_type: "flow" }] } },
+  ]);
+});
+
+const reply = { type: "reply", value: "a" } as const;
+
 test.each<[string, Omit<Draft, "address">]>([
   ["separately", { template, text: "more" }],
+  ["separately", { template, location }],
+  ["has no location", { template: { ...template, header: { type: "location" } } }],
+  ["cannot show the file", { template: { ...template, header: { type: "text" } }, files: [link("a.png")] }],
+  ["no placeholders", { template: { ...template, header: { type: "file", values: ["a"] } }, files: [link("a.png")] }],
+  ["at most 60", { template: { ...template, header: { type: "text", values: ["a".repeat(61)] } } }],
+  ["its own place", { template: { ...template, buttons: [reply, { ...reply, index: 0 }] } }],
+  ["its own place", { template: { ...template, buttons: [{ ...reply, index: 10 }] } }],
   ["cannot be audio", { template, files: [link("a.mp3")] }],
   ["one line", { template: { ...template, values: ["two\nlines"] } }],
   ["one line", { template: { ...template, values: { name: "" } } }],
