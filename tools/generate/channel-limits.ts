@@ -34,6 +34,11 @@ class Probe {
     return countText(this.#largest((size) => choices(count, { [field]: "a".repeat(size) })));
   }
 
+  link(): string {
+    const url = (size: number): string => "https://example.com/".padEnd(size, "a");
+    return countText(this.#largest((size) => choices(1, { url: url(size) })));
+  }
+
   file(type: string, source: { id: string } | { url: string } = { id: "file" }): string {
     return `${countText(this.#largest((bytes) => ({ files: [{ ...source, type, bytes }] })) / MB)} MiB`;
   }
@@ -136,4 +141,5 @@ export const CHANNEL_LIMITS: readonly LimitReference[] = [
   ...whatsappLimits(),
   ...messengerLimits("Messenger", messenger, "characters"),
   ...messengerLimits("Instagram", instagram, "bytes of UTF-8"),
+  limit("The `url` of a choice", `${new Probe(telegram).link()} characters`),
 ];

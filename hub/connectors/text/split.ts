@@ -53,9 +53,10 @@ function* breaksIn(window: Styled): Generator<number[]> {
  *
  * @param most - the length of the longest beginning that fits
  */
-function firstCut(window: Styled, most: number, fits: (end: number) => boolean): number {
+function firstCut(window: Styled, most: number, room: Room): number {
   const { text } = window;
   if (most === text.length) return most;
+  const fits = (end: number, start = 0): boolean => room.size(slice(window, { start, end })) <= room.limit;
   const graphemes = GRAPHEMES.segment(text);
   const characterAt = (at: number): number => graphemes.containing(at)?.index ?? at;
   const urls = urlsIn(text);
@@ -69,7 +70,8 @@ function firstCut(window: Styled, most: number, fits: (end: number) => boolean):
       // An early break is worth a short piece only if it keeps what follows in one piece.
       const next = places.find((place) => place > most) ?? text.length;
       const cut = characterAt(at);
-      if ((at >= most / 2 || next - at <= most) && isAllowed(cut) && fits(cut)) return cut;
+      const isWorthIt = at >= most / 2 || fits(next, startAfter(text, at, false));
+      if (isWorthIt && isAllowed(cut) && fits(cut)) return cut;
     }
     // A shorter piece can have a marker that a longer one lacks, so each cut is measured.
     for (let at = most; at > 0; at -= 1) {
@@ -104,7 +106,7 @@ function* piecesOf({ text, spans }: Styled, room: Room): Generator<Styled & { re
     const fits = (length: number): boolean => room.size(beginning(length)) <= room.limit;
     const most = longestFit(Math.min(text.length - start, room.limit), fits);
     const window = beginning(2 * most + 2);
-    const cut = firstCut(window, most, fits);
+    const cut = firstCut(window, most, room);
     const piece = beginning(window.text.slice(0, cut).trimEnd().length);
     if (!isBlank(piece.text)) yield { ...piece, start };
     start = startAfter(text, start + cut, dividing(window.text, withStyle(window, "block"))(cut));

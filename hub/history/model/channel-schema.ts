@@ -7,7 +7,7 @@ export const Choice = Type.Object(
   {
     id: name("Comes back as `choice` in the reply. That of a link is its `url`, unless you give another."),
     text: name("The label of the button."),
-    url: optional(name("The button opens this link instead of replying.")),
+    url: optional(name("The button opens this HTTP or HTTPS link instead of replying.")),
   },
   CLOSED,
 );
@@ -129,7 +129,7 @@ export const channelFields = {
     Type.Enum(["markdown"], { description: "The text is Markdown. A channel gets it in its own formatting." }),
   ),
   split: optional(Type.Boolean({ description: "A text that is too long for the channel is sent in several parts." })),
-  choices: optional(Type.Array(Choice, { description: "Buttons for the reply." })),
+  choices: optional(Type.Array(Choice, { description: "Buttons that reply or open a link." })),
   location: optional(Location),
   template: optional(Template),
   reaction: optional(text("An emoji for the message `replyTo`. An empty string removes the reaction.")),

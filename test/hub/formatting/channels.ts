@@ -31,9 +31,8 @@ export interface Channel {
 }
 
 function readTelegram(request: Json): Shown {
-  const { text, caption, entities, caption_entities } = request as Record<string, never>;
-  const shown = [text, caption, ""].find((each) => typeof each === "string") ?? "";
-  const given = [entities, caption_entities].find(Array.isArray) as Entity[] | undefined;
+  const shown = (request["text"] ?? request["caption"] ?? "") as string;
+  const given = (request["entities"] ?? request["caption_entities"]) as Entity[] | undefined;
   const isTooLong = Array.from(shown).length > ("text" in request ? 4096 : 1024);
   const isEmpty = "text" in request && shown.trim() === "";
   const problem = isTooLong ? "too long" : isEmpty ? "empty" : entityProblemOf(shown, given);
