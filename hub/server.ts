@@ -171,6 +171,8 @@ export async function startHub(
       shares: new Shares(room),
     }),
   );
+  // The API waits for its requests, among which are those of workers that wait for turns.
+  parts.defer(() => delivery.turns.stop());
   const { ownership } = engine.hubs;
   // The partitions are handed over first, because other hubs reach this one through the API's port.
   parts.defer(() => ownership.leave());

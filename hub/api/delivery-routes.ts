@@ -1,6 +1,9 @@
+import { ConcordError } from "../../common/errors.ts";
 import * as schema from "../delivery/schema.ts";
+import * as turns from "../delivery/turn-schema.ts";
 import { checkedName } from "../history/model/input.ts";
-import { Diagnosis, Message, pageOf, PageOptions } from "../history/model/schema.ts";
+import { Diagnosis, Message, pageOf, PageOptions, PersonInfo, PersonPatch } from "../history/model/schema.ts";
+import { accountKey, personKey } from "./access/caller.ts";
 import { addMessages, addsMessages, namesIn } from "./batches.ts";
 import { json, type Route, route } from "./route.ts";
 
@@ -8,10 +11,11 @@ const ACCOUNT = "/v1/accounts/{name}";
 const ENDPOINT = "/v1/endpoints/{name}";
 const READS = { method: "GET", permission: "admin", priority: "read" } as const;
 const CHANGES = { permission: "admin", priority: "write" } as const;
+const WORKS = { method: "POST", permission: "endpoint", priority: "write" } as const;
 
 const targetOf = ({ name }: { readonly name: string }): object => ({ name: checkedName("name", name) });
 
-/** The operations that send messages, and manage accounts and endpoints. */
+/** The operations that send messages, manage accounts and endpoints, and let bots take turns. */
 export const DELIVERY_ROUTES: readonly Route[] = [
   route({
     id: "send",
@@ -119,7 +123,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
         admission,
         () => delivery.endpoints.put(names.name, body),
         targetOf(names),
-        ({ url, types }) => ({ origin: originOf(url), types }),
+        ({ url, pull, types, conversations }) => ({ origin: originOf(url), pull, types, conversations }),
       ),
   }),
   route({
@@ -156,7 +160,8 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     query: PageOptions,
     response: json(pageOf(schema.FailedEvent)),
     async handle({ delivery, access, admission, names, query }) {
-      const page = await delivery.webhooks.failed(names.name, query);
+      const mayRead = (person: string): boolean => admission.caller.may("read", personKey(person));
+      const page = await delivery.webhooks.failed(names.name, query, mayRead);
       return { ...page, items: page.items.map((event) => ({ ...event, data: access.visible(admission, event.data) })) };
     },
   }),
@@ -175,6 +180,98 @@ export const DELIVERY_ROUTES: readonly Route[] = [
         () => delivery.webhooks.retry(names.name, body),
         targetOf(names),
         (report) => report,
+      ),
+  }),
+  route({
+    id: "next",
+    path: `${ENDPOINT}/next`,
+    ...WORKS,
+    summary: "Waits for turns of a pulled endpoint, and leases them",
+    body: turns.NextRequest,
+    isBodyOptional: true,
+    response: json(turns.TurnPage),
+    handle: ({ delivery, exchange, names, body }) => delivery.turns.next(names.name, body, exchange.signal),
+  }),
+  route({
+    id: "extend",
+    path: `${ENDPOINT}/extend`,
+    ...WORKS,
+    summary: "Keeps leases for another `leaseMs`",
+    body: turns.LeasesRequest,
+    response: json(turns.LeasesReport),
+    handle: ({ delivery, names, body }) => delivery.turns.settle(names.name, "extend", body),
+  }),
+  route({
+    id: "confirm",
+    path: `${ENDPOINT}/confirm`,
+    ...WORKS,
+    summary: "Finishes turns, so that the next turns of their people can start",
+    body: turns.LeasesRequest,
+    response: json(turns.LeasesReport),
+    handle: ({ delivery, names, body }) => delivery.turns.settle(names.name, "confirm", body),
+  }),
+  route({
+    id: "fail",
+    path: `${ENDPOINT}/fail`,
+    ...WORKS,
+    summary: "Ends an attempt, so that the turn is retried",
+    body: turns.FailRequest,
+    handle: ({ delivery, names, body }) => delivery.turns.fail(names.name, body),
+  }),
+  route({
+    id: "reply",
+    path: `${ENDPOINT}/reply`,
+    ...WORKS,
+    summary: "Answers a turn in its conversation. If an earlier attempt has answered, this returns that message",
+    body: turns.ReplyRequest,
+    response: json(Message),
+    handle({ delivery, admission: { caller }, exchange, names, body }) {
+      const hasNative = typeof body === "object" && body !== null && "native" in body;
+      const accounts = hasNative ? delivery.accounts.all().map(({ name }) => name) : [];
+      const nativeAccounts = accounts.filter((account) => caller.may("write", accountKey(account)));
+      return delivery.turns.reply(names.name, body, { nativeAccounts, traceparent: exchange.observation.traceparent });
+    },
+  }),
+  route({
+    id: "context",
+    path: `${ENDPOINT}/context`,
+    ...WORKS,
+    summary: "Returns the conversation of a turn as a model should see it",
+    body: turns.ContextRequest,
+    response: json(turns.TurnContext),
+    handle: ({ delivery, names, body }) => delivery.turns.context(names.name, body),
+  }),
+  route({
+    id: "getPerson",
+    method: "GET",
+    path: "/v1/people/{person}",
+    permission: "read",
+    priority: "read",
+    summary: "Describes a person",
+    response: json(PersonInfo),
+    handle: ({ delivery, names }) => delivery.handlers.get(names.person),
+  }),
+  route({
+    id: "updatePerson",
+    method: "PATCH",
+    path: "/v1/people/{person}",
+    permission: "write",
+    priority: "write",
+    summary: "Hands a person to a human, or back to the bots",
+    body: PersonPatch,
+    response: json(PersonInfo),
+    handle: ({ delivery, access, admission, names, body }) =>
+      access.audited(
+        admission,
+        async () => {
+          if (admission.caller.person === undefined) return delivery.handlers.update(names.person, body);
+          throw new ConcordError(
+            "CONCORD_PERMISSION_DENIED",
+            "A person's token cannot set handledBy. Use a user's token",
+          );
+        },
+        undefined,
+        ({ handledBy }) => ({ handledBy }),
       ),
   }),
 ];

@@ -111,13 +111,26 @@ export class Hubs {
 
   /** Defines work for every hub. Calling it returns a promise for each, starting with this one. */
   atEach<Args, Result>(name: string, handler: Handler<Args, Result>): (args: Args) => Promise<Result>[] {
+    const call = this.atHub(name, handler);
+    return (args) => [undefined, ...this.otherUrls()].map((url) => call(url, args));
+  }
+
+  /** Defines work for one hub, which the caller names by its URL. Without a URL, the work runs at this hub. */
+  atHub<Args, Result>(
+    name: string,
+    handler: Handler<Args, Result>,
+  ): (url: string | undefined, args: Args) => Promise<Result> {
     const { peers } = this;
-    if (peers === undefined) return (args) => [handler(args)];
+    if (peers === undefined) return (_, args) => handler(args);
     this.#handlers.set(name, handler);
-    return (args) => [
-      handler(args),
-      ...this.#otherUrls().map(async (url) => (await (await peers.callerFor(url)).call(name, args)) as Result),
-    ];
+    const callAt = async (url: string, args: Args) => (await (await peers.callerFor(url)).call(name, args)) as Result;
+    return (url, args) => (url === undefined ? handler(args) : callAt(url, args));
+  }
+
+  otherUrls(): string[] {
+    const urls = new Set(this.#isClosed ? [] : this.ownership.hubs().map(({ url }) => url));
+    this.peers?.retain(urls);
+    return [...urls].flatMap((url) => (url === undefined || url === this.ownership.url ? [] : url));
   }
 
   /** Runs work of `atOwner` once for each partition, so that it misses none that is moving. */
@@ -130,7 +143,7 @@ export class Hubs {
   /** Returns whether another hub accepts a connection. It is also true if there is no other hub. */
   async reachesOthers(): Promise<boolean> {
     const { peers } = this;
-    const urls = this.#otherUrls();
+    const urls = this.otherUrls();
     if (peers === undefined || urls.length === 0 || this.unreachable < urls.length) return true;
     return (await Promise.allSettled(urls.map((url) => peers.callerFor(url)))).some(
       ({ status }) => status === "fulfilled",
@@ -139,7 +152,7 @@ export class Hubs {
 
   /** Counts the registered hubs to which the last attempt to connect has failed. */
   get unreachable(): number {
-    return this.#otherUrls().filter((url) => this.peers?.unreachable.has(url)).length;
+    return this.otherUrls().filter((url) => this.peers?.unreachable.has(url)).length;
   }
 
   /** Ends all connections. Work for partitions of other hubs fails from now on. */
@@ -161,12 +174,6 @@ export class Hubs {
     // A lock with this hub's URL belongs to the process that had the address before, or is about to be removed.
     if (url === undefined || url === this.ownership.url || this.#isClosed) throw movedError();
     return url;
-  }
-
-  #otherUrls(): string[] {
-    const urls = new Set(this.#isClosed ? [] : this.ownership.hubs().map(({ url }) => url));
-    this.peers?.retain(urls);
-    return [...urls].flatMap((url) => (url === undefined || url === this.ownership.url ? [] : url));
   }
 
   /**

@@ -19,7 +19,7 @@ import { ignore } from "../../common/concurrency.ts";
 import { Outbox, type SendOptions } from "./send/outbox.ts";
 import { Accounts } from "./accounts/accounts.ts";
 import { Names } from "./accounts/names.ts";
-import type { Changed } from "./queue/backlog.ts";
+import type { Changed, Task } from "./queue/backlog.ts";
 import { Backlogs } from "./queue/backlogs.ts";
 import { type Context, OTHER_HUBS_MS, rowFor, TIMES, type Times } from "./context.ts";
 import { Diagnoses } from "./accounts/diagnosis.ts";
@@ -40,6 +40,8 @@ import { Sender } from "./send/sender.ts";
 import { SharedHistories } from "./sweep/shared-histories.ts";
 import { Survey } from "./sweep/survey.ts";
 import { Traces } from "./sweep/traces.ts";
+import { Handlers } from "./turns/handlers.ts";
+import { Turns } from "./turns/turns.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
 
 const PRUNE_MS = 3_600_000;
@@ -67,6 +69,8 @@ export class Delivery {
   readonly accounts: Accounts;
   readonly endpoints: Endpoints;
   readonly webhooks: Webhooks;
+  readonly turns: Turns;
+  readonly handlers: Handlers;
   readonly names: Names;
   readonly diagnoses: Diagnoses;
   /** The reason why the queues cannot be saved, if the last attempt failed. */
@@ -92,7 +96,9 @@ export class Delivery {
     const context = (this.#context = { ...parts, signal: this.#aborting.signal });
     this.accounts = context.accounts;
     this.endpoints = endpoints;
-    this.webhooks = new Webhooks(context, endpoints, waitingBytesForEndpoint);
+    this.webhooks = new Webhooks(context, endpoints, () => this.turns, waitingBytesForEndpoint);
+    this.turns = new Turns(context, endpoints, this.webhooks, (account, to) => this.typing({ account, to }));
+    this.handlers = new Handlers(context.engine, this.turns);
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);
     this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));
@@ -103,7 +109,7 @@ export class Delivery {
     const shared = (this.#shared = new SharedHistories(context));
     const survey = (this.#survey = new Survey(context, (item) => this.#found(item), this.#stopping.signal));
     this.#traces = new Traces(context, { survey, shared, deferredIn: (task) => this.#inbox.deferredIn(task) });
-    this.#endpointQueues = context.engine.hubs.atEach("endpointHealth", (name) => this.#health(`webhook/${name}`));
+    this.#endpointQueues = context.engine.hubs.atEach("endpointHealth", (name) => this.#ownHealth(name));
   }
 
   static async open(options: DeliveryOptions): Promise<Delivery> {
@@ -143,7 +149,12 @@ export class Delivery {
         refresh: () => delivery.#refresh(),
         loaded: (task) => void queues.get(task.queue).add(task),
         consume: (item) => delivery.#consume(item),
-        evict: (number, finished) => queues.evict(({ pseudonym }) => hubs.partitionOf(pseudonym) === number, finished),
+        evict(number, finished) {
+          const matches = ({ pseudonym }: Task): boolean => hubs.partitionOf(pseudonym) === number;
+          const evicted = queues.evict(matches, finished);
+          delivery.turns.withdraw(matches);
+          return evicted;
+        },
       },
     });
     const queues: Queues = new Queues(backlogs, times, logger);
@@ -253,6 +264,7 @@ export class Delivery {
   async #close(): Promise<void> {
     const { backlogs, queues, http, times } = this.#context;
     this.#stopping.abort();
+    this.turns.stop();
     this.#keepers.dispose();
     const timer = setTimeout(() => this.#aborting.abort(), times.graceMs);
     await Promise.all([this.accounts.upkeep.close(), queues.stop(), this.#background]);
@@ -295,12 +307,15 @@ export class Delivery {
     return this.#context.queues.get(queue).health;
   }
 
+  async #ownHealth(endpoint: string): Promise<Health> {
+    const [health, problem] = [await this.#health(`webhook/${endpoint}`), this.turns.problemOf(endpoint)];
+    return { ...health, ...(problem !== undefined && { problem }) };
+  }
+
   async #endpointHealth(name: string, scope: Scope | undefined): Promise<EndpointHealth> {
     const { hubs } = this.#context.engine;
     const isAll = scope !== "this hub";
-    const all = isAll
-      ? await gathered(this.#endpointQueues(name), OTHER_HUBS_MS)
-      : [await this.#health(`webhook/${name}`)];
+    const all = isAll ? await gathered(this.#endpointQueues(name), OTHER_HUBS_MS) : [await this.#ownHealth(name)];
     const problem = all.find((each) => each.problem !== undefined)?.problem;
     return {
       state: all.every(({ state }) => state === "active") ? "active" : "paused",

@@ -1,6 +1,7 @@
 // This is the only module of the history that `hub/delivery/` imports, so it lists everything that the delivery depends
 // on. It is not public: `index.ts` is the library.
 
+export { entryOf } from "./client/transcript.ts";
 export type { Engine } from "./engine.ts";
 export { isNotFound, newAttachmentId } from "./files/attachments.ts";
 export { changeIn, type Feed, type FeedItem } from "./follow/feed.ts";
@@ -8,8 +9,8 @@ export { decrypt, encrypt } from "./keys/cipher.ts";
 export type { PersonKey } from "./keys/keys.ts";
 export type { Appended, Download, UploadOptions } from "./model/backend.ts";
 export { checked, checkedBatch, checkedFields, checkedName, checkSize, MEDIA_TYPE } from "./model/input.ts";
-export { deletedMessage, type MessageInput, newMessage } from "./model/messages.ts";
-export { attachmentsOf, isLive, messageOf, partsOf, type Row } from "./model/row.ts";
+export { deletedMessage, type MessageInput, newMessage, withoutContent } from "./model/messages.ts";
+export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row } from "./model/row.ts";
 export {
   type Diagnosis,
   type Failure,
@@ -19,6 +20,8 @@ export {
   type MessageFile,
   type Page,
   PageOptions,
+  type PersonInfo,
+  PersonPatch,
   SENDING_STATUSES,
 } from "./model/schema.ts";
 export { isStoreFull, STORAGE_CODES } from "./model/telemetry.ts";
@@ -27,7 +30,16 @@ export { firstIndex } from "./parquet/layout.ts";
 export type { Dependents, Removed } from "./partition/dependents.ts";
 export { placeOf } from "./partition/own-messages.ts";
 export type { Person } from "./partition/person.ts";
-export { blocksIn, findByChannelId, findRow, newestRows, readAhead, rowAt, rowInMemory } from "./partition/reads.ts";
+export {
+  blocksIn,
+  findByChannelId,
+  findRow,
+  findRows,
+  newestRows,
+  readAhead,
+  rowAt,
+  rowInMemory,
+} from "./partition/reads.ts";
 export type { ForPerson } from "./partition/runner.ts";
 export type { Change } from "./partition/tail.ts";
 export { appendMessages, commitDeletion, commitPatch, idOfKey, keyForWriting } from "./partition/writes.ts";

@@ -31,6 +31,7 @@ export const PERSON_REQUESTS = 4;
 /** The least that a running operation counts for. An append can create a person, who then has a lane of their own. */
 export const RUNNING_BYTES: Readonly<Record<string, number>> = {
   list: PAGE_BYTES,
+  context: PAGE_BYTES,
   conversations: PAGE_BYTES,
   people: PAGE_BYTES,
   listFailedMessages: PAGE_BYTES,

@@ -149,6 +149,10 @@ export class Queue {
     return lane === undefined ? [] : lane.normal.concat(lane.bulk);
   }
 
+  newestOf(lane: string): Task | undefined {
+    return this.#lanes.get(lane)?.normal.at(-1);
+  }
+
   has(task: Task): boolean {
     return this.#lanes.get(task.lane)?.has(task) === true;
   }

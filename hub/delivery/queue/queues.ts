@@ -10,9 +10,11 @@ import { type Attempt, type Outcome, Queue, type Timing } from "./queue.ts";
 
 /** One kind of work. */
 export interface Worker {
-  readonly parallel: number;
+  readonly parallel: number | ((name: string) => number);
   /** @param name - the name of the account or endpoint */
   run(name: string, task: Task, attempt: Attempt): Promise<Outcome>;
+  /** A task has been discarded, so its `run` should end. */
+  dropped?(name: string, task: Task): void;
   perSecond?(name: string): number;
   sharedPace?(name: string): SharedPace | undefined;
   /** The kind of work whose rate limit for an account also stops this one. */
@@ -52,7 +54,10 @@ export class Queues {
   drop(task: Task): void {
     const backlog = this.#backlogs.of(task.pseudonym);
     // An expired message is in another queue than the one that it names.
-    if (this.all().some((queue) => queue.drop(task))) backlog.drop(task);
+    if (!this.all().some((queue) => queue.drop(task))) return;
+    backlog.drop(task);
+    const [kind = "", name = ""] = task.queue.split("/");
+    this.#workers.get(kind)?.dropped?.(name, task);
   }
 
   all(): Queue[] {
@@ -84,7 +89,9 @@ export class Queues {
     };
     const queue = new Queue({
       ...this.#timing,
-      parallel: worker.parallel,
+      get parallel() {
+        return typeof worker.parallel === "number" ? worker.parallel : worker.parallel(name);
+      },
       perSecond: () => worker.perSecond?.(name) ?? Infinity,
       sharedPace: worker.sharedPace?.(name),
       throttledBy: worker.throttledBy === undefined ? undefined : this.get(`${worker.throttledBy}/${name}`),

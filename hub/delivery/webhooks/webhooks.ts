@@ -8,7 +8,9 @@ import {
   type Change,
   changeIn,
   checked,
+  decrypt,
   deletedMessage,
+  encrypt,
   type FeedItem,
   type MessageEvent,
   type Page,
@@ -26,18 +28,42 @@ import { type FailedEvent, RetryRequest, type RetryReport } from "../schema.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
+/** The turns of a pulled endpoint that one hub offers or has leased at a time. */
+export const PARALLEL_TURNS = 10_000;
 export const KEEP_FAILED_MS = 30 * 86_400_000;
+
+const DETAIL_PURPOSE = "failure";
 
 /** Holds the whole queue until it is reset, which happens when the endpoint changes. */
 const SUSPENDED: Retry = { result: "retry", cause: "account", code: "410", afterMs: Infinity, detail: GONE };
 
-/** A failed event that is kept for a manual retry. */
-type FailedTask = Task & { readonly problem?: string };
+/** What is recorded about a failed event that is kept for a manual retry. */
+interface Failed {
+  readonly problem?: string;
+  /** A worker's description of its failure. It may quote content, so it is stored encrypted with the person's key. */
+  readonly detail?: string | undefined;
+  /** The first change of the turn that the event belongs to. */
+  readonly turn?: number;
+}
+type FailedTask = Task & Failed;
+
+/** The last step for the events of endpoints that are pulled. */
+export interface PulledStep {
+  /** Sees each change that an endpoint subscribes to, and returns whether it becomes a task. */
+  wants(endpoint: Endpoint, item: FeedItem): boolean;
+  run(name: string, task: Task): Promise<Outcome>;
+  dropped(name: string, task: Task): void;
+  /** Ends the `run` of matching tasks, and leaves them in their queues. */
+  withdraw(matches: (task: Task) => boolean, name?: string): void;
+  /** An endpoint was saved, disabled or removed. */
+  changed(name: string): void;
+}
 
 /** Sends every event to the endpoints that subscribe to it, in each person's order. */
 export class Webhooks {
   readonly #context: Context;
   readonly #endpoints: Endpoints;
+  readonly #pulled: () => PulledStep;
   readonly #waitingBytesMax: number;
   /** The endpoints that get no more events, until the store has recorded that they are disabled. */
   readonly #givenUp = new Set<string>();
@@ -46,7 +72,8 @@ export class Webhooks {
   readonly #requeue: AtOwner<readonly string[], void>;
   readonly #resume: (name: string) => Promise<void>[];
 
-  constructor(context: Context, endpoints: Endpoints, waitingBytesMax: number) {
+  constructor(context: Context, endpoints: Endpoints, pulled: () => PulledStep, waitingBytesMax: number) {
+    this.#pulled = pulled;
     this.#context = context;
     this.#endpoints = endpoints;
     this.#waitingBytesMax = waitingBytesMax;
@@ -57,18 +84,25 @@ export class Webhooks {
       return Promise.resolve();
     });
     const run = (name: string, task: Task, attempt: Attempt): Promise<Outcome> => this.#run(name, task, attempt);
-    context.queues.register("webhook", { parallel: PARALLEL_CALLS, run });
+    context.queues.register("webhook", {
+      parallel: (name) => (endpoints.find(name)?.pull === true ? PARALLEL_TURNS : PARALLEL_CALLS),
+      run,
+      dropped: (name, task) => pulled().dropped(name, task),
+    });
   }
 
   consume(item: FeedItem): void {
-    const { type } = item.change;
+    const { type, message } = item.change;
     let payload: Uint8Array | undefined;
-    for (const { name, types, isDisabled } of this.#endpoints.all()) {
+    for (const endpoint of this.#endpoints.all()) {
+      const { name, types, conversations, pull = false, isDisabled } = endpoint;
       if (isDisabled || this.#givenUp.has(name) || types?.includes(`message.${type}`) === false) continue;
+      if (conversations?.includes(message.conversation) === false) continue;
+      if (pull && !this.#pulled().wants(endpoint, item)) continue;
       // The record is a view of its whole journal entry, which a waiting task must not keep in memory.
       payload ??= Buffer.from(item.encrypted);
       const task = { ...taskFor(`webhook/${name}`, item), payload, bytes: payload.length };
-      this.#fresh.set(task, item.change);
+      if (!pull) this.#fresh.set(task, item.change);
       this.#context.queues.add(task);
     }
   }
@@ -99,6 +133,7 @@ export class Webhooks {
   async #discard(name: string): Promise<void> {
     if (this.#isActive(name)) return;
     const { queues } = this.#context;
+    this.#pulled().withdraw(() => true, name);
     for (const tasks of queues.get(`webhook/${name}`).takeExpired(Infinity)) {
       for (const task of tasks) queues.finish(task);
       await personTurn(`webhook/${name}`);
@@ -111,6 +146,7 @@ export class Webhooks {
     const { queues, store } = this.#context;
     const endpoint = this.#endpoints.find(name);
     this.#givenUp.delete(name);
+    this.#pulled().changed(name);
     await this.#discard(name);
     queues.get(`webhook/${name}`).reset();
     if (endpoint === undefined) await store.delete({ prefix: this.#failedPrefix(name) });
@@ -120,18 +156,47 @@ export class Webhooks {
     return this.#context.store.count({ prefix: this.#failedPrefix(name) });
   }
 
-  /** Lists the failed events, newest first. */
-  async failed(name: string, options: PageOptions = {}): Promise<Page<FailedEvent>> {
+  /**
+   * Lists the failed events, newest first.
+   *
+   * @param mayRead - returns whether the caller may see what a worker has reported about a person's turn
+   */
+  async failed(
+    name: string,
+    options: PageOptions = {},
+    mayRead = (_person: string) => true,
+  ): Promise<Page<FailedEvent>> {
     this.#endpoints.require(name);
     const page = await pageOfRows(this.#context, this.#failedPrefix(name), options);
     const events = await mapInParallel(page.items.map(decodeTask), async (task: FailedTask) => {
-      const event = await this.#eventOf(task);
+      const event = await this.eventOf(task);
       if (event === undefined) return this.#context.store.delete(this.#failedKey(name, task)).then(() => []);
       // The list must not show content that has been deleted since.
-      const data = (await this.#isDeleted(task)) ? deletedMessage(event.data, event.data.changed) : event.data;
-      return [{ id: idOf(task), ...event, data, problem: task.problem ?? "" }];
+      const isDeleted = await this.#isDeleted(task);
+      const data = isDeleted ? deletedMessage(event.data, event.data.changed) : event.data;
+      const detail = !isDeleted && mayRead(data.person) ? await this.#detailOf(task) : undefined;
+      const problem = [task.problem ?? "", ...(detail === undefined ? [] : [detail])].join(": ");
+      return [{ id: idOf(task), ...event, data, problem }];
     });
     return { ...page, items: events.flat() };
+  }
+
+  /** Stores events for a manual retry. Their tasks must be finished afterwards. */
+  async setAside(name: string, tasks: readonly Task[], { detail, ...failed }: Failed): Promise<void> {
+    const { backlogs, store, engine } = this.#context;
+    for (const task of tasks) {
+      const backlog = backlogs.of(task.pseudonym);
+      const [payload, key] = [await backlog.payloadOf(task), await engine.keyOf(task.pseudonym)];
+      if (payload === undefined || key?.id !== task.personId || backlog.isDropped(task)) continue;
+      const encrypted = detail && encrypt(key.cipher, DETAIL_PURPOSE, detail).toString("base64");
+      const row: FailedTask = { ...task, ...failed, detail: encrypted };
+      await store.put(this.#failedKey(name, task), encodeTask(row, payload));
+    }
+  }
+
+  async #detailOf({ pseudonym, detail = "" }: FailedTask): Promise<string | undefined> {
+    const key = detail === "" ? undefined : await this.#context.engine.keyOf(pseudonym);
+    return key && decrypt(key.cipher, DETAIL_PURPOSE, Buffer.from(detail, "base64"));
   }
 
   /** Returns failed events to the queue, and ends the backoff of the others and the pause after a 410. */
@@ -195,12 +260,14 @@ export class Webhooks {
   }
 
   async #run(name: string, task: Task, { failingAloneMs }: Attempt): Promise<Outcome> {
-    const { backlogs, store, times } = this.#context;
+    const { backlogs, times } = this.#context;
+    if (this.#endpoints.find(name)?.pull === true)
+      return this.#isActive(name) ? this.#pulled().run(name, task) : SKIPPED;
     const backlog = backlogs.of(task.pseudonym);
-    const payload = task.payload ?? (await backlog.payloadOf(task));
-    const event = await this.#eventOf(task, payload);
+    const event = await this.eventOf(task);
     const endpoint = this.#endpoints.find(name);
     if (event === undefined || endpoint?.isDisabled !== false || backlog.isDropped(task)) return SKIPPED;
+    if (endpoint.pull === true) return { result: "skipped", more: true };
     if (endpoint.isGone === true) return SUSPENDED;
     // A retried event comes after later ones, so it must not bring back a message that has been deleted since.
     if ("problem" in task && event.type !== "message.deleted" && (await this.#isDeleted(task))) return SKIPPED;
@@ -224,22 +291,24 @@ export class Webhooks {
       if (this.#endpoints.find(name)?.isGone === true) return SUSPENDED;
     }
     if (!isSetAside || backlog.isDropped(task)) return failure;
-    const failed: FailedTask = { ...task, problem: failure.detail };
-    await store.put(this.#failedKey(name, task), encodeTask(failed, payload));
+    await this.setAside(name, [task], { problem: failure.detail });
     return SKIPPED;
   }
 
-  async #call({ url, secret }: Endpoint, id: string, event: MessageEvent, claim: Claim): Promise<Retry | undefined> {
+  async #call(
+    { url, secret, timeoutSeconds }: Endpoint,
+    id: string,
+    event: MessageEvent,
+    claim: Claim,
+  ): Promise<Retry | undefined> {
     const { http, signal, times } = this.#context;
     const body = JSON.stringify(event);
     const { traceparent } = event.data;
     const headers = signedHeaders(secret, id, body);
     if (traceparent) headers["traceparent"] = traceparent;
+    const timeoutMs = timeoutSeconds === undefined ? times.webhookMs : 1000 * timeoutSeconds;
     try {
-      const response = await http.open(
-        { method: "POST", url, headers, body, timeoutMs: times.webhookMs },
-        { signal, claim },
-      );
+      const response = await http.open({ method: "POST", url, headers, body, timeoutMs }, { signal, claim });
       response.discard();
       const { status } = response;
       if (status >= 200 && status < 300) return undefined;
@@ -252,7 +321,8 @@ export class Webhooks {
   }
 
   /** Decrypts the event of a task. Returns undefined if the person was erased. */
-  async #eventOf(task: Task, payload = task.payload): Promise<MessageEvent | undefined> {
+  async eventOf(task: Task): Promise<MessageEvent | undefined> {
+    const payload = task.payload ?? (await this.#context.backlogs.of(task.pseudonym).payloadOf(task));
     const key = await this.#context.engine.keyOf(task.pseudonym);
     const fresh = this.#fresh.get(task);
     this.#fresh.delete(task);

@@ -21,6 +21,11 @@ export interface Marks {
   readonly gaps: readonly (readonly [number, number])[];
 }
 
+/** What applications have set about a person. It is stored with their keys, so it goes with their erasure. */
+export interface Profile {
+  readonly handledBy?: "bot" | "human";
+}
+
 /** The keys of one history. Deleting them makes every copy of its data unreadable. */
 export class PersonKey {
   readonly name: string;
@@ -33,10 +38,12 @@ export class PersonKey {
   readonly createdMs: number;
   /** The marks that were last read or saved. */
   marks: Marks | undefined;
+  profile: Profile;
   readonly #hashing: Uint8Array;
 
-  constructor({ name, id, secret, createdMs = 0, marks }: StoredKey, createRevision = 0) {
+  constructor({ name, id, secret, createdMs = 0, marks, profile = {} }: StoredKey, createRevision = 0) {
     this.marks = marks;
+    this.profile = profile;
     this.createRevision = createRevision;
     this.createdMs = createdMs;
     const bytes = Buffer.from(secret, "base64");
@@ -52,9 +59,9 @@ export class PersonKey {
   }
 
   /** Returns the content of the key's entry. */
-  storedWith(marks: Marks): StoredKey {
+  storedWith(marks: Marks | undefined, profile: Profile): StoredKey {
     const secret = Buffer.concat([this.cipher.export(), this.#hashing]).toString("base64");
-    return { name: this.name, id: this.id, secret, createdMs: this.createdMs, marks };
+    return { name: this.name, id: this.id, secret, createdMs: this.createdMs, marks, profile };
   }
 }
 
@@ -63,7 +70,8 @@ interface StoredKey {
   readonly id: string;
   readonly secret: string;
   readonly createdMs?: number;
-  readonly marks?: Marks;
+  readonly marks?: Marks | undefined;
+  readonly profile?: Profile;
 }
 
 /** People's keys in the store. Each is stored under a pseudonym, and is encrypted with the hub's root key. */
@@ -113,11 +121,11 @@ export class Keys {
     return succeeded ? new PersonKey(stored, revision) : ((await this.find(pseudonym)) ?? this.create(name));
   }
 
-  /** Returns the write that saves a person's marks. It does nothing if the key has been deleted. */
-  putMarks(pseudonym: string, key: PersonKey, marks: Marks): TxnOperation {
+  /** Returns the write that saves a person's marks and profile. It does nothing if the key has been deleted. */
+  putMarks(pseudonym: string, key: PersonKey, marks: Marks | undefined, profile = key.profile): TxnOperation {
     const row = this.#prefix + pseudonym;
     const isSame: Compare = { ...when.missing(row), operand: key.createRevision } as Compare;
-    const value = encrypt(this.#wrapping, pseudonym, JSON.stringify(key.storedWith(marks)));
+    const value = encrypt(this.#wrapping, pseudonym, JSON.stringify(key.storedWith(marks, profile)));
     return { type: "txn", compares: [isSame], success: [op.put(row, value)], failure: [] };
   }
 

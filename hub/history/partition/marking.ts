@@ -2,7 +2,7 @@ import { op, when } from "../../../node/client/store/operations.ts";
 import type { Compare, TxnOperation } from "../../../node/contract/operations.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
-import type { Marks } from "../keys/keys.ts";
+import type { Marks, Profile } from "../keys/keys.ts";
 import type { Partition } from "./partition.ts";
 import type { Person } from "./person.ts";
 
@@ -41,6 +41,16 @@ export class Marking {
   async save(): Promise<void> {
     const people = [...this.#unsaved];
     while (people.length > 0) await this.#saving.run(() => this.#save(people.splice(0, BATCH_PEOPLE)));
+  }
+
+  /** Saves a profile, which shares its entry with the marks. The caller holds `person.writing`. */
+  saveProfile(person: Person, profile: Profile): Promise<void> {
+    const { services, claim } = this.#partition;
+    const key = person.existingKey;
+    return this.#saving.run(async () => {
+      await writeAsOwner(services.store, claim, [services.keys.putMarks(person.pseudonym, key, key.marks, profile)]);
+      key.profile = profile;
+    });
   }
 
   /** Returns the number above which a new history of this pseudonym must start. */

@@ -1,0 +1,96 @@
+import { blocksIn, isPersonsOwn, type Message, messageOf, type Person, type Row } from "../../history/internal.ts";
+import { rowFor } from "../context.ts";
+import type { Task } from "../queue/backlog.ts";
+import { TURN_LIMITS } from "../turn-schema.ts";
+import { covers, replyPrefix, type Span, spanIn } from "./reply-ids.ts";
+
+// Decides which of a person's waiting messages form the next turn.
+
+/** The messages of one turn, and their tasks. */
+export interface Group extends Span {
+  readonly tasks: readonly Task[];
+  /** It is empty if all of them have been deleted. */
+  readonly messages: readonly Message[];
+}
+
+/** A task that was set aside and then retried has the `first` of its turn. */
+type TurnTask = Task & { readonly turn?: number };
+
+/** A turn takes no further message once it has this many bytes. */
+const TURN_BYTES = 512 * 1024;
+
+/** The tasks for which a search of the history has found no reply. */
+const unanswered = new WeakSet<Task>();
+
+/** Returns whether a person wrote a message for the bot: on a channel, or with their own token. */
+export function startsTurn(message: Message, row: Pick<Row, "mark">): boolean {
+  if (message.status === "received") return message.reaction === undefined;
+  return message.status === "complete" && isPersonsOwn(row) && (message.role ?? "user") === "user";
+}
+
+/**
+ * Forms the turn that begins with the first of these tasks. A turn that has been attempted or answered keeps its
+ * messages, however many have arrived since.
+ *
+ * @param attempted - the span of an earlier attempt, if this hub remembers one
+ */
+export async function groupOf(
+  person: Person,
+  endpoint: string,
+  waiting: readonly [TurnTask, ...TurnTask[]],
+  attempted: Span | undefined,
+): Promise<Group> {
+  const [head] = waiting;
+  const opening = await messageFor(person, head);
+  const known = attempted ?? (opening && (await answeredSpan(person, endpoint, waiting)));
+  const [tasks, messages] = [[head], opening === undefined ? [] : [opening]];
+  let bytes = head.bytes;
+  for (const task of waiting.slice(1, TURN_LIMITS.messages)) {
+    const isOpen = opening !== undefined && bytes < TURN_BYTES && task.turn === head.turn && unanswered.has(task);
+    if (known === undefined ? !isOpen : !covers(known, task.order)) break;
+    const message = await messageFor(person, task);
+    if (known === undefined && message !== undefined && placeOf(message) !== placeOf(opening as Message)) break;
+    tasks.push(task);
+    if (message !== undefined) messages.push(message);
+    bytes += task.bytes;
+  }
+  return { first: known?.first ?? head.order, last: known?.last ?? (tasks.at(-1) as Task).order, tasks, messages };
+}
+
+/** One reply can answer only messages of one author in one place. */
+const placeOf = ({ conversation, address, thread, sender }: Message): string =>
+  JSON.stringify([conversation, address, thread, sender]);
+
+async function messageFor(person: Person, task: Task): Promise<Message | undefined> {
+  // An endpoint that had a URL or `types` before can still have the tasks of other events.
+  const row = task.order === task.position ? await rowFor(person, task) : undefined;
+  const message = row && messageOf(row);
+  return row !== undefined && message !== undefined && startsTurn(message, row) ? message : undefined;
+}
+
+/**
+ * Finds the reply that covers the first task. After a crash or a handover, the queue can have tasks again whose turn
+ * was answered. One search serves all waiting tasks, so a backlog takes no longer than its length.
+ */
+async function answeredSpan(
+  person: Person,
+  endpoint: string,
+  waiting: readonly [Task, ...Task[]],
+): Promise<Span | undefined> {
+  const [head] = waiting;
+  if (head.order === person.tail.changed) return undefined;
+  if (waiting.slice(0, TURN_LIMITS.messages).every((task) => unanswered.has(task))) return undefined;
+  const [key, spans] = [person.existingKey, [] as Span[]];
+  const range = { first: head.position, last: person.tail.changed };
+  for await (const { rows } of blocksIn(person, range))
+    for (const { id } of rows) {
+      const span = spanIn(id);
+      if (span === undefined || !id.startsWith(replyPrefix(key, endpoint, span))) continue;
+      if (covers(span, head.order)) return span;
+      spans.push(span);
+    }
+  const answeredUpTo = spans.reduce((most, { last }) => Math.max(most, last), 0);
+  for (const task of waiting)
+    if (task.order > answeredUpTo || !spans.some((span) => covers(span, task.order))) unanswered.add(task);
+  return undefined;
+}

@@ -1,0 +1,99 @@
+import { randomUUID } from "node:crypto";
+import { ConcordError } from "../../../common/errors.ts";
+import type { Message } from "../../history/internal.ts";
+import type { NextRequest } from "../turn-schema.ts";
+import type { Group } from "./grouping.ts";
+import type { Offer } from "./offers.ts";
+
+/** A quick answer needs no sign of typing. */
+const FIRST_TYPING_MS = 500;
+/** Telegram shows typing for 5 seconds, which is the shortest time of any channel. */
+const TYPING_MS = 4500;
+
+export type Terms = Required<NextRequest>;
+
+/** Returns the partition whose owner holds a lease. */
+export const partitionIn = (lease: string): number => Number(/^\d{1,6}(?=\.)/.exec(lease)?.[0] ?? NaN);
+
+export const lostLease = (): ConcordError =>
+  new ConcordError(
+    "CONCORD_LEASE_NOT_FOUND",
+    "The turn's lease has ended, because it ran out of time, a human took over, or the hub restarted. Stop working " +
+      "on the turn. If it is still needed, a worker gets it again",
+  );
+
+export interface LeaseEvents {
+  /** @param problem - names no person and no content */
+  expired(problem: string): void;
+  typing(): void;
+}
+
+/** One worker's attempt at a turn. It exists only in the memory of the person's owner. */
+export class Lease {
+  readonly id: string;
+  readonly endpoint: string;
+  readonly offer: Offer;
+  readonly group: Omit<Group, "messages">;
+  /** The turn's last message, without its content. */
+  readonly source: Pick<Message, "id" | "conversation" | "account" | "address" | "thread">;
+  readonly attempt: number;
+  readonly terms: Terms;
+  readonly startedMs = performance.now();
+  /** The ids of the streamed replies that this attempt has started and not completed. */
+  readonly streams = new Set<string>();
+  hasEnded = false;
+  readonly #events: LeaseEvents;
+  #expiry: NodeJS.Timeout | undefined;
+  #typing: NodeJS.Timeout | undefined;
+
+  constructor(
+    place: Pick<Lease, "endpoint" | "offer" | "attempt" | "terms"> & { readonly partition: number },
+    { messages, ...group }: Group,
+    events: LeaseEvents,
+  ) {
+    const { id, conversation, account, address, thread } = messages.at(-1) as Message;
+    this.id = `${place.partition}.${randomUUID()}`;
+    this.endpoint = place.endpoint;
+    this.offer = place.offer;
+    this.attempt = place.attempt;
+    this.terms = place.terms;
+    this.group = group;
+    this.source = {
+      id,
+      conversation,
+      ...(account && { account }),
+      ...(address && { address }),
+      ...(thread && { thread }),
+    };
+    this.#events = events;
+    this.extend();
+  }
+
+  extend(): void {
+    const { leaseMs, timeoutMs } = this.terms;
+    const leftMs = this.startedMs + timeoutMs - performance.now();
+    const problem =
+      leftMs <= leaseMs
+        ? `The turn took longer than its limit of ${timeoutMs} ms`
+        : `The worker did not extend the turn's lease for ${leaseMs} ms, so it has probably stopped`;
+    clearTimeout(this.#expiry);
+    this.#expiry = setTimeout(() => this.#events.expired(problem), Math.max(0, Math.min(leaseMs, leftMs)));
+  }
+
+  startTyping(afterMs = FIRST_TYPING_MS): void {
+    this.#typing = setTimeout(() => {
+      this.startTyping(TYPING_MS);
+      this.#events.typing();
+    }, afterMs);
+  }
+
+  stopTyping(): void {
+    clearTimeout(this.#typing);
+  }
+
+  end(): void {
+    this.hasEnded = true;
+    this.stopTyping();
+    clearTimeout(this.#expiry);
+  }
+}

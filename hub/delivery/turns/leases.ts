@@ -1,0 +1,233 @@
+import { ignore } from "../../../common/concurrency.ts";
+import { commitPatch, findRow, type Message, type MessageEvent, type Person, type PersonKey, withRole } from "../../history/internal.ts";
+import type { Context } from "../context.ts";
+import { type Task, waitedMsOf } from "../queue/backlog.ts";
+import { DONE, type Outcome, SKIPPED } from "../queue/queue.ts";
+import { DELIVERIES } from "../telemetry.ts";
+import type { LeasedTurn } from "../turn-schema.ts";
+import { type Group, groupOf } from "./grouping.ts";
+import { Lease, type Terms } from "./lease.ts";
+import { FILES_WAIT_MS, Offer, Offers } from "./offers.ts";
+import type { Span } from "./reply-ids.ts";
+
+/** A response takes no further turn once the first messages of its turns have this many bytes. */
+const RESPONSE_BYTES = 1024 * 1024;
+/** If the turns of this many people fail and none succeeds, the bot or its model is down, and none is set aside. */
+const OUTAGE_PEOPLE = 10;
+/** How long the endpoint's `problem` shows a failure, and how long turns may wait for a worker before it shows that. */
+const PROBLEM_MS = 60_000;
+const AGAIN: Outcome = { result: "skipped", more: true };
+
+/** Why an attempt has failed. */
+export interface Fault {
+  /** It names no person and no content. */
+  readonly problem: string;
+  /** The worker's own description, which may quote content. */
+  readonly detail?: string | undefined;
+}
+
+export interface LeaseHooks {
+  /** Returns whether the endpoint groups messages into turns. Otherwise it leases single events. */
+  hasTurns(): boolean;
+  eventOf(task: Task): Promise<MessageEvent | undefined>;
+  /** Stores the tasks of a turn for a manual retry. */
+  setAside(tasks: readonly Task[], turn: number, fault: Fault): Promise<void>;
+  showTyping(account: string, to: string): Promise<void>;
+}
+
+/**
+ * The last step of a pulled endpoint's queue at this hub. It offers the running task of each person to the workers, and
+ * reports the task's outcome when the worker's lease has ended.
+ */
+export class Leases {
+  readonly offers = new Offers();
+  readonly #context: Context;
+  readonly #name: string;
+  readonly #hooks: LeaseHooks;
+  readonly #byId = new Map<string, Lease>();
+  readonly #byOffer = new Map<Offer, Lease>();
+  /** The span and the failures of each turn that has been leased, by its first task. */
+  readonly #attempts = new WeakMap<Task, Span & { failures: number }>();
+  /** The lanes that have failed since the last success. */
+  readonly #failing = new Set<string>();
+  #lastFailure: { readonly problem: string; readonly atMs: number } | undefined;
+
+  constructor(context: Context, name: string, hooks: LeaseHooks) {
+    this.#context = context;
+    this.#name = name;
+    this.#hooks = hooks;
+  }
+
+  get problem(): string | undefined {
+    const sinceMs = performance.now() - PROBLEM_MS;
+    if (this.offers.hasReady && this.offers.askedMs < sinceMs && this.#byId.size === 0)
+      return "Turns are waiting, but no worker has asked for one in the last minute. Start the bot";
+    return this.#lastFailure !== undefined && this.#lastFailure.atMs > sinceMs ? this.#lastFailure.problem : undefined;
+  }
+
+  run(task: Task): Promise<Outcome> {
+    const hasTurns = this.#hooks.hasTurns();
+    const newest = this.#queue.newestOf(task.lane) ?? task;
+    const offer = new Offer(task, newest, hasTurns && !this.#attempts.has(task));
+    this.offers.add(offer);
+    // Messages from the time of a takeover must not wait for a worker, or they would be answered after the hand-back.
+    const skipIfTakenOver = (key: PersonKey | undefined): void => {
+      if (key?.profile.handledBy === "human" && !offer.isTaken) this.withdraw(offer, SKIPPED);
+    };
+    if (hasTurns) this.#context.engine.keyOf(task.pseudonym).then(skipIfTakenOver, ignore);
+    return offer.ended.promise;
+  }
+
+  /** Leases the turns that are ready. */
+  async take(terms: Terms): Promise<LeasedTurn[]> {
+    let [count, bytes] = [0, 0];
+    const offers = this.offers.take(
+      ({ task }) => count++ < terms.limit && (bytes += task.bytes) - task.bytes < RESPONSE_BYTES,
+    );
+    const turns = await Promise.all(
+      offers.map((offer) =>
+        this.#lease(offer, terms).catch((error: unknown) => {
+          this.offers.remove(offer);
+          offer.ended.reject(error);
+          return undefined;
+        }),
+      ),
+    );
+    return turns.filter((turn) => turn !== undefined);
+  }
+
+  find(id: string): Lease | undefined {
+    return this.#byId.get(id);
+  }
+
+  confirm(lease: Lease): void {
+    this.#failing.clear();
+    this.#report(lease, "ok");
+    this.#end(lease, () => this.#finish(lease.group.tasks, DONE));
+  }
+
+  /** Without a fault, the turn is offered again at once, and no attempt is counted. */
+  fail(lease: Lease, fault?: Fault): void {
+    const { offer, group, terms } = lease;
+    const attempts = this.#attempts.get(offer.task);
+    if (fault === undefined || attempts === undefined) return this.#end(lease, () => AGAIN);
+    if (this.#failing.size < OUTAGE_PEOPLE) this.#failing.add(offer.task.lane);
+    const isSetAside = (attempts.failures += 1) >= terms.attempts && this.#failing.size < OUTAGE_PEOPLE;
+    this.#lastFailure = { problem: fault.problem, atMs: performance.now() };
+    this.#report(lease, isSetAside ? "failed" : "retry");
+    this.#end(lease, async () => {
+      if (!isSetAside) return { result: "retry", cause: "conversation", detail: fault.problem };
+      await this.#hooks.setAside(group.tasks, group.first, fault);
+      return this.#finish(group.tasks, SKIPPED);
+    });
+  }
+
+  /** Ends the turn of a person whom a human has taken over, unless that turn has asked for the takeover. */
+  takeOver(lane: string, by: string | undefined): void {
+    const offer = this.offers.all.get(lane);
+    const lease = offer && this.#byOffer.get(offer);
+    if (offer === undefined || !this.#hooks.hasTurns() || (lease !== undefined && lease.id === by)) return;
+    if (lease === undefined) this.withdraw(offer, SKIPPED);
+    else this.#end(lease, () => this.#finish(lease.group.tasks, SKIPPED));
+  }
+
+  /** Ends an offer and its lease at once. By default, its task stays in the queue. */
+  withdraw(offer: Offer, outcome: Outcome = AGAIN): void {
+    const lease = this.#byOffer.get(offer);
+    if (lease !== undefined) return this.#end(lease, () => outcome);
+    if (!this.offers.has(offer)) return;
+    this.offers.remove(offer);
+    offer.ended.resolve(outcome);
+  }
+
+  get #queue() {
+    return this.#context.queues.get(`webhook/${this.#name}`);
+  }
+
+  async #lease(offer: Offer, terms: Terms): Promise<LeasedTurn | undefined> {
+    const { task, changes } = offer;
+    const hasTurns = this.#hooks.hasTurns();
+    const event = hasTurns ? undefined : await this.#hooks.eventOf(task);
+    const group = hasTurns
+      ? await this.#context.engine.runner.read(task.pseudonym, (person) => this.#groupOf(person, task))
+      : { first: task.order, last: task.order, tasks: [task], messages: event === undefined ? [] : [event.data] };
+    if (!this.offers.has(offer)) return undefined;
+    if (group.messages.length === 0) return void this.withdraw(offer, this.#finish(group.tasks, SKIPPED));
+    if (hasTurns && group.messages.some(hasPendingFile) && performance.now() < offer.firstMs + FILES_WAIT_MS) {
+      offer.awaitsFiles = offer.changes === changes;
+      return void this.offers.schedule(offer);
+    }
+    const attempts = this.#attempts.get(task) ?? { first: group.first, last: group.last, failures: 0 };
+    this.#attempts.set(task, attempts);
+    const partition = this.#context.engine.hubs.partitionOf(task.pseudonym);
+    const attempt = attempts.failures + 1;
+    const lease: Lease = new Lease({ endpoint: this.#name, offer, attempt, terms, partition }, group, {
+      expired: (problem) => this.fail(lease, { problem }),
+      typing: () => void this.#hooks.showTyping(account ?? "", address ?? "").catch(ignore),
+    });
+    const { conversation, account, address } = lease.source;
+    this.#byId.set(lease.id, lease);
+    this.#byOffer.set(offer, lease);
+    if (hasTurns && account !== undefined) lease.startTyping();
+    const messages = hasTurns ? group.messages.map(withoutPendingFiles).map(withRole) : [...group.messages];
+    return {
+      id: `turn_${task.personId}_${group.first}`,
+      lease: lease.id,
+      attempt,
+      type: event?.type ?? "message.received",
+      person: (messages[0] as Message).person,
+      conversation,
+      ...(account !== undefined && { account }),
+      ...(address !== undefined && { address }),
+      text: messages.flatMap(({ text = "" }) => (text === "" ? [] : text)).join("\n"),
+      messages,
+    };
+  }
+
+  async #groupOf(person: Person, task: Task): Promise<Group> {
+    if (person.key?.id !== task.personId || person.key.profile.handledBy === "human")
+      return { first: task.order, last: task.order, tasks: [task], messages: [] };
+    const later = this.#queue.tasksOf(task.lane).filter(({ order }) => order > task.order);
+    return groupOf(person, this.#name, [task, ...later], this.#attempts.get(task));
+  }
+
+  /** Finishes the tasks of a turn after its first one, which the queue finishes when it gets the outcome. */
+  #finish(tasks: readonly Task[], outcome: Outcome): Outcome {
+    for (const { lane, order } of tasks.slice(1)) this.#queue.cancel(lane, order);
+    return outcome;
+  }
+
+  /** Ends a lease. Its unfinished streams are closed first, so that they cannot close those of the next attempt. */
+  #end(lease: Lease, outcomeOf: () => Outcome | Promise<Outcome>): void {
+    const { offer, streams } = lease;
+    lease.end();
+    this.#byId.delete(lease.id);
+    this.#byOffer.delete(offer);
+    this.offers.remove(offer);
+    const interrupt = async (person: Person): Promise<void> => {
+      for (const id of streams) {
+        const row = await findRow(person, id);
+        if (row?.status === "open") commitPatch(person, row, { status: "interrupted" });
+      }
+    };
+    // If this write fails, the history interrupts the message when it has been idle for long enough.
+    const closed = streams.size > 0 ? this.#context.engine.runner.write(offer.task.pseudonym, interrupt) : undefined;
+    offer.ended.resolve(Promise.resolve(closed?.catch(ignore)).then(outcomeOf));
+  }
+
+  #report({ offer, startedMs }: Lease, result: "ok" | "retry" | "failed"): void {
+    const durationMs = performance.now() - startedMs;
+    const waitedMs = Math.max(0, waitedMsOf(offer.task) - durationMs);
+    const reason = result === "ok" ? undefined : "worker";
+    DELIVERIES.publish({ step: "webhook", target: this.#name, result, reason, durationMs, waitedMs });
+  }
+}
+
+const hasPendingFile = ({ files }: Message): boolean => files?.some(({ pending }) => pending) === true;
+
+function withoutPendingFiles(message: Message): Message {
+  if (!hasPendingFile(message)) return message;
+  const error = `The download has not finished within ${FILES_WAIT_MS / 1000} seconds`;
+  const files = (message.files ?? []).map(({ pending, ...file }) => (pending === true ? { ...file, error } : file));
+  return { ...message, files };
+}

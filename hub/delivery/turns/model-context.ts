@@ -1,0 +1,96 @@
+import {
+  type Engine,
+  entryOf,
+  isNotFound,
+  isPersonsOwn,
+  type Message,
+  messageOf,
+  newestRows,
+  type Person,
+} from "../../history/internal.ts";
+import { rowFor } from "../context.ts";
+import { TURN_LIMITS, type TurnContext } from "../turn-schema.ts";
+import { type Lease, lostLease } from "./lease.ts";
+import { covers, type Span, spanIn } from "./reply-ids.ts";
+
+// Turns the conversation of a turn into the input of a language model.
+
+/** The context ends at this size, which is beyond the window of most models. */
+const CONTEXT_CHARACTERS = 2 * 2 ** 20;
+/** Bounds the search in a conversation with many messages that a model does not see. */
+const SEARCHED_ROWS = 10_000;
+/** The formats that the common models accept. */
+const PICTURE_TYPE = /^image\/(jpeg|png|gif|webp)(?= ?;|$)/i;
+/** The person has not seen these messages, or not completely. */
+const UNSEEN: readonly Message["status"][] = ["open", "interrupted", "failed"];
+
+export interface Selected {
+  readonly message: Message;
+  readonly showsPictures: boolean;
+}
+
+/**
+ * Selects the messages of a context, newest first. The turn's own come last in time, even if the answer to an earlier
+ * turn was stored after them. What belongs to this turn's attempts or to later turns is left out.
+ */
+export async function selectMessages(person: Person, lease: Lease, limit: number): Promise<Selected[]> {
+  const { offer, group, source, attempt } = lease;
+  if (person.key?.id !== offer.task.personId) throw lostLease();
+  const selected: Selected[] = [];
+  for (const task of group.tasks.toReversed()) {
+    const row = await rowFor(person, task);
+    if (row !== undefined) selected.push({ message: messageOf(row), showsPictures: true });
+  }
+  const own = new Set(group.tasks.map(({ position }) => position));
+  const answered: Span[] = [];
+  let [searched, characters, startsWithPerson] = [0, 0, true];
+  for await (const row of newestRows(person, person.tail.changed, source.conversation)) {
+    const isFull = selected.length >= (startsWithPerson ? limit : 2 * limit);
+    if (isFull || (searched += 1) > SEARCHED_ROWS || characters > CONTEXT_CHARACTERS) break;
+    const span = spanIn(row.id);
+    const isPersons = row.status === "received" || isPersonsOwn(row);
+    const isLater = isPersons ? row.position > group.first : span !== undefined && span.last >= group.first;
+    if (isLater || own.has(row.position) || UNSEEN.includes(row.status)) continue;
+    if (span !== undefined && !isPersons) answered.push(span);
+    // A picture that a model has rejected would fail every later turn, so one is shown again only after an answer.
+    const showsPictures = isPersons && attempt === 1 && answered.some((each) => covers(each, row.position));
+    // A person's token with `write` can choose any role, but must not write the model's instructions.
+    const message = isPersons ? { ...messageOf(row), role: "user" } : messageOf(row);
+    selected.push({ message, showsPictures });
+    characters += row.json.length;
+    startsWithPerson = isPersons || message.role === "user";
+  }
+  return selected;
+}
+
+/** Adds the texts and pictures, which any hub can load. If the pictures do not all fit, the newest are kept. */
+export async function contextOf(engine: Engine, selected: readonly Selected[]): Promise<TurnContext> {
+  const items: TurnContext["items"] = [];
+  let [freeBytes, characters]: [number, number] = [TURN_LIMITS.picturesBytes, 0];
+  for (const { message, showsPictures } of selected) {
+    if (characters > CONTEXT_CHARACTERS) break;
+    const { role, text } = await entryOf(engine, message.person, message);
+    if (role === "tool" || text === "") continue;
+    const pictures: { type: string; data: string }[] = [];
+    for (const { id, type: given = "", bytes = Infinity } of showsPictures ? (message.files ?? []) : []) {
+      const type = PICTURE_TYPE.exec(given)?.[0].toLowerCase();
+      if (id === undefined || type === undefined || bytes > Math.min(freeBytes, TURN_LIMITS.pictureBytes)) continue;
+      freeBytes -= bytes;
+      const data = await base64Of(engine, message.person, id);
+      if (data !== undefined) pictures.push({ type, data });
+    }
+    items.push({ role, text, ...(role === "user" && pictures.length > 0 && { pictures }) });
+    characters += text.length;
+  }
+  return { items: items.reverse() };
+}
+
+/** Returns undefined if the attachment has been deleted. */
+async function base64Of(engine: Engine, person: string, id: string): Promise<string | undefined> {
+  try {
+    return Buffer.concat(await Array.fromAsync((await engine.download(person, id)).content)).toString("base64");
+  } catch (error) {
+    if (isNotFound(error)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,116 @@
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { present } from "../../connectors/content.ts";
+import {
+  appendMessages,
+  commitPatch,
+  findRows,
+  type Message,
+  type MessageInput,
+  messageOf,
+  type Person,
+  type Row,
+  rowAt,
+} from "../../history/internal.ts";
+import type { Context } from "../context.ts";
+import { acceptFor, type SendOptions } from "../send/outbox.ts";
+import type { ReplyRequest } from "../turn-schema.ts";
+import { type Lease, lostLease } from "./lease.ts";
+import { replyPrefix } from "./reply-ids.ts";
+
+// Stores the replies of a turn, each of them once.
+
+type Content = Omit<ReplyRequest, "lease" | "index" | "delta" | "offset">;
+
+/** A reply with one of these cannot take over an abandoned stream, of which only the text can change. */
+const FIXED_FIELDS = ["files", "choices", "location", "template", "reaction", "native"] as const;
+
+const isUnfinished = ({ status }: Row): boolean => status === "open" || status === "interrupted";
+
+/** Returns the stored reply, which is that of an earlier attempt if there is one. The caller holds `person.writing`. */
+export async function storeReply(
+  context: Context,
+  person: Person,
+  lease: Lease,
+  { lease: _, index = 0, delta, offset, ...content }: ReplyRequest,
+  options: SendOptions,
+): Promise<Message> {
+  if (person.key?.id !== lease.offer.task.personId) throw lostLease();
+  const id = replyPrefix(person.key, lease.endpoint, lease.group) + String(index);
+  const substitute = `${id}b`;
+  const rows = await findRows(person, [id, substitute]);
+  const row = rows.get(substitute) ?? rows.get(id);
+  if (lease.hasEnded) throw lostLease();
+  lease.stopTyping();
+  if (row !== undefined && !isUnfinished(row)) return messageOf(row);
+
+  const { status, ...fields } = content;
+  if (delta !== undefined || (status === "complete" && Object.keys(fields).length === 0)) {
+    if (Object.keys(fields).length > 0) throw invalidArgument("reply has a delta and other content, expected one");
+    if (row === undefined || !lease.streams.has(row.id)) throw notStarted();
+    const isLast = status === "complete";
+    const message = commitPatch(person, row, present({ delta, offset, status: isLast ? status : undefined }));
+    if (isLast) lease.streams.delete(row.id);
+    return message;
+  }
+  const isRepeat = status === "open" && lease.streams.has(id);
+  if (row?.id === id && !isRepeat && !canTakeOver(messageOf(row), content)) {
+    if (row.status === "open") commitPatch(person, row, { status: "interrupted" });
+    return add(context, person, lease, substitute, content, options);
+  }
+  return row === undefined ? add(context, person, lease, id, content, options) : takeOver(person, lease, row, content);
+}
+
+const canTakeOver = (old: Message, content: Content): boolean =>
+  old.format === content.format &&
+  FIXED_FIELDS.every((field) => old[field] === undefined && content[field] === undefined);
+
+/** Replaces the text of a stream that an earlier attempt has abandoned. */
+async function takeOver(person: Person, lease: Lease, row: Row, { text = "", status }: Content): Promise<Message> {
+  if (status !== "open" && text === "") throw invalidArgument("reply is empty, expected text");
+  lease.streams.add(row.id);
+  const reopened = commitPatch(person, row, { status: "open" });
+  if (text === "") return reopened;
+  const current = (await rowAt(person, row.position)) as Row;
+  const message = commitPatch(person, current, { text, ...(status !== "open" && { status: "complete" }) });
+  if (status !== "open") lease.streams.delete(row.id);
+  return message;
+}
+
+async function add(
+  context: Context,
+  person: Person,
+  lease: Lease,
+  id: string,
+  { status, ...content }: Content,
+  options: SendOptions,
+): Promise<Message> {
+  const { account, address = "", conversation, thread } = lease.source;
+  const start = { id, ...(status === "open" && { status }) };
+  if (status === "open") lease.streams.add(id);
+  if (account === undefined) {
+    const input = { conversation, role: "assistant", ...storedFields(content, status === "open"), ...start };
+    return (await appendMessages(person, person.existingKey.name, [input], {})).messages[0] as Message;
+  }
+  // In a group, the quote shows whom the bot answers, and keeps the answer to a private message private.
+  const isGroup = context.accounts.require(account).connector.isGroup?.(address) === true;
+  const isQuoting = isGroup || content.reaction !== undefined;
+  const defaults = present({ split: true, thread, replyTo: isQuoting ? lease.source.id : undefined });
+  return acceptFor(context, person, { account, to: address, ...defaults, ...content, ...start }, options);
+}
+
+/** Returns the fields of a reply in a conversation that has no channel. */
+function storedFields(given: Omit<Content, "status">, isOpen: boolean): MessageInput {
+  const { split: _, ttlSeconds: __, thread: ___, native: ____, choices, ...fields } = given;
+  if (fields.template !== undefined || fields.reaction !== undefined)
+    throw invalidArgument("reply has a template or a reaction, but the conversation is on no channel. Send text");
+  if (!isOpen && (fields.text ?? "") === "" && (fields.files ?? fields.location ?? fields.content) === undefined)
+    throw invalidArgument("reply is empty, expected text, files, location or content");
+  const buttons = choices?.map((choice) => ({ ...choice, id: choice.id ?? choice.url ?? choice.text }));
+  return { ...fields, ...(buttons && { choices: buttons }) };
+}
+
+const notStarted = (): ConcordError =>
+  new ConcordError(
+    "CONCORD_CONDITION_FAILED",
+    'This attempt has not started a streamed reply with this index. Reply with {"status": "open"} first',
+  );

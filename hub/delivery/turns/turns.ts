@@ -1,0 +1,262 @@
+import { ignore } from "../../../common/concurrency.ts";
+import { ConcordError } from "../../../common/errors.ts";
+import type { AtOwner } from "../../cluster/hubs.ts";
+import { within } from "../../cluster/within.ts";
+import {
+  checked,
+  checkedBatch,
+  checkedFields,
+  type FeedItem,
+  type Message,
+  withoutContent,
+} from "../../history/internal.ts";
+import { type Context, OTHER_HUBS_MS } from "../context.ts";
+import type { Task } from "../queue/backlog.ts";
+import { type Outcome, SKIPPED } from "../queue/queue.ts";
+import type { SendOptions } from "../send/outbox.ts";
+import { storableText } from "../storable.ts";
+import * as schema from "../turn-schema.ts";
+import type { Endpoint, Endpoints } from "../webhooks/endpoints.ts";
+import type { PulledStep, Webhooks } from "../webhooks/webhooks.ts";
+import { startsTurn } from "./grouping.ts";
+import { type Lease, lostLease, partitionIn, type Terms } from "./lease.ts";
+import { type LeaseHooks, Leases } from "./leases.ts";
+import { contextOf, type Selected, selectMessages } from "./model-context.ts";
+import { storeReply } from "./replies.ts";
+import { type HubUrl, Waiters } from "./waiters.ts";
+
+/** How long a hub holds the question whether it has a turn ready. */
+const READY_MS = 1000;
+/** A request waits at least this long, so that the other hubs can respond. */
+const LEAST_SHARED_WAIT_MS = 200;
+/** If a hub takes longer to hand over its turns, the worker asks again, and their leases expire. */
+const TAKE_MS = 10_000;
+
+type Named<Request> = Request & { readonly name: string };
+type Batch = Named<schema.LeasesRequest & { readonly action: "extend" | "confirm" }>;
+
+/** Lets workers at any hub take the events of pulled endpoints, and answer them (ADR 35). */
+export class Turns implements PulledStep {
+  readonly #context: Context;
+  readonly #endpoints: Endpoints;
+  readonly #webhooks: Webhooks;
+  readonly #showTyping: LeaseHooks["showTyping"];
+  readonly #leases = new Map<string, Leases>();
+  readonly #waiters = new Map<string, { readonly waiters: Waiters; quietMs: number }>();
+  readonly #whenReady: (hub: HubUrl, request: Named<Pick<Terms, "quietMs">>) => Promise<boolean>;
+  readonly #take: (hub: HubUrl, request: Named<Terms>) => Promise<schema.LeasedTurn[]>;
+  readonly #settle: AtOwner<Batch, string[]>;
+  readonly #fail: AtOwner<Named<schema.FailRequest>, void>;
+  readonly #reply: AtOwner<Named<{ request: schema.ReplyRequest; options: ReplyOptions }>, Message>;
+  readonly #select: AtOwner<Named<schema.ContextRequest>, Selected[]>;
+  #isStopped = false;
+
+  constructor(context: Context, endpoints: Endpoints, webhooks: Webhooks, showTyping: LeaseHooks["showTyping"]) {
+    this.#context = context;
+    this.#endpoints = endpoints;
+    this.#webhooks = webhooks;
+    this.#showTyping = showTyping;
+    const { hubs, runner } = context.engine;
+    const routing = { isRepeatable: true };
+    this.#whenReady = hubs.atHub("turnsReady", async ({ name, quietMs }) => {
+      const { offers } = this.#of(this.#require(name).name);
+      offers.noteRequest(quietMs);
+      return offers.whenReady(READY_MS);
+    });
+    this.#take = hubs.atHub("takeTurns", async ({ name, ...terms }) => this.#of(this.#require(name).name).take(terms));
+    this.#settle = hubs.atOwner("settleTurns", (batch) => Promise.resolve(this.#settleHere(batch)), routing);
+    this.#fail = hubs.atOwner("failTurn", (request) => Promise.resolve(this.#failHere(request)), routing);
+    this.#reply = hubs.atOwner("reply", (job) => this.#replyHere(job.name, job.request, job.options), routing);
+    const select = async ({ name, lease: id, limit = 50 }: Named<schema.ContextRequest>): Promise<Selected[]> => {
+      const lease = this.#lease(name, id);
+      return runner.read(lease.offer.task.pseudonym, (person) => selectMessages(person, lease, limit));
+    };
+    this.#select = hubs.atOwner("turnContext", select, routing);
+  }
+
+  /** Waits for turns, and leases them. */
+  async next(name: string, given: unknown, signal?: AbortSignal): Promise<schema.TurnPage> {
+    const terms = { ...schema.NEXT_DEFAULTS, ...checked("request", schema.NextRequest, given) };
+    const leastMs = this.#context.engine.hubs.isShared ? LEAST_SHARED_WAIT_MS : 0;
+    const deadlineMs = performance.now() + Math.max(terms.waitMs, leastMs);
+    for (;;) {
+      const waiters = this.#waitersOf(this.#require(name).name, terms.quietMs);
+      const found = await waiters.next(Math.max(0, deadlineMs - performance.now()), signal);
+      if (found === undefined) return { items: [] };
+      const taking = this.#take(found.hub, { name, ...terms });
+      const items = (found.hub === undefined ? await taking : await within(TAKE_MS, taking).catch(ignore)) ?? [];
+      if (signal?.aborted === true) await Promise.allSettled(items.map(({ lease }) => this.fail(name, { lease })));
+      else if (items.length > 0) return { items };
+    }
+  }
+
+  /** Extends or confirms leases. Those of a hub that does not respond are left to expire. */
+  async settle(name: string, action: Batch["action"], given: unknown): Promise<schema.LeasesReport> {
+    const { leases: all } = checked("request", schema.LeasesRequest, given);
+    const { hubs } = this.#context.engine;
+    const groups = [...Map.groupBy(all, partitionIn)].map(async ([partition, leases]) => {
+      if (!(partition < hubs.ownership.partitions)) return leases;
+      const settling = this.#settle(partition, { name, action, leases });
+      return hubs.owns(partition) ? settling : ((await within(OTHER_HUBS_MS, settling).catch(ignore)) ?? []);
+    });
+    return { lost: (await Promise.all(groups)).flat() };
+  }
+
+  async fail(name: string, given: unknown): Promise<void> {
+    const request = checked("request", schema.FailRequest, given);
+    await this.#fail(this.#partitionOf(request.lease), { name, ...request });
+  }
+
+  async reply(name: string, given: unknown, options: ReplyOptions = {}): Promise<Message> {
+    const check = (_: string, copy: unknown) => checkedFields("reply", schema.ReplyRequest, copy);
+    const [request] = checkedBatch([given], check) as [schema.ReplyRequest];
+    return this.#reply(this.#partitionOf(request.lease), { name, request, options });
+  }
+
+  async context(name: string, given: unknown): Promise<schema.TurnContext> {
+    const request = checked("request", schema.ContextRequest, given);
+    return contextOf(this.#context.engine, await this.#select(this.#partitionOf(request.lease), { name, ...request }));
+  }
+
+  wants({ name, types }: Endpoint, { personId, change }: FeedItem): boolean {
+    if (types !== undefined) return true;
+    const { message } = change;
+    const isNew = message.changed === message.position && startsTurn(message, change);
+    this.#leases.get(name)?.offers.noteChange(personId, isNew);
+    return isNew;
+  }
+
+  run(name: string, task: Task): Promise<Outcome> {
+    if (this.#context.backlogs.of(task.pseudonym).isDropped(task)) return Promise.resolve(SKIPPED);
+    return this.#isStopped ? Promise.resolve(STOPPED) : this.#of(name).run(task);
+  }
+
+  withdraw(matches: (task: Task) => boolean, name?: string): void {
+    for (const [each, leases] of this.#leases)
+      if ((name ?? each) === each)
+        for (const offer of [...leases.offers.all.values()]) if (matches(offer.task)) leases.withdraw(offer);
+  }
+
+  dropped(name: string, task: Task): void {
+    const leases = this.#leases.get(name);
+    const offer = leases?.offers.all.get(task.lane);
+    if (offer?.task === task) leases?.withdraw(offer);
+  }
+
+  changed(name: string): void {
+    const endpoint = this.#endpoints.find(name);
+    if (endpoint?.pull === true && !endpoint.isDisabled) return;
+    this.withdraw(() => true, name);
+    this.#waiters.get(name)?.waiters.release();
+    for (const map of [this.#leases, this.#waiters]) map.delete(name);
+  }
+
+  /** See `Leases.takeOver`. The caller holds the person's lock. */
+  takeOver(personId: string, lease: string | undefined): void {
+    for (const leases of this.#leases.values()) leases.takeOver(personId, lease);
+  }
+
+  problemOf(name: string): string | undefined {
+    return this.#leases.get(name)?.problem;
+  }
+
+  /** Ends the waits of workers and all leases, because the hub shuts down. The turns stay in their queues. */
+  stop(): void {
+    this.#isStopped = true;
+    for (const { waiters } of this.#waiters.values()) waiters.release();
+    this.withdraw(() => true);
+  }
+
+  #settleHere({ name, action, leases: ids }: Batch): string[] {
+    const leases = this.#leases.get(name);
+    return ids.filter((id) => {
+      const lease = leases?.find(id);
+      if (lease !== undefined && action === "confirm") leases?.confirm(lease);
+      else lease?.extend();
+      return lease === undefined;
+    });
+  }
+
+  #failHere({ name, lease: id, problem }: Named<schema.FailRequest>): void {
+    const leases = this.#leases.get(name);
+    const lease = leases?.find(id);
+    const fault = problem === undefined ? undefined : { problem: FAILED, detail: storableText(problem) };
+    if (lease !== undefined) leases?.fail(lease, fault);
+  }
+
+  async #replyHere(name: string, request: schema.ReplyRequest, options: ReplyOptions): Promise<Message> {
+    const context = this.#context;
+    const lease = this.#lease(name, request.lease);
+    const { account } = lease.source;
+    if (request.native !== undefined && account !== undefined && options.nativeAccounts?.includes(account) === false)
+      throw new ConcordError(
+        "CONCORD_PERMISSION_DENIED",
+        `native can change the recipient, so it needs the permission to write the account "${account}". Grant that`,
+      );
+    const { traceparent } = options;
+    const message = await context.engine.runner.write(lease.offer.task.pseudonym, (person) =>
+      storeReply(context, person, lease, request, { traceparent }),
+    );
+    // Returning the text with each delta would make a stream quadratic.
+    return request.delta !== undefined && request.status !== "complete" ? withoutContent(message) : withRole(message);
+  }
+
+  #partitionOf(lease: string): number {
+    const partition = partitionIn(lease);
+    if (partition < this.#context.engine.hubs.ownership.partitions) return partition;
+    throw lostLease();
+  }
+
+  #lease(name: string, id: string): Lease {
+    const lease = this.#leases.get(name)?.find(id);
+    if (lease === undefined) throw lostLease();
+    return lease;
+  }
+
+  #require(name: string): Endpoint {
+    if (this.#isStopped) throw new ConcordError("CONCORD_STOPPED", "The hub is shutting down. Retry later");
+    const endpoint = this.#endpoints.require(name);
+    if (endpoint.pull === true && !endpoint.isDisabled) return endpoint;
+    const cause = endpoint.isDisabled
+      ? "was disabled, because too many events were waiting"
+      : "sends its events to a URL";
+    throw new ConcordError("CONCORD_CONDITION_FAILED", `The endpoint "${name}" ${cause}. Save it with {"pull": true}`);
+  }
+
+  #of(name: string): Leases {
+    let leases = this.#leases.get(name);
+    if (leases !== undefined) return leases;
+    leases = new Leases(this.#context, name, {
+      hasTurns: () => this.#endpoints.find(name)?.types === undefined,
+      eventOf: (task) => this.#webhooks.eventOf(task),
+      setAside: (tasks, turn, fault) => this.#webhooks.setAside(name, tasks, { turn, ...fault }),
+      showTyping: this.#showTyping,
+    });
+    this.#leases.set(name, leases);
+    return leases;
+  }
+
+  #waitersOf(name: string, quietMs: number): Waiters {
+    const { hubs } = this.#context.engine;
+    const entry = this.#waiters.get(name) ?? {
+      quietMs,
+      waiters: new Waiters(
+        () => [undefined, ...hubs.otherUrls()],
+        (hub): Promise<boolean> => this.#whenReady(hub, { name, quietMs: entry.quietMs }),
+      ),
+    };
+    entry.quietMs = quietMs;
+    this.#waiters.set(name, entry);
+    this.#of(name).offers.noteRequest(quietMs);
+    return entry.waiters;
+  }
+}
+
+export interface ReplyOptions extends Pick<SendOptions, "traceparent"> {
+  /** The accounts on which the caller may use `native`. The default is all. */
+  readonly nativeAccounts?: readonly string[] | undefined;
+}
+
+const FAILED = "A worker has failed a turn";
+/** Holds the whole queue, whose tasks are saved for the next owner. */
+const STOPPED: Outcome = { result: "retry", cause: "account", afterMs: Infinity, detail: "The hub is shutting down" };
