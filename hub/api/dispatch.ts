@@ -26,7 +26,7 @@ import { SMALL_BYTES, type Usage } from "./shares/shares.ts";
 /** The headers that writes reject. A write that ignored one would change more than its sender intended. */
 const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range"];
 /** The operations that need space. Deletions and settings may use what is kept for the hub. */
-const STORING = ["append", "update", "send", "upload"];
+const STORING = ["append", "update", "send", "reply", "upload"];
 
 /** Runs one route: checks the caller, then reads the input, calls the handler and sends its result. */
 export async function dispatch(

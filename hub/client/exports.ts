@@ -59,6 +59,7 @@ export type {
 } from "../history/model/schema.ts";
 export type * from "./chat.ts";
 export { type CallOptions, type DeleteOptions, type ExportOptions, Hub, type Probe, type SandboxHook } from "./hub.ts";
-export type * from "./receive.ts";
+export type { ReceiveOptions, TurnHandler } from "./receive.ts";
+export type { ModelMessage, Reply, ReplyOptions, ReplyStream, Turn } from "./turn.ts";
 export type { SendOptions, StreamedSendRequest } from "./send.ts";
 export { verifyWebhook, type WebhookEvent, type WebhookHeaders } from "./verify-webhook.ts";

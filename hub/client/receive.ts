@@ -1,18 +1,242 @@
-import { ConcordError } from "../../common/errors.ts";
-import type { LeasedTurn } from "../delivery/turn-schema.ts";
+import { ignore } from "../../common/concurrency.ts";
+import { ConcordError, invalidArgument } from "../../common/errors.ts";
+import { pause } from "../../common/timers.ts";
+import type { EndpointRequest } from "../delivery/schema.ts";
+import type { LeasedTurn, NextRequest } from "../delivery/turn-schema.ts";
+import { NEXT_DEFAULTS, TURN_LIMITS } from "../delivery/turn-limits.ts";
+import { onAbort } from "../history/client/remote-attempt.ts";
+import { pauseMs } from "../history/client/remote-connection.ts";
 import type { Hub } from "./hub.ts";
+import { Attempt, type Turn } from "./turn.ts";
 
-export type TurnHandler = (turn: LeasedTurn) => unknown;
+/** The turn is finished when the result has settled. It is retried if the handler throws. */
+export type TurnHandler = (turn: Turn) => unknown;
 
-export interface ReceiveOptions {
+export interface ReceiveOptions
+  extends Pick<NextRequest, "quietMs" | "timeoutMs" | "attempts" | "leaseMs">, Pick<EndpointRequest, "conversations"> {
+  /** Stops the worker. Running turns get 5 seconds to finish, and then go to another worker. */
   readonly signal?: AbortSignal | undefined;
+  /** The most turns that this worker runs at once. @default 100 */
+  readonly concurrency?: number | undefined;
+  /** Learns of failed turns, and of a hub that cannot be reached. @default console.error */
+  readonly onError?: ((error: unknown, turn?: Turn) => void) | undefined;
 }
 
-export function receive(_hub: Hub, _name: string, _handler: TurnHandler, _options?: ReceiveOptions): Promise<void> {
-  return Promise.reject(new ConcordError("CONCORD_UNIMPLEMENTED"));
+interface TurnStorage {
+  run<Result>(turn: Turn, work: () => Result): Result;
+  getStore(): Turn | undefined;
+}
+interface Runtime {
+  process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => TurnStorage } };
 }
 
-/** Returns the lease of the turn that this process is running for a person. */
-export function currentLease(_person: string): string | undefined {
-  return undefined;
+const CONCURRENCY = 100;
+const GRACE_MS = 5000;
+/** A lease survives the loss of this many extensions, less one. */
+const EXTENSIONS_IN_LEASE = 4;
+
+/** Tells which turn the running code belongs to. Browsers have no such storage. */
+let storage: TurnStorage | undefined;
+
+/** Returns the lease of the person's turn, if its handler is the caller. */
+export function currentLease(person: string): string | undefined {
+  const turn = storage?.getStore();
+  return turn?.person === person ? turn.lease : undefined;
+}
+
+export async function receive(hub: Hub, name: string, handler: TurnHandler, options?: ReceiveOptions): Promise<void> {
+  if (typeof handler !== "function") throw invalidArgument("handler is not a function. Pass one that takes a turn");
+  const hooks = (globalThis as Runtime).process?.getBuiltinModule?.("node:async_hooks");
+  storage ??= hooks && new hooks.AsyncLocalStorage();
+  await new Worker(hub, name, handler, options ?? {}).run();
+}
+
+/** Takes the turns of one endpoint, runs their handlers, and keeps their leases meanwhile. */
+class Worker {
+  readonly #hub: Hub;
+  readonly #name: string;
+  readonly #handler: TurnHandler;
+  readonly #options: ReceiveOptions;
+  readonly #terms: NextRequest;
+  readonly #concurrency: number;
+  /** The running attempts by person. */
+  readonly #running = new Map<string, Attempt>();
+  /** The confirmations and failures that are on their way to the hub. */
+  readonly #reports = new Set<Promise<unknown>>();
+  #finished: string[] = [];
+  #extending: ReturnType<typeof setInterval> | undefined;
+  #wake = ignore;
+
+  constructor(hub: Hub, name: string, handler: TurnHandler, options: ReceiveOptions) {
+    const { signal: _, onError: __, conversations: ___, concurrency = CONCURRENCY, ...terms } = options;
+    if (!Number.isInteger(concurrency) || concurrency < 1)
+      throw invalidArgument(`concurrency is ${String(concurrency)}, expected a positive integer`);
+    this.#hub = hub;
+    this.#name = name;
+    this.#handler = handler;
+    this.#options = options;
+    this.#terms = terms;
+    this.#concurrency = concurrency;
+  }
+
+  async run(): Promise<void> {
+    const stopping = new AbortController();
+    const stop = (): void => {
+      stopping.abort();
+      this.#wake();
+    };
+    const removals = [this.#options.signal, this.#hub.closed].map((signal) => onAbort(signal, stop));
+    try {
+      await this.#takeTurns(stopping.signal);
+    } finally {
+      for (const remove of removals) remove();
+      await this.#drain();
+    }
+  }
+
+  async #takeTurns(signal: AbortSignal): Promise<void> {
+    const isStopped = (): boolean => signal.aborted;
+    for (let failures = 0; !isStopped();) {
+      const limit = Math.min(this.#concurrency - this.#running.size, TURN_LIMITS.batch);
+      if (limit <= 0) await this.#changed();
+      else
+        try {
+          for (const turn of await this.#next(limit, signal)) this.#start(turn);
+          failures = 0;
+        } catch (error) {
+          if (isStopped()) return;
+          if (!ConcordError.is(error) || !(error.retryable || error.outcome === "unknown")) throw error;
+          this.#report(error);
+          await pause(pauseMs(failures++), signal);
+        }
+    }
+  }
+
+  async #next(limit: number, signal: AbortSignal): Promise<LeasedTurn[]> {
+    const [hub, name, { conversations }] = [this.#hub, this.#name, this.#options];
+    try {
+      return (await hub.next(name, { ...this.#terms, limit }, { signal })).items;
+    } catch (missing) {
+      if (!ConcordError.is(missing) || missing.code !== "CONCORD_NOT_FOUND") throw missing;
+      if (missing.details["isUnknownRoute"] === true)
+        throw new ConcordError("CONCORD_UNIMPLEMENTED", "The hub has no pulled endpoints yet. Upgrade it");
+      await hub
+        .putEndpoint(name, { pull: true, ...(conversations && { conversations }) }, { signal })
+        .catch((error: unknown) => {
+          if (!ConcordError.is(error) || error.code !== "CONCORD_PERMISSION_DENIED") throw error;
+          const message = `The endpoint "${name}" does not exist, and this token cannot create it. Run "concord hub endpoint add ${name} --pull"`;
+          throw new ConcordError(error.code, message, { cause: error });
+        });
+      return [];
+    }
+  }
+
+  #start(leased: LeasedTurn): void {
+    const { timeoutMs = NEXT_DEFAULTS.timeoutMs, leaseMs = NEXT_DEFAULTS.leaseMs } = this.#terms;
+    const attempt = new Attempt(this.#hub, this.#name, leased);
+    const { turn } = attempt;
+    // The hub offers a person's turn only when the last lease has ended, which this worker may not have noticed yet.
+    this.#running.get(turn.person)?.abort(lostLease());
+    this.#running.set(turn.person, attempt);
+    this.#extending ??= setInterval(() => void this.#extend(), leaseMs / EXTENSIONS_IN_LEASE);
+    const timer = setTimeout(() => {
+      const error = new ConcordError("CONCORD_TIMEOUT", `The turn took longer than ${timeoutMs} ms. Raise timeoutMs`);
+      attempt.abort(error);
+      this.#report(error, turn);
+    }, timeoutMs);
+    /** Returns false if the attempt has ended before. A handler that ignores an abort no longer counts as running. */
+    const end = (): boolean => {
+      if (this.#running.get(turn.person) !== attempt) return false;
+      clearTimeout(timer);
+      this.#running.delete(turn.person);
+      this.#wake();
+      return true;
+    };
+    turn.signal.addEventListener("abort", end);
+    const work = async (): Promise<void> => {
+      await this.#handler(turn);
+      await attempt.replied();
+    };
+    (storage?.run(turn, work) ?? work()).then(
+      () => end() && this.#confirm(turn.lease),
+      (error: unknown) => {
+        if (!end()) return;
+        attempt.abort(error);
+        this.#track(this.#hub.fail(this.#name, { lease: turn.lease, problem: describe(error) }));
+        this.#report(error, turn);
+      },
+    );
+  }
+
+  /** The turns that finish in one iteration of the event loop share a request. */
+  #confirm(lease: string): void {
+    if (this.#finished.length === TURN_LIMITS.batch) this.#finished = [];
+    const leases = this.#finished;
+    if (leases.push(lease) > 1) return;
+    const send = (): Promise<unknown> => {
+      if (this.#finished === leases) this.#finished = [];
+      return this.#hub.confirm(this.#name, { leases });
+    };
+    this.#track(pause(0).then(send));
+  }
+
+  async #extend(): Promise<void> {
+    const attempts = [...this.#running.values()];
+    if (attempts.length === 0) {
+      clearInterval(this.#extending);
+      this.#extending = undefined;
+    }
+    while (attempts.length > 0) {
+      const batch = attempts.splice(0, TURN_LIMITS.batch);
+      const leases = batch.map(({ turn }) => turn.lease);
+      const lost = new Set((await this.#hub.extend(this.#name, { leases }).catch(ignore))?.lost);
+      for (const attempt of batch)
+        if (lost.has(attempt.turn.lease) && this.#running.get(attempt.turn.person) === attempt)
+          attempt.abort(lostLease());
+    }
+  }
+
+  /** Lets the running turns finish for a short time, and hands the others back. */
+  async #drain(): Promise<void> {
+    const until = async (isDone: () => boolean): Promise<void> => {
+      const done = new AbortController();
+      const limit = pause(this.#hub.closed.aborted ? 0 : GRACE_MS, done.signal);
+      for (let isOver = false; !isDone() && !isOver;) isOver = (await Promise.race([limit, this.#changed()])) === true;
+      done.abort();
+    };
+    await until(() => this.#running.size === 0);
+    for (const attempt of [...this.#running.values()]) {
+      attempt.abort(new ConcordError("CONCORD_CANCELLED", "The worker has stopped, so another one gets the turn"));
+      this.#track(this.#hub.fail(this.#name, { lease: attempt.turn.lease }));
+    }
+    clearInterval(this.#extending);
+    await until(() => this.#reports.size === 0);
+  }
+
+  /** If a report does not arrive, the lease expires and the turn runs again, without a second reply. */
+  #track(report: Promise<unknown>): void {
+    this.#reports.add(report);
+    void report.catch(ignore).then(() => {
+      this.#reports.delete(report);
+      this.#wake();
+    });
+  }
+
+  #changed(): Promise<void> {
+    return new Promise((resolve) => (this.#wake = resolve));
+  }
+
+  #report(error: unknown, turn?: Turn): void {
+    const { onError } = this.#options;
+    const subject = turn === undefined ? "Taking turns" : `Attempt ${turn.attempt} of a turn`;
+    if (onError !== undefined) onError(error, turn);
+    else console.error(`${subject} of "${this.#name}" failed:`, error);
+  }
+}
+
+const lostLease = (): ConcordError => new ConcordError("CONCORD_LEASE_NOT_FOUND", "The turn's lease has ended");
+
+function describe(error: unknown): string {
+  const { message } = Object(error) as { message?: unknown };
+  return (typeof message === "string" ? message : String(error)).slice(0, 1000).toWellFormed();
 }

@@ -10,27 +10,9 @@ import {
   text,
 } from "../history/model/schema.ts";
 import { SendRequest } from "./schema.ts";
+import { NEXT_DEFAULTS, TURN_LIMITS } from "./turn-limits.ts";
 
 // The JSON of pulled endpoints.
-
-export const NEXT_DEFAULTS = {
-  limit: 1,
-  waitMs: 25_000,
-  quietMs: 1000,
-  leaseMs: 20_000,
-  timeoutMs: 600_000,
-  attempts: 5,
-} as const;
-
-export const TURN_LIMITS = {
-  /** The turns in one response, and the leases in one request. */
-  batch: 500,
-  messages: 100,
-  /** The replies in one turn. */
-  replies: 100,
-  pictureBytes: 5 * 2 ** 20,
-  picturesBytes: 10 * 2 ** 20,
-} as const;
 
 const setting = (field: keyof typeof NEXT_DEFAULTS, minimum: number, maximum: number, description: string) =>
   optional(Type.Integer({ minimum, maximum, description: `${description} The default is ${NEXT_DEFAULTS[field]}.` }));

@@ -10,7 +10,7 @@ export type { PersonKey } from "./keys/keys.ts";
 export type { Appended, Download, UploadOptions } from "./model/backend.ts";
 export { checked, checkedBatch, checkedFields, checkedName, checkSize, MEDIA_TYPE } from "./model/input.ts";
 export { deletedMessage, type MessageInput, newMessage, withoutContent } from "./model/messages.ts";
-export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row } from "./model/row.ts";
+export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row, withRole } from "./model/row.ts";
 export {
   type Diagnosis,
   type Failure,

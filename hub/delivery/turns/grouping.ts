@@ -1,7 +1,7 @@
 import { blocksIn, isPersonsOwn, type Message, messageOf, type Person, type Row } from "../../history/internal.ts";
 import { rowFor } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
-import { TURN_LIMITS } from "../turn-schema.ts";
+import { TURN_LIMITS } from "../turn-limits.ts";
 import { covers, replyPrefix, type Span, spanIn } from "./reply-ids.ts";
 
 // Decides which of a person's waiting messages form the next turn.

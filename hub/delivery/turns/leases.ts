@@ -1,8 +1,16 @@
 import { ignore } from "../../../common/concurrency.ts";
-import { commitPatch, findRow, type Message, type MessageEvent, type Person, type PersonKey, withRole } from "../../history/internal.ts";
+import {
+  commitPatch,
+  findRow,
+  type Message,
+  type MessageEvent,
+  type Person,
+  type PersonKey,
+  withRole,
+} from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
-import { DONE, type Outcome, SKIPPED } from "../queue/queue.ts";
+import { DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import type { LeasedTurn } from "../turn-schema.ts";
 import { type Group, groupOf } from "./grouping.ts";
@@ -110,7 +118,10 @@ export class Leases {
   fail(lease: Lease, fault?: Fault): void {
     const { offer, group, terms } = lease;
     const attempts = this.#attempts.get(offer.task);
-    if (fault === undefined || attempts === undefined) return this.#end(lease, () => AGAIN);
+    if (fault === undefined || attempts === undefined) {
+      this.#end(lease, () => AGAIN);
+      return;
+    }
     if (this.#failing.size < OUTAGE_PEOPLE) this.#failing.add(offer.task.lane);
     const isSetAside = (attempts.failures += 1) >= terms.attempts && this.#failing.size < OUTAGE_PEOPLE;
     this.#lastFailure = { problem: fault.problem, atMs: performance.now() };
@@ -134,13 +145,14 @@ export class Leases {
   /** Ends an offer and its lease at once. By default, its task stays in the queue. */
   withdraw(offer: Offer, outcome: Outcome = AGAIN): void {
     const lease = this.#byOffer.get(offer);
-    if (lease !== undefined) return this.#end(lease, () => outcome);
-    if (!this.offers.has(offer)) return;
-    this.offers.remove(offer);
-    offer.ended.resolve(outcome);
+    if (lease !== undefined) this.#end(lease, () => outcome);
+    else if (this.offers.has(offer)) {
+      this.offers.remove(offer);
+      offer.ended.resolve(outcome);
+    }
   }
 
-  get #queue() {
+  get #queue(): Queue {
     return this.#context.queues.get(`webhook/${this.#name}`);
   }
 
@@ -152,10 +164,14 @@ export class Leases {
       ? await this.#context.engine.runner.read(task.pseudonym, (person) => this.#groupOf(person, task))
       : { first: task.order, last: task.order, tasks: [task], messages: event === undefined ? [] : [event.data] };
     if (!this.offers.has(offer)) return undefined;
-    if (group.messages.length === 0) return void this.withdraw(offer, this.#finish(group.tasks, SKIPPED));
+    if (group.messages.length === 0) {
+      this.withdraw(offer, this.#finish(group.tasks, SKIPPED));
+      return undefined;
+    }
     if (hasTurns && group.messages.some(hasPendingFile) && performance.now() < offer.firstMs + FILES_WAIT_MS) {
       offer.awaitsFiles = offer.changes === changes;
-      return void this.offers.schedule(offer);
+      this.offers.schedule(offer);
+      return undefined;
     }
     const attempts = this.#attempts.get(task) ?? { first: group.first, last: group.last, failures: 0 };
     this.#attempts.set(task, attempts);

@@ -9,7 +9,8 @@ import {
   type Person,
 } from "../../history/internal.ts";
 import { rowFor } from "../context.ts";
-import { TURN_LIMITS, type TurnContext } from "../turn-schema.ts";
+import { TURN_LIMITS } from "../turn-limits.ts";
+import type { TurnContext } from "../turn-schema.ts";
 import { type Lease, lostLease } from "./lease.ts";
 import { covers, type Span, spanIn } from "./reply-ids.ts";
 

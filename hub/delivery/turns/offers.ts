@@ -1,6 +1,6 @@
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import type { Outcome } from "../queue/queue.ts";
-import { NEXT_DEFAULTS } from "../turn-schema.ts";
+import { NEXT_DEFAULTS } from "../turn-limits.ts";
 
 /** A person who keeps writing gets a turn after this many quiet times. */
 const BURST_QUIET_TIMES = 10;

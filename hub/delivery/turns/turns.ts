@@ -9,12 +9,14 @@ import {
   type FeedItem,
   type Message,
   withoutContent,
+  withRole,
 } from "../../history/internal.ts";
 import { type Context, OTHER_HUBS_MS } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import type { SendOptions } from "../send/outbox.ts";
 import { storableText } from "../storable.ts";
+import { NEXT_DEFAULTS } from "../turn-limits.ts";
 import * as schema from "../turn-schema.ts";
 import type { Endpoint, Endpoints } from "../webhooks/endpoints.ts";
 import type { PulledStep, Webhooks } from "../webhooks/webhooks.ts";
@@ -65,7 +67,7 @@ export class Turns implements PulledStep {
     });
     this.#take = hubs.atHub("takeTurns", async ({ name, ...terms }) => this.#of(this.#require(name).name).take(terms));
     this.#settle = hubs.atOwner("settleTurns", (batch) => Promise.resolve(this.#settleHere(batch)), routing);
-    this.#fail = hubs.atOwner("failTurn", (request) => Promise.resolve(this.#failHere(request)), routing);
+    this.#fail = hubs.atOwner("failTurn", (request) => this.#failHere(request), routing);
     this.#reply = hubs.atOwner("reply", (job) => this.#replyHere(job.name, job.request, job.options), routing);
     const select = async ({ name, lease: id, limit = 50 }: Named<schema.ContextRequest>): Promise<Selected[]> => {
       const lease = this.#lease(name, id);
@@ -76,7 +78,7 @@ export class Turns implements PulledStep {
 
   /** Waits for turns, and leases them. */
   async next(name: string, given: unknown, signal?: AbortSignal): Promise<schema.TurnPage> {
-    const terms = { ...schema.NEXT_DEFAULTS, ...checked("request", schema.NextRequest, given) };
+    const terms = { ...NEXT_DEFAULTS, ...checked("request", schema.NextRequest, given) };
     const leastMs = this.#context.engine.hubs.isShared ? LEAST_SHARED_WAIT_MS : 0;
     const deadlineMs = performance.now() + Math.max(terms.waitMs, leastMs);
     for (;;) {
@@ -177,11 +179,12 @@ export class Turns implements PulledStep {
     });
   }
 
-  #failHere({ name, lease: id, problem }: Named<schema.FailRequest>): void {
+  #failHere({ name, lease: id, problem }: Named<schema.FailRequest>): Promise<void> {
     const leases = this.#leases.get(name);
     const lease = leases?.find(id);
     const fault = problem === undefined ? undefined : { problem: FAILED, detail: storableText(problem) };
     if (lease !== undefined) leases?.fail(lease, fault);
+    return Promise.resolve();
   }
 
   async #replyHere(name: string, request: schema.ReplyRequest, options: ReplyOptions): Promise<Message> {

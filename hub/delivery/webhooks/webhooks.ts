@@ -16,6 +16,7 @@ import {
   type Page,
   type PageOptions,
   personTurn,
+  withRole,
 } from "../../history/internal.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { decodeTask, encodeTask, type Task, taskFor, tasksBetween, waitedMsOf } from "../queue/backlog.ts";
@@ -328,7 +329,7 @@ export class Webhooks {
     this.#fresh.delete(task);
     const change = key?.id === task.personId && payload !== undefined ? (fresh ?? changeIn(key, payload)) : undefined;
     if (change === undefined) return undefined;
-    return { type: `message.${change.type}`, timestamp: isoTime(change.timeMs), data: change.message };
+    return { type: `message.${change.type}`, timestamp: isoTime(change.timeMs), data: withRole(change.message) };
   }
 
   #failedPrefix(name: string): string {

@@ -59,7 +59,7 @@ export class PersonKey {
   }
 
   /** Returns the content of the key's entry. */
-  storedWith(marks: Marks | undefined, profile: Profile): StoredKey {
+  storedWith(marks: Marks | undefined, profile = this.profile): StoredKey {
     const secret = Buffer.concat([this.cipher.export(), this.#hashing]).toString("base64");
     return { name: this.name, id: this.id, secret, createdMs: this.createdMs, marks, profile };
   }

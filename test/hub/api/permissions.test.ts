@@ -6,8 +6,8 @@ import { type Fields, type SecuredHub, securedHub } from "../secured-hub.ts";
  * This is separate from the route table, so that a new or changed route fails until its permission is reviewed here.
  */
 const REQUIRED: Record<string, string[]> = {
-  read: ["list", "get", "conversations", "follow", "sql", "download", "export", "createToken"],
-  write: ["append", "update", "upload", "importSalt"],
+  read: ["list", "get", "conversations", "follow", "sql", "download", "export", "createToken", "getPerson"],
+  write: ["append", "update", "upload", "importSalt", "updatePerson"],
   delete: ["delete", "deleteConversation", "deleteFile", "erase"],
   readAll: ["followAll"],
   send: ["send", "typing", "receiveHook"],
@@ -27,6 +27,7 @@ const REQUIRED: Record<string, string[]> = {
     "deleteEndpoint",
     "retry",
   ],
+  endpoint: ["next", "extend", "confirm", "fail", "reply", "context"],
   anyToken: ["me"],
   nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi"],
   verifyToken: ["verifyHook"],
@@ -45,12 +46,14 @@ async function issueAnnsTokens(): Promise<void> {
 
 beforeAll(async () => {
   hub = await securedHub();
-  callers["root"] = { token: hub.root, has: [...ALL, "readAll", "send", "admin", "operate"] };
+  callers["root"] = { token: hub.root, has: [...ALL, "readAll", "send", "admin", "operate", "endpoint"] };
+  callers["bot"] = { token: await hub.user("bot", "write hub/endpoint/x"), has: ["endpoint"] };
+  callers["other bot"] = { token: await hub.user("bot2", "write hub/endpoint/x2", "read hub/endpoint/x"), has: [] };
   callers["send"] = { token: await hub.user("send", "write hub/account/sandbox"), has: ["send"] };
   const near = ["read,delete hub/account/sandbox", "write hub/account/sandbox2", "read hub/person/b --prefix"];
   callers["near"] = { token: await hub.user("near", ...near), has: [] };
   callers["admin"] = { token: await hub.user("admin", "read hub/admin"), has: ["admin"] };
-  callers["operate"] = { token: await hub.user("operate", "write hub/admin"), has: ["operate"] };
+  callers["operate"] = { token: await hub.user("operate", "write hub/admin"), has: ["operate", "endpoint"] };
   const others = ["an", "anna", "ann/", "Ann"].map((name) => `read,write,delete hub/person/${name}`);
   callers["other"] = { token: await hub.user("other", ...others, "delete hub/admin"), has: [] };
   callers["prefix"] = {
@@ -94,7 +97,7 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
       const may =
         isPublic ||
         required === "anyToken" ||
-        (has.includes(required) && !(id === "createToken" && name.includes("'s")));
+        (has.includes(required) && !(["createToken", "updatePerson"].includes(id) && name.includes("'s")));
       expect([name, await outcome(token)]).toEqual([name, may ? "admitted" : `403 ${DENIED}`]);
       // An erasure revokes the person's tokens.
       if (id === "erase" && may) await issueAnnsTokens();

@@ -93,7 +93,7 @@ const DELIVERY: readonly Module[] = [
   {
     folder: "hub/delivery/turn-schema.ts",
     purpose: "The JSON of pulled endpoints.",
-    imports: [...history("model/schema.ts"), ...delivery("schema.ts")],
+    imports: [...history("model/schema.ts"), ...delivery("schema.ts", "turn-limits.ts")],
     packages: ["typebox"],
   },
   {
@@ -136,6 +136,13 @@ const DELIVERY: readonly Module[] = [
     folder: "hub/delivery/webhooks/",
     purpose: "The endpoints of applications, and the delivery of events to them.",
     imports: [...DELIVERY_BASE, ...delivery("*", "http/", "registry/", "queue/", "send/failed-messages.ts")],
+    packages: [ANY],
+  },
+  {
+    folder: "hub/delivery/turns/",
+    purpose: "Groups messages into turns, leases them to the workers of pulled endpoints, and stores their replies.",
+    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "send/outbox.ts")],
+    types: delivery("webhooks/"),
     packages: [ANY],
   },
   {
@@ -182,7 +189,7 @@ export const HUB: readonly Module[] = [
   {
     folder: "hub/client/",
     purpose: "`concord-kv/hub`: the typed client, `receive` for bots, and `chat` for browsers.",
-    imports: [...HUB_BASE, ...history("client/", "model/")],
+    imports: [...HUB_BASE, ...history("client/", "model/"), ...delivery("turn-limits.ts")],
     types: [...delivery("schema.ts", "turn-schema.ts"), "hub/api/observability/status-schema.ts"],
     packages: [ANY],
   },

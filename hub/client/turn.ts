@@ -1,0 +1,181 @@
+import { ConcordError, invalidArgument } from "../../common/errors.ts";
+import type { ContextRequest, LeasedTurn, ReplyRequest } from "../delivery/turn-schema.ts";
+import { pumpChunks } from "../history/client/stream.ts";
+import type { Message } from "../history/model/schema.ts";
+import type { Hub } from "./hub.ts";
+
+/** The fields of a send request that a reply can have. */
+export type ReplyOptions = Omit<ReplyRequest, "lease" | "index" | "status" | "delta" | "offset">;
+
+/** A part of the AI SDK's `fullStream`. */
+interface StreamPart {
+  readonly type: string;
+  readonly text?: unknown;
+  readonly error?: unknown;
+  readonly finishReason?: unknown;
+}
+
+/** Chunks of text, or the AI SDK's `fullStream`. */
+export type ReplyStream = AsyncIterable<string | StreamPart> | (Iterable<string | StreamPart> & object);
+
+/** A text, a stream, or a send request, whose `account` and `to` are those of the turn. */
+export type Reply =
+  | string
+  | ReplyStream
+  | (Omit<ReplyOptions, "text"> & {
+      text?: string | ReplyStream;
+      account?: string | undefined;
+      to?: string | undefined;
+    });
+
+/** A message in the form of the AI SDK. */
+export type ModelMessage =
+  | { role: "assistant"; content: string }
+  | {
+      role: "user";
+      content: string | ({ type: "text"; text: string } | { type: "file"; mediaType: string; data: string })[];
+    };
+
+/** What a person has written since their last turn, and the means to answer it. */
+export interface Turn extends Readonly<LeasedTurn> {
+  /** Aborts when the turn has run out of time, a human has taken over, or another worker has got it. */
+  readonly signal: AbortSignal;
+  /**
+   * Answers in the turn's conversation, and splits a long text. If an earlier attempt has sent this reply already, it
+   * resolves with that message and sends nothing. An empty string sends nothing either.
+   */
+  readonly reply: (content: Reply, options?: ReplyOptions) => Promise<Message | undefined>;
+  /** Returns the conversation for a model, oldest first. It ends with the turn's messages and their pictures. */
+  readonly modelMessages: (options?: Omit<ContextRequest, "lease">) => Promise<ModelMessage[]>;
+}
+
+/** Ends the reading of a stream whose reply an earlier attempt has completed. */
+const ANSWERED = new Error("The turn has been answered");
+
+const isStream = (value: unknown): value is ReplyStream =>
+  typeof value === "object" && value !== null && (Symbol.asyncIterator in value || Symbol.iterator in value);
+
+/** One attempt at a turn in this process. */
+export class Attempt {
+  readonly turn: Turn;
+  readonly #hub: Hub;
+  readonly #endpoint: string;
+  readonly #controller = new AbortController();
+  /** The number of replies that have been stored. A reply that fails leaves its number to the next. */
+  #index = 0;
+  /** The replies that have not settled. They run in the order of their calls. */
+  readonly #replies: Promise<unknown>[] = [];
+
+  constructor(hub: Hub, endpoint: string, leased: LeasedTurn) {
+    this.#hub = hub;
+    this.#endpoint = endpoint;
+    this.turn = {
+      ...leased,
+      signal: this.#controller.signal,
+      reply: (content, options) => this.#enqueue(() => this.#reply(content, options)),
+      modelMessages: (options) => this.#modelMessages(options),
+    };
+  }
+
+  abort(reason: unknown): void {
+    this.#controller.abort(reason);
+  }
+
+  /** Waits for the replies that the handler has not waited for. */
+  async replied(): Promise<void> {
+    await Promise.all(this.#replies);
+  }
+
+  #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
+    const reply = this.#replies.at(-1)?.then(work, work) ?? work();
+    const settled = (): void => void this.#replies.shift();
+    this.#replies.push(reply);
+    reply.then(settled, settled);
+    return reply;
+  }
+
+  async #modelMessages(options: Omit<ContextRequest, "lease"> | undefined): Promise<ModelMessage[]> {
+    const { lease, signal } = this.turn;
+    const { items } = await this.#checked(this.#hub.context(this.#endpoint, { ...options, lease }, { signal }));
+    return items.flatMap(({ role, text, pictures }): ModelMessage[] => {
+      // The AI SDK takes instructions only from the program, and rejects a system message in the conversation.
+      if (role === "system") return [];
+      if (role === "assistant" || pictures === undefined) return [{ role, content: text }];
+      const files = pictures.map(({ type, data }) => ({ type: "file", mediaType: type, data }) as const);
+      return [{ role, content: [{ type: "text", text }, ...files] }];
+    });
+  }
+
+  async #reply(content: Reply, options: ReplyOptions | undefined): Promise<Message | undefined> {
+    const isText = typeof content === "string" || isStream(content);
+    if (!isText && Object.prototype.toString.call(content) !== "[object Object]")
+      throw invalidArgument("The reply is not a string, a send request or a stream. If it is a promise, await it");
+    const request: Exclude<Reply, string | ReplyStream> = { ...options, ...(isText ? { text: content } : content) };
+    const { account = this.turn.account, to = this.turn.address, text, ...fields } = request;
+    if (account !== this.turn.account || to !== this.turn.address)
+      throw invalidArgument("The reply has another account or recipient than its turn. Use hub.send");
+    const { files, location, template, reaction, native, content: json } = fields;
+    const hasMore = (files ?? location ?? template ?? reaction ?? native ?? json) !== undefined;
+    if (typeof text === "string" && text.trim() === "" && !hasMore) return undefined;
+    const message = isStream(text)
+      ? await this.#stream(text, fields)
+      : await this.#post({ ...fields, ...(text !== undefined && { text: wellFormed(text) }) });
+    this.#index += 1;
+    return message;
+  }
+
+  /** The message is opened with its first word, so a model that fails before that leaves nothing in the history. */
+  async #stream(stream: ReplyStream, fields: ReplyOptions): Promise<Message> {
+    let opened: Message | undefined;
+    try {
+      await pumpChunks(textOf(stream), async (delta, offset) => {
+        if (opened !== undefined) return this.#post({ delta, offset });
+        opened = await this.#post({ ...fields, status: "open", text: delta });
+        if (opened.status !== "open") throw ANSWERED;
+        return opened;
+      });
+    } catch (error) {
+      if (opened === undefined || opened.status === "open") throw error;
+      return opened;
+    }
+    if (opened === undefined)
+      throw invalidArgument("The model's stream ended without text. Check the model's settings");
+    return this.#post({ status: "complete" });
+  }
+
+  #post(request: Omit<ReplyRequest, "lease">): Promise<Message> {
+    const { lease, signal } = this.turn;
+    return this.#checked(this.#hub.reply(this.#endpoint, { ...request, lease, index: this.#index }, { signal }));
+  }
+
+  /** Aborts the turn if the hub says that its lease has ended, and then rejects with the reason of the abort. */
+  #checked<Result>(call: Promise<Result>): Promise<Result> {
+    return call.catch((error: unknown) => {
+      if (ConcordError.is(error) && error.code === "CONCORD_LEASE_NOT_FOUND") this.abort(error);
+      this.turn.signal.throwIfAborted();
+      throw error;
+    });
+  }
+}
+
+const wellFormed = (text: string): string => (typeof text === "string" ? text.toWellFormed() : text);
+
+/** Yields the text of a stream from its first word on, and throws the errors that the AI SDK reports as parts. */
+async function* textOf(stream: ReplyStream): AsyncGenerator<string> {
+  let [hasText, pending] = [false, ""];
+  for await (const part of stream) {
+    const { type, text, error, finishReason } =
+      typeof part === "string" ? { type: "text-delta", text: part } : (Object(part) as Partial<StreamPart>);
+    if (type === "error") throw error;
+    if (type === "abort" || finishReason === "error") throw new Error("The model's stream was aborted or has failed");
+    if (type === undefined) throw invalidArgument("A chunk is neither a string nor a part of fullStream. Pass text");
+    // The texts before and after a tool call are separate paragraphs.
+    if (type === "finish-step" && hasText) pending = "\n\n";
+    if (type !== "text-delta" || typeof text !== "string" || text === "") continue;
+    pending += text;
+    hasText ||= text.trim() !== "";
+    if (!hasText) continue;
+    yield pending;
+    pending = "";
+  }
+}

@@ -1,0 +1,20 @@
+// The numbers of pulled endpoints. They are apart from the schemas, so that a client can use them without typebox.
+
+export const NEXT_DEFAULTS = {
+  limit: 1,
+  waitMs: 25_000,
+  quietMs: 1000,
+  leaseMs: 20_000,
+  timeoutMs: 600_000,
+  attempts: 5,
+} as const;
+
+export const TURN_LIMITS = {
+  /** The turns in one response, and the leases in one request. */
+  batch: 500,
+  messages: 100,
+  /** The replies in one turn. */
+  replies: 100,
+  pictureBytes: 5 * 2 ** 20,
+  picturesBytes: 10 * 2 ** 20,
+} as const;
