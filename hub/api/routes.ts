@@ -8,6 +8,7 @@ import type { Admission } from "./access/access.ts";
 import { reaches, withinOf } from "./access/narrow-tokens.ts";
 import { addMessages, addsMessages, withMembers } from "./batches.ts";
 import { DELIVERY_ROUTES } from "./delivery-routes.ts";
+import { deleteMessage, updateMessage, warnOfUnsentStream } from "./messages/changes.ts";
 import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";
 import { HOOK_ROUTES } from "./hook-routes.ts";
 import { Status } from "./observability/status.ts";
@@ -22,6 +23,7 @@ import { callerKey } from "./shares/caller-key.ts";
 const P = "/v1/people/{person}";
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
 const FOUND_HEADER = { "Concord-Found": "`false` if there is no such person, or if the address fits several." };
+const HISTORY_ONLY_HEADER = { Warning: "Present if a sent message has changed only in the history." };
 /** The OpenAPI document is built when it is first requested. */
 let description: Buffer | undefined;
 
@@ -49,6 +51,7 @@ export const ROUTES: readonly Route[] = [
       addMessages(call, async (given, idempotencyKey) => {
         const { engine, access, admission, names, query } = call;
         const messages = await withMembers(call, given);
+        warnOfUnsentStream(call, given);
         return access.acting(admission, (by) =>
           engine.append(names.person, messages, { ...query, idempotencyKey }, by),
         );
@@ -92,14 +95,11 @@ export const ROUTES: readonly Route[] = [
     headers: { Prefer: "`return=minimal` leaves the content out of the response, as a stream of deltas should." },
     body: schema.MessagePatch,
     response: json(schema.Message),
-    async handle({ engine, access, admission, exchange, names: { person, id }, body }) {
+    responseHeaders: HISTORY_ONLY_HEADER,
+    async handle(call) {
+      const { access, admission, exchange } = call;
       const isMinimal = prefersMinimal(exchange);
-      // An edit of a group's message also changes the copies of its members.
-      const old = await engine.get(person, id);
-      if (old?.copyTo !== undefined && reaches(admission.caller, old.conversation))
-        access.checkCopies(admission, old.copyTo);
-      const patch = body as schema.MessagePatch;
-      const message = await access.acting(admission, (by) => engine.update(person, id, patch, { ...by, isMinimal }));
+      const message = await updateMessage(call, isMinimal);
       if (isMinimal) exchange.setHeader("Preference-Applied", "return=minimal");
       return access.visible(admission, message);
     },
@@ -111,8 +111,11 @@ export const ROUTES: readonly Route[] = [
     permission: "delete",
     priority: "write",
     summary: "Deletes a message",
-    handle: ({ engine, access, admission, names }) =>
-      access.acting(admission, (by) => engine.delete(names.person, names.id, by)),
+    query: Type.Object({
+      onChannel: Type.Optional(Type.Boolean({ description: "Also deletes the message on its channel." })),
+    }),
+    responseHeaders: HISTORY_ONLY_HEADER,
+    handle: (call) => deleteMessage(call, call.query.onChannel === true),
   }),
   route({
     id: "conversations",

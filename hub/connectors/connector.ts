@@ -104,6 +104,22 @@ export interface Sent {
   readonly status?: "delivered" | "read" | undefined;
 }
 
+/** The person sees the text that an open message has so far. */
+export interface Shown {
+  readonly result: "shown";
+  /** The channel's id of the message that shows it. The hub stores it, and passes it on as `previewId`. */
+  readonly previewId?: string | undefined;
+  /** The preview has no room for more text. The hub shows typing from now on. */
+  readonly isFull?: boolean | undefined;
+}
+
+/** One part of a message has been edited or deleted. */
+export interface Changed {
+  readonly result: "changed";
+  /** The edited text continues in the next part. Without this, the hub deletes the remaining parts. */
+  readonly more?: boolean | undefined;
+}
+
 /** A temporary failure. The hub repeats the step later. */
 export interface Retry {
   readonly result: "retry";
@@ -292,6 +308,17 @@ export interface Connector<Settings = Record<string, unknown>> {
   /** Throws an error that names the limit if the channel would reject the message. */
   validate?(draft: Draft, account: Account<Settings>): void;
   send(message: Outgoing, account: Account<Settings>): Exchange<Sent | Retry | Rejected>;
+  /**
+   * Shows the text of an open message. The hub calls it as the text grows, and then calls `send`, which must replace the
+   * message `previewId` if there is one. Without this method or after a rejection, the person sees typing.
+   */
+  preview?(message: Outgoing, account: Account<Settings>): Exchange<Shown | Retry | Rejected>;
+  /** Throws an error that names the cause if the channel cannot make this change. `message` has the new text. */
+  validateChange?(change: "edit" | "delete", message: Outgoing, account: Account<Settings>): void;
+  /** Gives the part number `part`, whose id is `channelId`, its share of the new text. A repeat must succeed. */
+  edit?(message: Outgoing, account: Account<Settings>): Exchange<Changed | Retry | Rejected>;
+  /** Deletes the part whose id is `channelId`. The message may have no content any more. A repeat must succeed. */
+  delete?(message: Outgoing, account: Account<Settings>): Exchange<Changed | Retry | Rejected>;
   /** Returns whether a hook is authentic. Without this method, a hook needs a token that may send with the account. */
   verify?(hook: Hook, account: Account<Settings>): boolean;
   /** Returns the body for the `GET` with which a channel tests the hook, or undefined to reject it. */

@@ -1,6 +1,11 @@
 import { Type } from "typebox";
-import type { Connector } from "./connector.ts";
+import type { Changed, Connector, Exchange } from "./connector.ts";
 import { receivePlain, UNPACED } from "./plain-hook.ts";
+
+// oxlint-disable-next-line require-yield -- The sandbox makes no requests.
+function* change(): Exchange<Changed> {
+  return { result: "changed" };
+}
 
 /** A channel for trying the hub. Nothing leaves the process, and users simulate incoming messages through its hook. */
 export const sandbox: Connector = {
@@ -13,5 +18,7 @@ export const sandbox: Connector = {
       ? { result: "rejected", reason: "unreachable", detail: 'The sandbox fails every message to "unreachable"' }
       : { result: "sent", channelId: id, status: "read" };
   },
+  edit: change,
+  delete: change,
   receive: receivePlain,
 };

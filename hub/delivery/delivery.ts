@@ -36,6 +36,7 @@ import { Queues } from "./queue/queues.ts";
 import { Capacity, type Space } from "./queue/capacity.ts";
 import type { Scope } from "./registry/registry.ts";
 import { DELIVERY_LIMITS } from "./schema.ts";
+import type { Changes } from "./send/changes.ts";
 import { Sender } from "./send/sender.ts";
 import { SharedHistories } from "./sweep/shared-histories.ts";
 import { Survey } from "./sweep/survey.ts";
@@ -73,6 +74,7 @@ export class Delivery {
   readonly handlers: Handlers;
   readonly names: Names;
   readonly diagnoses: Diagnoses;
+  readonly changes: Changes;
   /** The reason why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
   readonly #context: Context;
@@ -102,6 +104,7 @@ export class Delivery {
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);
     this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));
+    this.changes = this.#sender.changes;
     this.#inbox = new Inbox(context, this.#sender);
     this.#downloads = new Downloads(context);
     this.diagnoses = new Diagnoses(context);

@@ -38,6 +38,8 @@ export function stepsFor(old: Message, { status, part, channelId, sent, error }:
     if (status === "accepted" || parts.length > 0) message.channelIds = [...parts, channelId ?? ""];
     if (channelId !== undefined) message.channelId = channelId;
   }
+  // The first part has taken the place of the preview.
+  if (message.previewId !== undefined && partsOf(message).length > 0) delete message.previewId;
   // The delivery of one part does not make up for another one that failed or was never sent.
   const isFinal = old.status === "failed" && old.channelIds !== undefined;
   if (isFinal || rankOf(status) <= rankOf(old.status))

@@ -109,6 +109,9 @@ export class Engine implements Backend {
     options: UpdateOptions = {},
   ): Promise<schema.Message> {
     const change = { patch: checkedPatch(given), id: checkedName("id", id), ...options };
+    if (change.patch.onChannel === true)
+      throw invalidArgument("patch.onChannel needs the accounts of a hub. Use History.connect, or leave it out");
+    if (change.patch.status === "open") this.hubs.requireUpgraded("Starting a message again");
     return this.#owner[change.patch.attach ? "attach" : "update"](this.pseudonymOf(name), change);
   }
 

@@ -8,8 +8,17 @@ export { changeIn, type Feed, type FeedItem } from "./follow/feed.ts";
 export { decrypt, encrypt } from "./keys/cipher.ts";
 export type { PersonKey } from "./keys/keys.ts";
 export type { Appended, Download, UploadOptions } from "./model/backend.ts";
-export { checked, checkedBatch, checkedFields, checkedName, checkSize, MEDIA_TYPE } from "./model/input.ts";
-export { deletedMessage, type MessageInput, newMessage, withoutContent } from "./model/messages.ts";
+export {
+  checked,
+  checkedBatch,
+  checkedFields,
+  checkedName,
+  checkedPatch,
+  checkSize,
+  MEDIA_TYPE,
+} from "./model/input.ts";
+export { deletedMessage, type MessageInput, newMessage, patchedMessage, withoutContent } from "./model/messages.ts";
+export { unknownMessage } from "./model/missing.ts";
 export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row, withRole } from "./model/row.ts";
 export {
   type Diagnosis,
@@ -18,6 +27,7 @@ export {
   Message,
   type MessageEvent,
   type MessageFile,
+  type MessagePatch,
   type Page,
   PageOptions,
   type PersonInfo,

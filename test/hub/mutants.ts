@@ -231,30 +231,31 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "a send without a look at the status",
     file: "hub/delivery/send/sender.ts",
-    find: 'if (row?.status !== "accepted") return undefined;',
+    find: 'if (row?.status !== "accepted" && row?.status !== "open") return undefined;',
     replace: "if (row === undefined) return undefined;",
     foundBy: delivery("recovery", "recorded as sent is not sent again"),
   },
   {
     name: "the next message is sent before the result is durable",
     file: "hub/delivery/send/sender.ts",
-    find: "(await this.#persistently(() => this.#record(task, { ...progress, sent }))) ?? {}",
-    replace: "(void sleep(1000).then(() => this.#record(task, { ...progress, sent })).catch(() => 0), progress)",
+    find: "(await persistently(context, () => this.#record(task, { ...progress, sent }))) ?? {}",
+    replace:
+      "(void new Promise((resolve) => setTimeout(resolve, 1000)).then(() => this.#record(task, { ...progress, sent })).catch(() => 0), progress)",
     foundBy: delivery("recovery", "waits until the result is durable"),
   },
   {
     name: "a result that cannot be recorded at once is given up",
-    file: "hub/delivery/send/sender.ts",
-    find: "if (!ConcordError.is(error)) throw error;\n        await sleep",
-    replace: "throw error;\n        await sleep",
+    file: "hub/delivery/send/calls.ts",
+    find: "if (!ConcordError.is(error)) throw error;\n      await sleep",
+    replace: "throw error;\n      await sleep",
     foundBy: delivery("recovery", "while a part is recorded"),
   },
   {
     name: "an earlier part is sent again after a failure",
     file: "hub/delivery/send/sender.ts",
-    find: "const response = await this.#call(account, message, claim);",
+    find: 'const response = await callChannel(context, account, task, message, "send");',
     replace:
-      'const response = await this.#call(account, message, claim);\nif (response.result === "retry" && message.part > 0) await this.#call(account, { ...message, part: 0 }, claim);',
+      'const response = await callChannel(context, account, task, message, "send");\nif (response.result === "retry" && message.part > 0) await callChannel(context, account, task, { ...message, part: 0 }, "send");',
     foundBy: delivery("recovery", "retried without the parts before it"),
   },
   {

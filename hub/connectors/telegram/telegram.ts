@@ -3,11 +3,11 @@ import type { Connector, Exchange, Polled, Retry } from "../connector.ts";
 import { fieldsOf, numberOf, textOf } from "../content.ts";
 import { address, chatFieldsOf, isGroup, ownerOf, topicOf } from "./address.ts";
 import { type Bot, call, descriptionOf, isOk, resultOf, Settings, urlOf } from "./api.ts";
+import { deletePart, edit, preview, sendOverPreview, validateChange } from "./changes.ts";
 import { diagnose, hostOf } from "./diagnosis.ts";
 import { isEphemeral } from "./ephemeral.ts";
 import { failureOf, problemOf } from "./errors.ts";
 import { receiveUpdates } from "./receive.ts";
-import { send } from "./send.ts";
 import { UPDATE_TYPES } from "./updates.ts";
 import { validate } from "./validate.ts";
 
@@ -32,7 +32,11 @@ export const telegram: Connector<Bot["settings"]> = {
   ownerOf,
   validate,
   diagnose,
-  send,
+  send: sendOverPreview,
+  preview,
+  validateChange,
+  edit,
+  delete: deletePart,
 
   verify({ headers }, { hookSecret }) {
     // The hashes have the same length, which `timingSafeEqual` requires.

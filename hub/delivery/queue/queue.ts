@@ -37,7 +37,7 @@ export type Outcome =
   | Done
   | Unknown
   /** The task made no call, so it does not count against the rate or the other side's health. */
-  | { readonly result: "skipped"; readonly more?: boolean }
+  | { readonly result: "skipped"; readonly more?: boolean; readonly hold?: Hold }
   | Retry;
 
 export const DONE: Outcome = { result: "done" };
@@ -328,6 +328,7 @@ export class Queue {
       this.#probeAtMs = nowMs + this.#options.retryMs;
       const call = (this.#started += 1);
       lane.running = task;
+      lane.released = undefined;
       const running = this.#options.run(task, this.#attemptAt(lane, task, nowMs)).then((outcome) => {
         this.#running.delete(running);
         lane.running = undefined;
@@ -367,8 +368,6 @@ export class Queue {
       this.#lastSuccessMs = nowMs;
       lane.failures = 0;
       lane.rejection = undefined;
-      lane.heldFor = outcome.hold?.id;
-      lane.heldUntilMs = nowMs + (lane.released === lane.heldFor ? 0 : (outcome.hold?.ms ?? 0));
       if (outcome.limits !== undefined) {
         const { perSecond, perSecondInConversation, burstInConversation } = outcome.limits;
         const pauseMs = 1000 / perSecondInConversation;
@@ -379,6 +378,8 @@ export class Queue {
         lane.pacedUntilMs = lane.restedAtMs - (burstInConversation - 1) * pauseMs;
       }
     }
+    lane.heldFor = outcome.hold?.id;
+    lane.heldUntilMs = nowMs + (lane.released === lane.heldFor ? 0 : (outcome.hold?.ms ?? 0));
     if (!isFinal(outcome)) return;
     this.#remove(lane, task);
     this.#options.finished(task);

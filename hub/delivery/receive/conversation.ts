@@ -32,7 +32,7 @@ import {
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { commitProgress, commitStep, type Progress, rankOf } from "../progress.ts";
 import { type Reference, referenceTo } from "../reference.ts";
-import { failureOf } from "../send/sender.ts";
+import { failureOf } from "../send/calls.ts";
 import { type Content, isName, OVERFLOW_FILE, storable, timeOf } from "../storable.ts";
 import { isUnplaced, updateTypeOf } from "./sync.ts";
 

@@ -14,18 +14,16 @@ import {
   isNotFound,
   type Message,
   type MessageInput,
-  messageOf,
-  newestRows,
   type Person,
   personTurn,
 } from "../../history/internal.ts";
-import { ignore } from "../../../common/concurrency.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import type { Context } from "../context.ts";
 import { personAt } from "../accounts/directory.ts";
 import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
 import { noteAccepted, wasInternational } from "./international.ts";
+import { callTyping, lastReceived } from "./typing.ts";
 
 /** The lane in which batches wait for their turns on the event loop. */
 const BATCHES = "send batches";
@@ -142,15 +140,12 @@ export class Outbox {
   /** Marks the conversation as read and shows typing. It is a hint, so a failure of the channel is not an error. */
   async showTyping(given: unknown): Promise<void> {
     const context = this.#context;
-    const { engine, directory, http, signal } = context;
+    const { engine, directory } = context;
     const { account, address } = recipientOf(context, "request", checked("request", TypingRequest, given));
     if (account.connector.typing === undefined || queueOf(context, account.name).isThrottled) return;
     const { person, movedTo } = await directory.resolve(account, address);
     const last = await this.#lastReceived(engine.pseudonymOf(person), account.name);
-    const exchange = account.connector.typing(movedTo ?? address, last, account);
-    await http
-      .run(exchange, { account, signal: AbortSignal.any([signal, AbortSignal.timeout(TYPING_MS)]) })
-      .catch(ignore);
+    await callTyping(context, account, movedTo ?? address, last);
   }
 
   /**
@@ -207,20 +202,6 @@ function submissionOf(name: string, group: readonly Checked[], options: SendOpti
   return { idempotencyKey: options.idempotencyKey, traceparent: options.traceparent, name, requests, isDryRun };
 }
 
-const TYPING_MS = 5000;
-/** Bounds the search in a conversation to which the person has not written for long. */
-const TYPING_SEARCH_ROWS = 1000;
-
-async function lastReceived(person: Person, conversation: string): Promise<Message | undefined> {
-  let searched = 0;
-  for await (const row of newestRows(person, person.tail.changed, conversation)) {
-    const message = row.status === "received" ? messageOf(row) : undefined;
-    if (message !== undefined && message.reaction === undefined) return message;
-    if ((searched += 1) === TYPING_SEARCH_ROWS) break;
-  }
-  return undefined;
-}
-
 /** Returns whether an address is a phone number for a channel that needs to know its country code. */
 const isNumber = ({ connector }: ActiveAccount, address: string): boolean =>
   connector.isInternational?.(`+${address}`) === true;
@@ -241,7 +222,12 @@ function checkedRequest(context: Context, what: string, given: unknown): Checked
   const { account, to, ttlSeconds = DELIVERY_LIMITS.ttlSeconds, bulk, choices: buttons, ...fields } = request;
   const choices = buttons?.map((choice, at) => withId(`${what}.choices[${at}]`, choice));
   const { text = "", files, location, template, reaction, replyTo, native } = fields;
-  const hasContent = text !== "" || [files, location, template].some((field) => field !== undefined);
+  const isOpen = request.status === "open";
+  const feature = newFeatureIn(request);
+  if (feature !== undefined) context.engine.hubs.requireUpgraded(`${what}.${feature}`);
+  if (isOpen && (reaction ?? template) !== undefined)
+    throw invalidArgument(`${what} is open, but a reaction or a template cannot grow. Leave out status`);
+  const hasContent = isOpen || text !== "" || [files, location, template].some((field) => field !== undefined);
   if (reaction !== undefined && (hasContent || choices !== undefined || replyTo === undefined))
     throw invalidArgument(`${what}.reaction needs replyTo and no other content`);
   if (!hasContent && reaction === undefined && native === undefined)
@@ -252,10 +238,22 @@ function checkedRequest(context: Context, what: string, given: unknown): Checked
     throw invalidArgument(`${what}.choices has the same id twice. Give each choice its own id`);
   const input: MessageInput = { conversation: account, account, direction: "out", status: "accepted", ...fields };
   if (choices !== undefined) input.choices = choices;
+  // The length of a stream is unknown.
+  if (isOpen) input.split ??= true;
   if (bulk === true) input.bulk = bulk;
   const recipient = recipientOf(context, what, { account, to });
   const isInternational = recipient.account.connector.isInternational?.(String(to)) === true;
   return { what, input, ttlSeconds, isInternational, account: recipient.account, address: recipient.address };
+}
+
+/** Names a field that a hub of 0.2.0 would ignore when it sends the message. */
+function newFeatureIn({ status, format, split, choices, template }: SendRequest): string | undefined {
+  if (status !== undefined) return "status";
+  if (format !== undefined) return "format";
+  if (split === true) return "split";
+  if (choices?.some(({ url }) => url !== undefined) === true) return "choices[].url";
+  if (template?.header !== undefined) return "template.header";
+  return template?.buttons === undefined ? undefined : "template.buttons";
 }
 
 /** A link is stored with an id too, because programs expect every choice of a message to have one. */
@@ -289,7 +287,9 @@ async function submit(context: Context, person: Person, submission: Submission):
     const { replyTo } = input;
     const isInBatch = (): boolean => inputs.slice(0, at).some(({ id }) => id === replyTo);
     if (replyTo !== undefined && !isInBatch()) await checkReply(person, what, account.name, replyTo);
-    rejecting(what, () => account.connector.validate?.({ ...input, address }, account));
+    // The text of an open message is still to come, so a stand-in lets the connector check the rest.
+    const draft = input.status === "open" ? { ...input, address, text: "Text" } : { ...input, address };
+    rejecting(what, () => account.connector.validate?.(draft, account));
     checkQueue(context, account.name, person, earlier);
     const expires = isoTime(Date.now() + 1000 * ttlSeconds);
     const international =
@@ -322,7 +322,7 @@ async function checkReply(person: Person, what: string, conversation: string, id
 
 const queueOf = ({ queues }: Context, account: string): Queue => queues.get(`send/${account}`);
 
-function checkQueue(context: Context, account: string, { key }: Person, earlier: number): void {
+export function checkQueue(context: Context, account: string, { key }: Person, earlier: number): void {
   const queue = queueOf(context, account);
   const { waitingInConversation, waitingForAccount } = DELIVERY_LIMITS;
   const full = (what: string, limit: number): ConcordError =>

@@ -1,35 +1,29 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { isoTime } from "../../../common/text/iso-time.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
-import { ConcordError } from "../../../common/errors.ts";
-import type { Claim } from "../../cluster/ownership.ts";
-import type { Outgoing, Rejected, Retry, Sent } from "../../connectors/connector.ts";
+import type { Outgoing, Sent } from "../../connectors/connector.ts";
 import {
   type Failure,
-  findRow,
   type ForPerson,
-  isLive,
-  isNotFound,
   type Message,
   messageOf,
-  partsOf,
   type Person,
   personTurn,
   readAhead,
   rowInMemory,
-  STORAGE_CODES,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { isSpelled } from "../accounts/directory.ts";
 import { type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
-import { type Context, type Pointer, pointerTo, retryAfter, rowFor } from "../context.ts";
+import { type Context, type Pointer, pointerTo, rowFor } from "../context.ts";
 import type { Paces } from "../queue/pace.ts";
 import { commitProgress, type Progress } from "../progress.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
-import { referenceTo } from "../reference.ts";
 import { anonymous } from "../anonymous.ts";
-import { isAddress, storableText } from "../storable.ts";
+import { isAddress } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
+import { callChannel, failureOf, limitsOf, outgoingOf, persistently } from "./calls.ts";
+import { Changes, isChange, noteLateId } from "./changes.ts";
+import { STREAM_HOLD, Streams } from "./streams.ts";
 
 /** This is enough for 1,000 messages per second to a channel that responds within half a second. */
 export const PARALLEL_CALLS = 512;
@@ -46,7 +40,9 @@ type News = Pointer & { readonly progress: Progress };
 
 /** Hands accepted messages to their channels, and records each result before the conversation's next message. */
 export class Sender {
+  readonly changes: Changes;
   readonly #context: Context;
+  readonly #streams: Streams;
   readonly #calls = new Map<string, InFlight<Call, true>>();
   /** A result reaches the history even if its partition has moved during the call. */
   readonly #progress: ForPerson<News, Message | undefined>;
@@ -56,6 +52,8 @@ export class Sender {
   constructor(context: Context, paces: Paces, addStranded: (pseudonym: string) => Promise<boolean>) {
     this.#addStranded = addStranded;
     this.#context = context;
+    this.changes = new Changes(context);
+    this.#streams = new Streams(context);
     this.#progress = context.engine.runner.defineWrite("progress", recordProgress, { isRepeatable: true });
     context.queues.register("send", {
       parallel: PARALLEL_CALLS,
@@ -68,11 +66,18 @@ export class Sender {
 
   consume(item: Changed): void {
     const { type, message } = item.change;
-    const { conversation, position, status, expires, bulk } = message;
+    const { conversation, position, changed, status, direction, expires, bulk } = message;
+    const { queues } = this.#context;
     const queue = `send/${conversation}`;
-    if (type === "accepted")
-      this.#context.queues.add({ ...taskFor(queue, item), expiresMs: Date.parse(expires ?? ""), isBulk: bulk });
-    else if (status !== "accepted") this.#context.queues.find(queue)?.cancel(item.personId, position);
+    const isOpen = status === "open" && direction === "out";
+    // The task of an open message keeps its place and sends it. That task may have ended, so completion adds another.
+    if (type === "accepted" || isOpen) {
+      const order = isOpen ? position : changed;
+      queues.add({ ...taskFor(queue, item), order, expiresMs: Date.parse(expires ?? ""), isBulk: bulk });
+    } else if (status !== "accepted") queues.find(queue)?.cancel(item.personId, position);
+    if (status === "interrupted" || (type === "accepted" && changed !== position))
+      queues.find(queue)?.release(item.personId, STREAM_HOLD);
+    this.changes.consume(item);
   }
 
   /** Moves expired messages to a queue of their own, because theirs may be paused. They keep their rows. */
@@ -93,12 +98,15 @@ export class Sender {
     const wasRestored = this.#context.engine.restoredAt !== 0;
     if (wasRestored && (await this.#addStranded(task.pseudonym))) return { result: "skipped", more: true };
     if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
-    const message = await this.#context.engine.runner.read(task.pseudonym, (person) =>
-      outgoingFor(this.#context, person, task),
-    );
-    if (message === undefined) return SKIPPED;
+    if (isChange(task)) return this.changes.run(name, task);
+    const due = await this.#context.engine.runner.read(task.pseudonym, (person) => dueFor(this.#context, person, task));
+    if (due === undefined) return SKIPPED;
+    const { message, changedMs } = due;
     const account = this.#context.accounts.find(name);
     if (account === undefined) return this.#giveUp(name, task, { reason: "account_removed" });
+    if (message.status === "open") return this.#streams.show(account, task, message, Math.abs(Date.now() - changedMs));
+    const problem = problemOfStream(account, message);
+    if (problem !== undefined) return this.#giveUp(name, task, problem);
     const calls = this.#calls.get(name) ?? new InFlight();
     const call = { pseudonym: task.pseudonym, address: message.address, recorded: this.#send(account, task, message) };
     calls.set(call, true);
@@ -111,11 +119,10 @@ export class Sender {
   }
 
   async #send(account: ActiveAccount, task: Task, message: Outgoing): Promise<Outcome> {
-    const special = account.connector.limitsFor?.(message);
-    const limits = special === undefined ? account.limits : { ...account.limits, ...special, ...account.overrides };
-    const { claim } = this.#context.backlogs.of(task.pseudonym);
+    const context = this.#context;
+    const limits = limitsOf(account, message);
     const [startedMs, waitedMs, sent] = [performance.now(), waitedMsOf(task), isoTime(Date.now())];
-    const response = await this.#call(account, message, claim);
+    const response = await callChannel(context, account, task, message, "send");
     const durationMs = performance.now() - startedMs;
     const report = {
       step: "send",
@@ -135,7 +142,7 @@ export class Sender {
     }
     if (response.result === "rejected") {
       DELIVERIES.publish({ ...report, result: "failed", reason: response.reason, code: response.code });
-      await this.#persistently(() => this.#record(task, { status: "failed", error: failureOf(response, account) }));
+      await persistently(context, () => this.#record(task, { status: "failed", error: failureOf(response, account) }));
       return { result: "done", isRejected: true, limits };
     }
     DELIVERIES.publish({ ...report, result: "ok" });
@@ -146,27 +153,10 @@ export class Sender {
       channelId,
     } as const;
     if ((response.aliases?.length ?? 0) > 0 || response.movedTo !== undefined || isSpelled(account, message.address))
-      await this.#persistently(() => this.#learn(account, message, response));
-    const { status } = (await this.#persistently(() => this.#record(task, { ...progress, sent }))) ?? {};
+      await persistently(context, () => this.#learn(account, message, response));
+    const { status } = (await persistently(context, () => this.#record(task, { ...progress, sent }))) ?? {};
     const isHeld = holdMs !== undefined && channelId !== undefined && status === progress.status;
     return { result: "done", more, limits, hold: isHeld ? { id: channelId, ms: holdMs } : undefined };
-  }
-
-  async #call(account: ActiveAccount, message: Outgoing, claim: Claim): Promise<Sent | Retry | Rejected> {
-    const { engine, http, signal } = this.#context;
-    try {
-      const openFile = (id: string) => engine.download(message.person, id);
-      return await http.run(account.connector.send(message, account), { account, openFile, signal, claim });
-    } catch (error) {
-      if (isNotFound(error))
-        return { result: "rejected", reason: "content", detail: "An attachment was deleted before it was sent" };
-      if (!ConcordError.is(error)) return retryAfter(error, account);
-      // An edit can make a waiting message invalid, which no retry would change.
-      if (error.code === "CONCORD_INVALID_ARGUMENT")
-        return { result: "rejected", reason: "content", detail: error.message };
-      if (STORAGE_CODES.has(error.code)) throw error;
-      return retryAfter(error, account);
-    }
   }
 
   /**
@@ -180,22 +170,6 @@ export class Sender {
     if (isAddress(account, movedTo)) await directory.move(account, person, address, movedTo);
   }
 
-  /**
-   * Repeats a write until it succeeds or the hub stops. The channel already has the message, so giving up on recording
-   * that would send it a second time.
-   */
-  async #persistently<Result>(write: () => Promise<Result>): Promise<Result> {
-    const { times, signal } = this.#context;
-    for (;;) {
-      try {
-        return await write();
-      } catch (error) {
-        if (!ConcordError.is(error)) throw error;
-        await sleep(times.retryMs, undefined, { signal });
-      }
-    }
-  }
-
   #record(task: Task, progress: Progress): Promise<Message | undefined> {
     return this.#progress(task.pseudonym, { ...pointerTo(task), progress });
   }
@@ -206,6 +180,7 @@ export class Sender {
   }
 
   async #giveUp(name: string, task: Task, error: Failure): Promise<Outcome> {
+    if (isChange(task)) return this.changes.giveUp(task, error);
     const failed = await this.#context.engine.runner.write(task.pseudonym, async (person) => {
       const row = await rowFor(person, task);
       return row?.status === "accepted" ? commitProgress(person, row, { status: "failed", error }) : undefined;
@@ -218,42 +193,41 @@ export class Sender {
 
 async function recordProgress(person: Person, news: News): Promise<Message | undefined> {
   const row = await rowFor(person, news);
+  if (row === undefined) await noteLateId(person, news, news.progress.channelId);
   return row && commitProgress(person, row, news.progress);
+}
+
+interface Due {
+  readonly message: Outgoing;
+  /** The time of an open message's last change. */
+  readonly changedMs: number;
 }
 
 /**
  * Loads a task's message for its connector, or returns undefined if it no longer has to be sent. This check makes it
  * safe to repeat a task.
  */
-async function outgoingFor({ queues }: Context, person: Person, task: Task): Promise<Outgoing | undefined> {
+async function dueFor({ queues }: Context, person: Person, task: Task): Promise<Due | undefined> {
   if (person.key?.id === task.personId && rowInMemory(person, task.position) === undefined) {
     const readers = queues.names("send").reduce((sum, name) => sum + queues.get(`send/${name}`).laneCount, 0);
     await readAhead(person, task.position, readers);
   }
   const row = await rowFor(person, task);
-  if (row?.status !== "accepted") return undefined;
-  const message = messageOf(row);
-  const reference = referenceTo(person.existingKey, task.pseudonym, task.position);
-  const quoted = message.replyTo === undefined ? undefined : await findRow(person, message.replyTo);
-  const original = quoted !== undefined && isLive(quoted) ? messageOf(quoted) : undefined;
-  const outgoing = Object.assign(message, {
-    address: message.address ?? "",
-    part: partsOf(message).length,
-    original,
-    reference,
-  });
-  if (quoted === undefined || original !== undefined) return outgoing;
-  return { ...outgoing, deletedChannelId: messageOf(quoted).channelId };
+  if (row?.status !== "accepted" && row?.status !== "open") return undefined;
+  return { message: await outgoingOf(person, messageOf(row)), changedMs: person.tail.open.get(row.position) ?? 0 };
+}
+
+/** Checks the text of a stream, which was unknown when the message was accepted. Every stream has `split`. */
+function problemOfStream(account: ActiveAccount, message: Outgoing): Failure | undefined {
+  if (message.split === undefined || message.changed === message.position || message.part > 0) return undefined;
+  try {
+    account.connector.validate?.(message, account);
+    return undefined;
+  } catch (cause) {
+    return failureOf({ reason: "content", detail: cause instanceof Error ? cause.message : String(cause) }, account);
+  }
 }
 
 const problemOfUnknown = ({ code = "none", detail = "no description" }: Failure): string =>
   `The channel rejects the messages of many conversations with an unknown error (code ${code}: ${detail}). ` +
   "Check the account at the channel. The messages wait, and the first success ends the pause.";
-
-export function failureOf({ reason, code, detail }: Failure, account: ActiveAccount): Failure {
-  return {
-    reason,
-    ...(code !== undefined && { code: storableText(code) }),
-    ...(detail !== undefined && { detail: storableText(account.redact(detail)) }),
-  };
-}

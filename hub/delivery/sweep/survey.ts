@@ -2,16 +2,7 @@ import { op } from "../../../node/client/store/operations.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { isMoved, writeAsOwner } from "../../cluster/ownership.ts";
-import {
-  commitPatch,
-  isDamaged,
-  isLive,
-  messageOf,
-  type Person,
-  personTurn,
-  type Row,
-  rowAt,
-} from "../../history/internal.ts";
+import { commitPatch, isDamaged, messageOf, type Person, personTurn, type Row, rowAt } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
 import { channelOf } from "./mentions.ts";
@@ -116,8 +107,9 @@ export class Survey {
     await engine.runner.use(pseudonym, async (person) => {
       const personId = person.key?.id ?? "";
       for await (const rows of readableBlocks(person))
-        for (const row of rows.filter(isLive)) {
+        for (const row of rows) {
           if (row.status === "open" && !person.tail.open.has(row.position)) await this.#interrupt(person, row);
+          // A deleted message has an account only while it waits to be deleted on its channel.
           else if (person.key?.id === personId && row.json.includes('"account":'))
             this.#found({ pseudonym, personId, change: changeFor(row) });
           await personTurn("survey");

@@ -1,4 +1,4 @@
-import { invalidArgument } from "../../../common/errors.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { Backend } from "../model/backend.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { Message, NewMessage } from "../model/schema.ts";
@@ -63,7 +63,7 @@ export async function pumpChunks(
   return state.offset;
 }
 
-/** Adds an open message, extends it with each chunk, and closes it. */
+/** Adds an open message or takes over an abandoned one, extends it with each chunk, and closes it. */
 export async function streamMessage(
   backend: Backend,
   person: string,
@@ -73,17 +73,20 @@ export async function streamMessage(
   checkChunks(chunks);
   const { messages, added } = await backend.append(person, [{ ...start, status: "open" }]);
   const [message] = messages as [Message];
-  // The id belongs to an earlier streamed message. Appending to it would mix two responses.
-  if (added === 0 && (message.status !== "open" || message.changed !== message.position))
-    throw invalidArgument(`The id "${message.id}" belongs to a message that was already streamed. Use a new id`);
-
-  const { id } = message;
+  const { id, status } = message;
+  if (status !== "open" && status !== "interrupted")
+    throw invalidArgument(`The id "${id}" belongs to a message that was already streamed. Use a new id`);
+  // Appending to an abandoned message would mix two responses, so it starts again.
+  if (added === 0 && message.changed !== message.position)
+    await backend.update(person, id, { status: "open", ...(start.text !== undefined && { text: start.text }) });
   try {
     const write = (delta: string, offset: number): Promise<Message> =>
       backend.update(person, id, { delta, offset }, { isMinimal: true });
-    await pumpChunks(chunks, write, message.text);
+    await pumpChunks(chunks, write, start.text ?? "");
     return await backend.update(person, id, { status: "complete" });
   } catch (error) {
+    // After a failed condition, the message belongs to the call that has taken it over.
+    if (ConcordError.is(error) && error.code === "CONCORD_CONDITION_FAILED") throw error;
     // If this fails too, the message is interrupted when it has been idle long enough.
     await backend.update(person, id, { status: "interrupted" }).catch(ignore);
     throw error;

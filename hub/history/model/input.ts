@@ -1,29 +1,19 @@
 import type { Static, TObject, TSchema } from "typebox";
 import { firstMismatch, matches } from "../../../common/schema-check.ts";
-import { ConcordError, invalidArgument } from "../../../common/errors.ts";
-import { DECODED } from "./decoded.ts";
+import { invalidArgument } from "../../../common/errors.ts";
 import { LIMITS } from "./limits.ts";
-import { type FileReference, type Message, MessagePatch, NewMessage, UploadOptions } from "./schema.ts";
+import { checkedName, JsonCopier, tooLarge } from "./plain-input.ts";
+import { type FileReference, MessagePatch, NewMessage, UploadOptions } from "./schema.ts";
+import { checkSize, type SizedFields } from "./size.ts";
 
 // Checks what callers pass. Every function returns a copy that JSON can carry unchanged, or throws a `ConcordError`.
 
 export type CheckedMessage = Static<typeof NewMessage>;
 
-export const tooLarge = (message: string): ConcordError => new ConcordError("CONCORD_REQUEST_TOO_LARGE", message);
-
-/** Checks the name of a person, conversation or role, or an id. */
-export function checkedName(what: string, name: unknown): string {
-  if (typeof name !== "string" || name === "")
-    throw invalidArgument(`${what} is ${name === "" ? "empty" : typeof name}, expected a non-empty string`);
-  if (name.length > LIMITS.nameBytes / 3 && Buffer.byteLength(name) > LIMITS.nameBytes)
-    throw invalidArgument(`${what} has ${Buffer.byteLength(name)} bytes, expected at most ${LIMITS.nameBytes}`);
-  if (/[\p{Cc}\p{Cs}]/u.test(name))
-    throw invalidArgument(`${what} contains a control character or half a surrogate pair, expected printable text`);
-  return name;
-}
+export { checkedName, checkSize, tooLarge };
 
 export function checked<Schema extends TSchema>(what: string, schema: Schema, value: unknown): Static<Schema> {
-  return matching(what, schema, value === undefined ? value : new JsonCopier().copy(what, value));
+  return matching(what, schema, value === undefined ? value : new JsonCopier(Buffer.byteLength).copy(what, value));
 }
 
 export const checkedMessages = (messages: unknown): CheckedMessage[] => checkedBatch(messages, checkedMessage);
@@ -42,7 +32,7 @@ export function checkedBatch<Checked>(
     throw invalidArgument(
       `The batch has ${messages.length} messages, expected at most ${LIMITS.batchMessages}. Split it`,
     );
-  const copier = new JsonCopier();
+  const copier = new JsonCopier(Buffer.byteLength);
   return [...(messages as unknown[])].map((message, at) => {
     const what = messages.length === 1 ? "message" : `messages[${at}]`;
     return check(what, copier.copy(what, message));
@@ -51,6 +41,7 @@ export function checkedBatch<Checked>(
 
 export function checkedPatch(given: unknown): MessagePatch {
   const patch = checked("patch", MessagePatch, given);
+  if (patch.onChannel === false) delete patch.onChannel;
   if (patch.offset !== undefined && patch.delta === undefined) throw invalidArgument("patch.offset needs a delta");
   if (patch.text !== undefined && patch.delta !== undefined)
     throw invalidArgument("patch has text and delta, expected one");
@@ -70,30 +61,6 @@ export function checkedUpload(given: unknown): Static<typeof UploadOptions> {
     throw invalidArgument('type is not a media type, expected one like "image/png"');
   return options;
 }
-
-/**
- * Rejects a message that is too large. Only what the caller wrote counts, so that an exported message can always be
- * imported again.
- */
-export function checkSize(what: string, message: SizedFields): void {
-  const { text, sender, content, metadata, files, choices, location, template, reaction, native } = message;
-  const metadataBytes = metadata === undefined ? 0 : Buffer.byteLength(JSON.stringify(metadata));
-  if (metadataBytes > LIMITS.metadataBytes)
-    throw tooLarge(
-      `${what}.metadata has ${metadataBytes} bytes, expected at most ${LIMITS.metadataBytes}. Use content`,
-    );
-  // JSON escapes a character into at most six bytes, so a short text needs no measuring.
-  const isOnlyText =
-    (sender ?? content ?? metadata ?? files ?? choices ?? location ?? template ?? reaction ?? native) === undefined;
-  if (isOnlyText && (text?.length ?? 0) < LIMITS.messageBytes / 8) return;
-  const bytes = Buffer.byteLength(
-    JSON.stringify({ text, sender, content, metadata, files, choices, location, template, reaction, native }),
-  );
-  if (bytes > LIMITS.messageBytes)
-    throw tooLarge(`${what} has ${bytes} bytes as JSON, expected at most ${LIMITS.messageBytes}. Upload it as a file`);
-}
-
-type SizedFields = Omit<Partial<Message>, "status">;
 
 /** Checks the fields that appended and sent messages share. */
 export function checkedFields<Schema extends TObject>(what: string, schema: Schema, given: unknown): Static<Schema> {
@@ -167,62 +134,5 @@ function matching<Schema extends TSchema>(what: string, schema: Schema, value: u
       );
     default:
       throw invalidArgument(`${location} ${mismatch?.message ?? "is invalid"}`);
-  }
-}
-
-const ORDINARY_FIELD = { enumerable: true, writable: true, configurable: true } as const;
-
-/** Copies the values of one request as `JSON.stringify` would, but rejects whatever that would change silently. */
-class JsonCopier {
-  #bytes = 0;
-  #path: (string | number)[] = [];
-
-  copy(what: string, value: unknown): unknown {
-    this.#path = [what];
-    return this.#value(value);
-  }
-
-  #value(value: unknown): unknown {
-    if (typeof value === "object" && value !== null && DECODED.has(value)) return value;
-    this.#bytes += 2 + (typeof value === "string" ? Buffer.byteLength(value) : 0);
-    if (this.#bytes > LIMITS.requestBytes)
-      throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);
-    if (typeof value === "string" && !value.isWellFormed())
-      throw this.#invalidArgument(
-        "contains half a surrogate pair. Split text between characters, or use toWellFormed()",
-      );
-    if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
-      return value;
-    if (this.#path.length > LIMITS.jsonDepth)
-      throw this.#invalidArgument(`is nested more than ${LIMITS.jsonDepth} levels`);
-    if (Array.isArray(value)) return [...(value as unknown[])].map((item, at) => this.#part(at, item));
-    if (value instanceof URL || (value instanceof Date && !Number.isNaN(value.getTime()))) return value.toJSON();
-    const kind = typeof value === "number" ? value : Object.prototype.toString.call(value).slice("[object ".length, -1);
-    if (kind !== "Object") throw this.#invalidArgument(`is ${kind}, which JSON cannot represent. Convert it first`);
-    const { toJSON } = value as { readonly toJSON?: unknown };
-    if (typeof toJSON === "function") return this.#part("toJSON()", toJSON.call(value));
-    const copy: Record<string, unknown> = {};
-    for (const key of Object.keys(value as object)) {
-      const field = (value as Record<string, unknown>)[key];
-      if (field === undefined) continue;
-      this.#value(key);
-      const part = this.#part(key, field);
-      // Assigning to `__proto__` would change the prototype instead of adding a field.
-      if (key === "__proto__") Object.defineProperty(copy, key, { value: part, ...ORDINARY_FIELD });
-      else copy[key] = part;
-    }
-    return copy;
-  }
-
-  #part(step: string | number, value: unknown): unknown {
-    this.#path.push(step);
-    const copy = this.#value(value);
-    this.#path.pop();
-    return copy;
-  }
-
-  #invalidArgument(problem: string): ConcordError {
-    const location = this.#path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`)).join("");
-    return invalidArgument(`${location.slice(1, 200)} ${problem}`);
   }
 }

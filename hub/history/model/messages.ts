@@ -1,7 +1,7 @@
-import { ConcordError } from "../../../common/errors.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { checkSize } from "./input.ts";
 import { LIMITS } from "./limits.ts";
-import type { FileReference, Message, MessageFile, MessagePatch } from "./schema.ts";
+import { type FileReference, type Message, type MessageFile, type MessagePatch, SENDING_STATUSES } from "./schema.ts";
 
 // The rules for how a message changes. Numbers and times are arguments, so these functions are pure.
 
@@ -68,13 +68,20 @@ export function deletedMessage(old: Message, changed: number): Message {
  * @throws ConcordError `CONCORD_CONDITION_FAILED`, `CONCORD_REQUEST_TOO_LARGE`
  */
 export function patchedMessage(old: Message, patch: MessagePatch, changed: number, now: string): Edit | undefined {
-  const { delta: added, offset, text, metadata, attach = [], ...replaced } = patch;
-  const isOpen = old.status === "open";
-  if (!isOpen && (added ?? patch.status) !== undefined && patch.status !== old.status) throw closed(old);
-  const delta = added === undefined ? undefined : newDelta(old, added, offset);
+  const { delta: added, offset, text, metadata, attach = [], onChannel: _, ...replaced } = patch;
+  const isRestart = patch.status === "open" && (old.status === "open" || old.status === "interrupted");
+  const isOpen = old.status === "open" || isRestart;
+  // A complete message of a channel is `accepted`, and moves on from there.
+  const isSent = old.direction === "out" && (SENDING_STATUSES as readonly string[]).includes(old.status);
+  const closedAs = isSent ? "complete" : old.status;
+  if (!isOpen && (added ?? patch.status) !== undefined && patch.status !== closedAs) throw closed(old);
+  const before = isRestart ? "" : (old.text ?? "");
+  const delta = added === undefined ? undefined : newDelta(before, added, offset);
   if (!isOpen && delta !== undefined) throw closed(old);
 
   const message = { ...old, ...replaced };
+  if (isSent) message.status = old.status;
+  if (isRestart && old.text !== "") delete message.text;
   if (text === null) delete message.text;
   else if (text !== undefined) message.text = text;
   if (metadata === null) delete message.metadata;
@@ -82,15 +89,22 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   for (const file of attach) message.files = withFile(message, file);
   const differs = (field: keyof Message): boolean =>
     message[field] !== old[field] && JSON.stringify(message[field]) !== JSON.stringify(old[field]);
-  const isRewritten = (text !== undefined && differs("text")) || ("content" in patch && differs("content"));
+  const isRewritten = differs("text") || ("content" in patch && differs("content"));
   const isOnlyDelta = !isRewritten && !differs("metadata") && !differs("status") && !differs("files");
   if (isOnlyDelta && delta === undefined) return undefined;
 
-  if (delta !== undefined) message.text = (old.text ?? "") + delta.text;
+  if (delta !== undefined) message.text = before + delta.text;
+  if (isOpen && message.status === "complete" && message.direction === "out") message.status = acceptedStatus(message);
   // Adding `content`, such as the usage of a finished response, replaces nothing that a reader has seen.
   if (!isOpen && (differs("text") || ("content" in old && differs("content")))) message.edited = now;
   checkSize("The changed message", message);
   return { message: { ...message, changed }, delta: isOnlyDelta ? delta : undefined };
+}
+
+/** Returns the status of a channel's message that has just been completed. Rejects one that has nothing to send. */
+function acceptedStatus({ id, text = "", files, location }: Message): "accepted" {
+  if (text.trim() !== "" || (files ?? location) !== undefined) return "accepted";
+  throw invalidArgument(`The message "${id}" has no text, so it cannot be sent. Add a delta, or interrupt it`);
 }
 
 /** Returns the files of a message with one more, unless it has that one. */
@@ -104,7 +118,7 @@ function withFile({ id, account, copyTo, group, files = [] }: Message, file: Fil
 }
 
 /** Checks a delta against its offset. Returns undefined for a retry, whose text is already at that offset. */
-function newDelta({ text: old = "" }: Message, text: string, offset: number | undefined): Delta | undefined {
+function newDelta(old: string, text: string, offset: number | undefined): Delta | undefined {
   const length = Buffer.byteLength(old);
   if (offset === undefined || offset === length) return { offset: length, text };
   const repeated = Buffer.from(text);
@@ -119,5 +133,6 @@ function newDelta({ text: old = "" }: Message, text: string, offset: number | un
 const closed = ({ id, status }: Message): ConcordError =>
   new ConcordError(
     "CONCORD_CONDITION_FAILED",
-    `The message "${id}" is ${status}, and only an open message accepts a delta or a status. Replace its text instead`,
+    `The message "${id}" is ${status}, and only an open message accepts a delta or a status. ` +
+      (status === "interrupted" ? 'Start it again with the status "open"' : "Replace its text instead"),
   );

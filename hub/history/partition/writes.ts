@@ -100,7 +100,7 @@ export async function appendMessages(
   const appended = new Map<string, Message>();
   for (const [id, { input, origin, mark }] of fresh) {
     const message = newMessage(name, id, person.nextChange, now, input);
-    const type = accept === undefined ? "stored" : "accepted";
+    const type = accept === undefined || message.status === "open" ? "stored" : "accepted";
     person.commit({ type, message, origin, mark, timeMs, copyTo: message.copyTo });
     // Parsing the row would double the memory of a large batch.
     appended.set(id, message);
@@ -195,7 +195,8 @@ export function commitPatch(person: Person, row: Row, patch: MessagePatch, old =
   const edit = patchedMessage(old, patch, person.nextChange, isoTime(timeMs));
   if (edit === undefined) return old;
   person.commit({
-    type: "updated",
+    // Completing a message of a channel hands it to the delivery.
+    type: old.status !== "accepted" && edit.message.status === "accepted" ? "accepted" : "updated",
     ...edit,
     origin: row.origin,
     mark: row.mark,

@@ -10,7 +10,7 @@ interface Button {
 
 const MB = 1024 * 1024;
 const ONLY_ON_REQUEST = ["chat_member", "message_reaction", "message_reaction_count"];
-const SENDS = /^(send(?!ChatAction)|setMessageReaction)/;
+const SENDS = /^(send(?!ChatAction|MessageDraft)|setMessageReaction)/;
 
 const ok = (result: unknown): MockResponse => ({ json: { ok: true, result } });
 export const telegramError = (status: number, description: string, parameters?: Json): MockResponse => ({
@@ -34,6 +34,8 @@ export class MockTelegram extends MockChannel {
   readonly usernames = new Map<string, string>();
   /** The topics that exist in every forum. */
   readonly topics = new Set<number>();
+  /** How the server answers `sendMessageDraft` in a private chat. An old one does not know the method. */
+  drafts: "shown" | "rejected" | "unknown" = "shown";
   /** The updates that the bot has not confirmed. */
   updates: Json[] = [];
   webhook: { url: string; secret?: string | undefined } | undefined;
@@ -43,6 +45,8 @@ export class MockTelegram extends MockChannel {
   #lastUpdate = 500;
   #isPushing = false;
   readonly #lastMessage = new Map<string, number>();
+  /** The fields that each message of the bot has now, by chat and id. */
+  readonly #screens = new Map<string, Map<number, Json>>();
   readonly #files = new Map<string, Buffer | number>();
   readonly #changes = new EventEmitter();
   readonly #stopped = new AbortController();
@@ -59,6 +63,16 @@ export class MockTelegram extends MockChannel {
 
   calls(method: string): MockRequest[] {
     return this.requests.filter(({ path }) => path.endsWith(`/${method}`));
+  }
+
+  /** Returns the bot's messages as the chat shows them now, after edits and deletions. */
+  screen(chat: string): Json[] {
+    return [...(this.#screens.get(chat)?.values() ?? [])];
+  }
+
+  /** Somebody deletes a message of the bot. */
+  remove(chat: string, id: string): boolean {
+    return this.#screens.get(chat)?.delete(Number(id)) === true;
   }
 
   /** Builds a message of a person, without delivering it. */
@@ -149,12 +163,45 @@ export class MockTelegram extends MockChannel {
       case "deleteWebhook":
         this.webhook = undefined;
         return ok(true);
+      case "sendMessageDraft":
+        return this.#draft(request);
+      case "editMessageText":
+      case "editMessageCaption":
+        return this.#edit(method, request);
+      case "deleteMessage":
+        return this.remove(String(fields["chat_id"]), String(fields["message_id"]))
+          ? ok(true)
+          : bad("message to delete not found");
       case "answerCallbackQuery":
       case "sendChatAction":
         return ok(true);
       default:
         return telegramError(404, "Not Found");
     }
+  }
+
+  #draft(request: MockRequest): MockResponse {
+    const { chat_id, draft_id } = request.fields;
+    if (this.drafts === "unknown") return telegramError(404, "Not Found");
+    if (this.drafts === "rejected" || !(Number(chat_id) > 0)) return bad("TEXTDRAFT_PEER_INVALID");
+    return Number(draft_id) ? (problemOf("sendMessageDraft", request) ?? ok(true)) : bad("RANDOM_ID_INVALID");
+  }
+
+  #edit(method: string, request: MockRequest): MockResponse {
+    const { chat_id, message_id, ...content } = request.fields;
+    const migrate_to_chat_id = Number(this.migrated.get(String(chat_id)));
+    if (migrate_to_chat_id) return bad("group chat was upgraded to a supergroup chat", { migrate_to_chat_id });
+    const screen = this.#screens.get(String(chat_id));
+    const old = screen?.get(Number(message_id));
+    if (old === undefined) return bad("message to edit not found");
+    const isText = method === "editMessageText";
+    if (isText !== "text" in old) return bad(`there is no ${isText ? "text" : "caption"} in the message to edit`);
+    const problem = problemOf(isText ? "sendMessage" : method, request);
+    if (problem !== undefined) return problem;
+    if (JSON.stringify(visible(content)) === JSON.stringify(old))
+      return bad("message is not modified: specified new message content and reply markup are exactly the same");
+    screen?.set(Number(message_id), visible(content));
+    return ok({ message_id, chat: chatOf(String(chat_id)), date: seconds() });
   }
 
   #nextId(chat: string): number {
@@ -235,9 +282,14 @@ export class MockTelegram extends MockChannel {
     const message_id = this.#nextId(chat);
     const text = (fields["text"] ?? fields["caption"]) as string | undefined;
     this.show(chat, { channelId: String(message_id), text, request });
+    this.#screens.set(chat, (this.#screens.get(chat) ?? new Map<number, Json>()).set(message_id, visible(fields)));
     return ok({ message_id, chat: chatOf(chat), date: seconds(), text });
   }
 }
+
+const VISIBLE = ["text", "caption", "parse_mode", "entities", "caption_entities", "reply_markup"];
+const visible = (fields: Json): Json =>
+  Object.fromEntries(VISIBLE.filter((name) => name in fields).map((name) => [name, fields[name]]));
 
 const buttonsOf = (markup: Json | undefined) => ((markup?.["inline_keyboard"] ?? []) as Button[][]).flat();
 

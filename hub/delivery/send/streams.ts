@@ -1,0 +1,119 @@
+import type { Outgoing } from "../../connectors/connector.ts";
+import { type ForPerson, messageOf, type Person } from "../../history/internal.ts";
+import type { ActiveAccount } from "../accounts/accounts.ts";
+import { anonymous } from "../anonymous.ts";
+import { type Context, type Pointer, pointerTo, rowFor } from "../context.ts";
+import { commitStep } from "../progress.ts";
+import type { Task } from "../queue/backlog.ts";
+import { type Outcome, SKIPPED } from "../queue/queue.ts";
+import { callChannel, limitsOf, persistently } from "./calls.ts";
+import { noteLateId } from "./changes.ts";
+import { callTyping, lastReceived } from "./typing.ts";
+
+/** Names the hold with which the task of an open message waits for more text. */
+export const STREAM_HOLD = "stream";
+
+// These times are multiples of `Times.retryMs`, which is a second.
+const LOOK_AGAIN = 0.5;
+/** Telegram shows typing for 5 seconds. */
+const TYPE_AGAIN = 4;
+/** After this long without a change, a message lets later ones pass. */
+const IDLE = 5;
+/** After this long, its task ends. Completing the message creates another. */
+const ABANDONED = 60;
+
+/** Previews and typing use at most this part of an account's send rate, so that they delay no other conversation. */
+const ACCOUNT_SHARE = 1 / 2;
+const BURST_MS = 1000;
+/** Channels punish a bot that edits at their exact limit for minutes. */
+const CONVERSATION_SHARE = 2 / 3;
+/** Each preview formats the whole text, so a longer one gets typing instead. */
+const PREVIEW_CHARACTERS = 32_768;
+
+/** What the person sees of an open message. Losing it repeats one call. */
+interface Screen {
+  text: string;
+  /** The channel shows no more of this text. */
+  isStopped: boolean;
+  calledMs: number;
+}
+
+type Preview = Pointer & { readonly previewId: string };
+
+/**
+ * Shows open messages on their channels. An open message has a task in its conversation's lane, which runs again and
+ * again until it can send the complete text. So previews keep the order and the rates of sends, and never race with one.
+ */
+export class Streams {
+  readonly #context: Context;
+  readonly #screens = new WeakMap<Task, Screen>();
+  /** The time up to which each account's share of its send rate is used. */
+  readonly #usedUntilMs = new WeakMap<ActiveAccount, number>();
+  readonly #record: ForPerson<Preview, void>;
+
+  constructor(context: Context) {
+    this.#context = context;
+    this.#record = context.engine.runner.defineWrite("preview", recordPreview, { isRepeatable: true });
+  }
+
+  /** @param idleMs - the time since the message last changed */
+  async show(account: ActiveAccount, task: Task, message: Outgoing, idleMs: number): Promise<Outcome> {
+    const { times, queues, engine } = this.#context;
+    const isIdle = idleMs >= IDLE * times.retryMs;
+    if (idleMs >= ABANDONED * times.retryMs || (isIdle && queues.get(task.queue).sizeOf(task.lane) > 1)) return SKIPPED;
+    const screen = this.#screens.get(task) ?? { text: "", isStopped: false, calledMs: -Infinity };
+    this.#screens.set(task, screen);
+    const { text = "" } = message;
+    // A takeover has started the text again.
+    if (!text.startsWith(screen.text)) screen.isStopped = false;
+    const hasNews = text !== screen.text && text.trim() !== "" && text.length <= PREVIEW_CHARACTERS;
+    if (hasNews && !screen.isStopped && account.connector.preview !== undefined)
+      return this.#takeSlot(account) ? this.#preview(account, task, message, screen) : this.#later();
+    const isDue = performance.now() - screen.calledMs >= TYPE_AGAIN * times.retryMs;
+    if (isDue && account.connector.typing !== undefined && this.#takeSlot(account)) {
+      screen.calledMs = performance.now();
+      const last = await engine.runner.read(task.pseudonym, (person) => lastReceived(person, account.name));
+      await callTyping(this.#context, account, message.address, last);
+    }
+    return this.#later();
+  }
+
+  async #preview(account: ActiveAccount, task: Task, message: Outgoing, screen: Screen): Promise<Outcome> {
+    const context = this.#context;
+    const response = await callChannel(context, account, task, message, "preview");
+    if (response.result === "retry" && response.cause !== "channel")
+      return { ...response, detail: anonymous(account.redact(response.detail), message) };
+    screen.text = message.text ?? "";
+    // A backoff for previews that keep failing would delay the answer itself.
+    screen.isStopped = response.result !== "shown" || response.isFull === true;
+    if (response.result !== "shown") return this.#later();
+    screen.calledMs = performance.now();
+    const { previewId } = response;
+    if (previewId !== undefined && previewId !== message.previewId)
+      await persistently(context, () => this.#record(task.pseudonym, { ...pointerTo(task), previewId }));
+    const limits = limitsOf(account, message);
+    const ms = Math.max(LOOK_AGAIN * context.times.retryMs, 1000 / limits.perSecondInConversation / CONVERSATION_SHARE);
+    return { result: "done", more: true, limits, hold: { id: STREAM_HOLD, ms } };
+  }
+
+  #later(): Outcome {
+    return { result: "skipped", more: true, hold: { id: STREAM_HOLD, ms: LOOK_AGAIN * this.#context.times.retryMs } };
+  }
+
+  #takeSlot(account: ActiveAccount): boolean {
+    const nowMs = performance.now();
+    const startMs = Math.max(nowMs, this.#usedUntilMs.get(account) ?? 0);
+    if (startMs > nowMs + BURST_MS) return false;
+    const perMinute = this.#context.engine.hubs.shareOf(60 * account.limits.perSecond * ACCOUNT_SHARE);
+    this.#usedUntilMs.set(account, startMs + 60_000 / perMinute);
+    return true;
+  }
+}
+
+async function recordPreview(person: Person, preview: Preview): Promise<void> {
+  const { previewId } = preview;
+  const row = await rowFor(person, preview);
+  if (row === undefined) return noteLateId(person, preview, previewId);
+  const old = messageOf(row);
+  if (old.previewId !== previewId) commitStep(person, row, { type: "updated", message: { ...old, previewId } });
+}
