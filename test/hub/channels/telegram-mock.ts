@@ -1,11 +1,13 @@
 import { EventEmitter, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MockChannel, type MockRequest, type MockResponse } from "./mock.ts";
+import { entityProblemOf, isTelegramUrl } from "./telegram-entities.ts";
 
 type Json = Record<string, unknown>;
 interface Button {
   text: string;
-  callback_data: string;
+  callback_data?: string;
+  url?: string;
 }
 
 const MB = 1024 * 1024;
@@ -299,8 +301,11 @@ function problemOf(method: string, { fields, files }: MockRequest): MockResponse
   if (method === "sendMessage" && text.trim() === "") return bad("message text is empty");
   if (length(text) > 4096) return bad("message is too long");
   if (length(caption) > 1024) return bad("message caption is too long");
-  if (buttonsOf(parsed(fields["reply_markup"])).some(({ callback_data }) => Buffer.byteLength(callback_data) > 64))
-    return bad("BUTTON_DATA_INVALID");
+  const problem = entityProblemOf(text, fields["entities"]) ?? entityProblemOf(caption, fields["caption_entities"]);
+  if (problem !== undefined) return bad(problem);
+  const buttons = buttonsOf(parsed(fields["reply_markup"]));
+  if (buttons.some(({ callback_data = "" }) => Buffer.byteLength(callback_data) > 64)) return bad("BUTTON_DATA_INVALID");
+  if (buttons.some(({ url }) => url !== undefined && !isTelegramUrl(url))) return bad("BUTTON_URL_INVALID");
   if (method === "sendVenue" && !(fields["title"] && fields["address"])) return bad("VENUE_ADDRESS_INVALID");
   for (const { content } of Object.values(files)) {
     if (content.length === 0) return bad("file must be non-empty");
