@@ -12,8 +12,10 @@ export type CheckedMessage = Static<typeof NewMessage>;
 
 export { checkedName, checkSize, tooLarge };
 
+const bytesOf = (text: string): number => Buffer.byteLength(text);
+
 export function checked<Schema extends TSchema>(what: string, schema: Schema, value: unknown): Static<Schema> {
-  return matching(what, schema, value === undefined ? value : new JsonCopier(Buffer.byteLength).copy(what, value));
+  return matching(what, schema, value === undefined ? value : new JsonCopier(bytesOf).copy(what, value));
 }
 
 export const checkedMessages = (messages: unknown): CheckedMessage[] => checkedBatch(messages, checkedMessage);
@@ -32,7 +34,7 @@ export function checkedBatch<Checked>(
     throw invalidArgument(
       `The batch has ${messages.length} messages, expected at most ${LIMITS.batchMessages}. Split it`,
     );
-  const copier = new JsonCopier(Buffer.byteLength);
+  const copier = new JsonCopier(bytesOf);
   return [...(messages as unknown[])].map((message, at) => {
     const what = messages.length === 1 ? "message" : `messages[${at}]`;
     return check(what, copier.copy(what, message));

@@ -1,10 +1,11 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import { importFile } from "../../../hub/history/transfer/import.ts";
 import type { MockRequest } from "../channels/mock.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
+import { departuresOf } from "../channels/telegram-spec.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { ALWAYS, DeliveryRig, until } from "./rig.ts";
 
@@ -15,6 +16,7 @@ const isChange = ({ path }: MockRequest) => /\/(edit|delete)Message/.test(path);
 async function setUp(settings?: object) {
   const rig = await DeliveryRig.open(undefined, settings);
   const telegram = await rig.addAccount("tg", new MockTelegram());
+  onTestFinished(() => expect(telegram.requests.flatMap(departuresOf)).toEqual([]));
   const accept = (text: string, fields?: object) => rig.send(ANN, text, { account: "tg", ...fields });
   return {
     rig,

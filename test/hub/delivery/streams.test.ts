@@ -1,8 +1,9 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { streamMessage } from "../../../hub/history/client/stream.ts";
 import type { Message, MessagePatch } from "../../../hub/history/model/schema.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import type { MockRequest } from "../channels/mock.ts";
+import { departuresOf } from "../channels/telegram-spec.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { ALWAYS, DeliveryRig, until } from "./rig.ts";
 
@@ -14,6 +15,7 @@ const isCall = (method: string) => (request: MockRequest) => request.path.endsWi
 async function setUp(settings?: object) {
   const rig = await DeliveryRig.open(TIMES);
   const telegram = await rig.addAccount("tg", new MockTelegram(), settings);
+  onTestFinished(() => expect(telegram.requests.flatMap(departuresOf)).toEqual([]));
   const patch = ({ person, id }: Message, change: MessagePatch) => rig.engine.update(person, id, change);
   const open = (to: string, fields?: object) => rig.send(to, "", { account: "tg", status: "open", ...fields });
   const shown = (chat: string) => telegram.screen(chat).map(({ text }) => text);
@@ -115,6 +117,18 @@ describe("a stream on Telegram", () => {
     await finish(message, ".");
     expect(shown(GROUP)).toEqual(["Another answer."]);
     expect(telegram.seen(GROUP)).toHaveLength(1);
+  });
+
+  test("a crash during the first preview repeats only that call", async () => {
+    const { rig, telegram, open, shown, finish } = await setUp();
+    telegram.hold();
+    const message = await open(GROUP, { text: "Half" });
+    await until(() => shown(GROUP)).toEqual(["Half"]);
+    await rig.crash();
+    await until(() => rig.engine.get(message.person, message.id)).toHaveProperty("previewId");
+    await rig.crash();
+    await finish(message, " and the rest");
+    expect(shown(GROUP)).toEqual(["Half", "Half and the rest"]);
   });
 
   test("a message that is completed during its first preview is not sent twice", async () => {
