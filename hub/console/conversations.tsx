@@ -2,11 +2,14 @@ import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { Field, Form } from "../../common/console/parts/form.tsx";
 import { Empty, Page, Panel, Tabs } from "../../common/console/parts/layout.tsx";
+import { useLoad } from "../../common/console/requests/load.ts";
+import { useSave } from "../../common/console/requests/save.ts";
+import { SaveNote } from "../../common/console/saving.tsx";
 import { go, parameter, setParameters } from "../../common/console/route.ts";
 import { link } from "../../common/console/text/address.ts";
 import { visible } from "../../common/console/text/bytes.ts";
 import { formatInteger } from "../../common/console/text/numbers.ts";
-import type { Conversation, PersonInfo } from "../history/model/schema.ts";
+import type { Conversation, PersonInfo, PersonPatch } from "../history/model/schema.ts";
 import { call } from "./api.ts";
 import { Composer, Messages, useChat } from "./chat.tsx";
 import { Paged } from "./lists.tsx";
@@ -76,11 +79,35 @@ function Person({ name: person }: { name: string }): VNode {
   );
   return (
     <Panel title={visible(person)} actions={<a class="back" href="#/conversations" children="All people" />}>
+      {conversation !== "" && <Handler person={person} />}
       <Paged<Conversation> path="v1/people/-/conversations" query={{ person }} what="the conversations" empty={empty}>
         {(items) => <ConversationTabs person={person} current={conversation} items={items} />}
       </Paged>
       {conversation !== "" && <Thread key={conversation} person={person} conversation={conversation} />}
     </Panel>
+  );
+}
+
+/** Shows who handles a person, and lets an agent change that. */
+function Handler({ person }: { person: string }): VNode | null {
+  const request = (method: string, body?: PersonPatch): Promise<PersonInfo> =>
+    call(method, "v1/people/-", { query: { person }, body });
+  const loaded = useLoad(() => request("GET"), [person]);
+  const saving = useSave();
+  if (loaded.data === undefined) return null;
+  const isHuman = loaded.data.handledBy === "human";
+  const toggle = async (): Promise<void> => {
+    await saving.run(() => request("PATCH", { handledBy: isHuman ? "bot" : "human" }));
+    loaded.reload();
+  };
+  return (
+    <div class="handler">
+      <span class="muted">
+        {isHuman ? "A human handles this person, so bots are silent." : "Bots answer this person."}
+      </span>
+      <button onClick={() => void toggle()}>{isHuman ? "Hand back" : "Take over"}</button>
+      {saving.error && <SaveNote saving={saving} done="saved" />}
+    </div>
   );
 }
 

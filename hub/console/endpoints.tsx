@@ -22,8 +22,8 @@ export function Endpoints(): VNode {
   const effect = "Its queued and failed events are discarded. The messages stay in the history.";
   const columns = healthColumns<EndpointInfo>({
     columns: [
-      { name: "URL", cell: ({ url }) => <code>{visible(url)}</code> },
-      { name: "Events", cell: ({ types }) => types?.join(", ") ?? "All" },
+      { name: "URL", cell: ({ url, pull }) => (pull === true ? "Pulled by workers" : <code>{visible(url)}</code>) },
+      { name: "Events", cell: ({ types, pull }) => types?.join(", ") ?? (pull === true ? "Turns" : "All") },
     ],
     failed: ({ failed }) => formatCount(failed, "failed event"),
     remove: (name) => setDialog(<RemoveDialog kind="endpoint" {...{ name, effect, onClose }} />),
@@ -31,7 +31,7 @@ export function Endpoints(): VNode {
   const empty = <Empty title="No endpoints yet" children={<p>Add one to receive every message as a signed POST.</p>} />;
   return (
     <Page title="Endpoints" actions={<button class="primary" onClick={add} children="Add endpoint" />}>
-      <Panel title="URLs of your application">
+      <Panel title="Webhooks and bots">
         <Paged<EndpointInfo> path="v1/endpoints" what="the endpoints" empty={empty}>
           {(rows) => <Table label="Endpoints" {...{ columns, rows }} idOf={(row) => row.name} details={problemOf} />}
         </Paged>

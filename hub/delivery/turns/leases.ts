@@ -203,6 +203,8 @@ export class Leases {
   async #groupOf(person: Person, task: Task): Promise<Group> {
     if (person.key?.id !== task.personId || person.key.profile.handledBy === "human")
       return { first: task.order, last: task.order, tasks: [task], messages: [] };
+    // A message that is durable belongs to this turn, even if it has not become a task yet.
+    await this.#context.backlogs.of(task.pseudonym).feed.caughtUp();
     const later = this.#queue.tasksOf(task.lane).filter(({ order }) => order > task.order);
     return groupOf(person, this.#name, [task, ...later], this.#attempts.get(task));
   }

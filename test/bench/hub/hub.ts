@@ -4,6 +4,7 @@ import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { hasKafka } from "../../support/kafka.ts";
+import { BOT_TIME, bots, HANDLERS, HUB_TURN_TIME } from "./bots.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
 import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive, warmHubs } from "./cluster.ts";
@@ -186,6 +187,11 @@ const SECTIONS: Record<string, Section> = {
         hub["resident memory when empty (MB)"],
       ],
     ],
+  },
+  bots: {
+    measure: () =>
+      columns(HANDLERS, String, (handler) => inDirectory((directory) => bots(directory, handler, DURATIONS))),
+    checks: (...all) => all.map((each) => ["CPU time of the bot vs. the hub", each[BOT_TIME], 2, each[HUB_TURN_TIME]]),
   },
   followers: {
     measure: () =>

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { connect } from "../../../hub/client/index.ts";
 import { until } from "../delivery/rig.ts";
 import { securedHub } from "../secured-hub.ts";
@@ -125,7 +125,8 @@ test("a slow handler keeps its turn beyond the lease, and the person sees typing
   const bot = await shop.bot((turn) => done.promise.then(() => turn.reply("Done")), { leaseMs: 1000 });
   telegram.say("7", "Hi");
   await until(() => telegram.calls("sendChatAction")).not.toHaveLength(0);
-  await until(() => shop.server.log.filter(({ operation }) => operation === "extend").length).toBeGreaterThan(4);
+  const extend = vi.spyOn(bot.hub, "extend");
+  await until(() => extend.mock.settledResults.length).toBeGreaterThan(4);
   done.resolve(undefined);
   await until(() => telegram.texts("7")).toEqual(["Done"]);
   expect(bot.turns).toHaveLength(1);
@@ -134,6 +135,7 @@ test("a slow handler keeps its turn beyond the lease, and the person sees typing
 test("a handler that throws for one person blocks nobody, and its turn is listed and can be retried", async () => {
   const shop = await Shop.open();
   let isFixed = false;
+  await shop.say("ann", "poison", "pill");
   const bot = await shop.bot(
     (turn) => {
       if (turn.text.startsWith("poison") && !isFixed) throw new Error(`Cannot parse ${turn.text}`);
@@ -141,7 +143,6 @@ test("a handler that throws for one person blocks nobody, and its turn is listed
     },
     { attempts: 3 },
   );
-  await shop.say("ann", "poison", "pill");
   await until(() => bot.turns).not.toHaveLength(0);
   await Promise.all([shop.say("ann", "later"), shop.say("bob", "Hi")]);
   await shop.idle();

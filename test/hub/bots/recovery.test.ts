@@ -125,9 +125,10 @@ test("waiting and leased turns go to the URL when the endpoint gets one, and go 
   await expect(reply(turn)).rejects.toMatchObject(LOST);
 
   await rig.delivery.endpoints.put("bot", { pull: true });
-  const waiting = expect(next()).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+  const waiting = next();
   await rig.delivery.endpoints.remove("bot");
-  await waiting;
+  expect(await waiting).toBeUndefined();
+  await expect(next()).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
 });
 
 test.each(["", "x", "1.", "99999.a", "-1.a", "0.unknown"])("the lease %j is lost", async (lease) => {
