@@ -1,6 +1,7 @@
 import type { TSchema } from "typebox";
 import { withIntegerFormat } from "../../common/integer-format.ts";
 import { VERSION } from "../../common/package.ts";
+import { MessageEvent } from "../history/model/schema.ts";
 import { NAMED_SCHEMAS } from "./named-schemas.ts";
 import { Problem } from "./problem.ts";
 import { BYTES, BYTES_TYPE, JSON_TYPE, type Route, statusOf } from "./route.ts";
@@ -19,6 +20,35 @@ const TAGS: Readonly<Record<string, string>> = {
   hooks: "hooks",
 };
 
+const SIGNATURE_HEADERS = {
+  "webhook-id": "The same for every attempt to deliver the event.",
+  "webhook-timestamp": "When the attempt was signed, in seconds since 1970.",
+  "webhook-signature": "`v1,` and the HMAC-SHA256 of `id.timestamp.body` in base64, as in Standard Webhooks.",
+};
+
+/** The request that the hub makes to an endpoint with a `url`. */
+const WEBHOOKS = {
+  event: {
+    post: {
+      operationId: "event",
+      summary: "Delivers a change of a message to an endpoint. Each person's events arrive in order, at least once",
+      parameters: Object.entries(SIGNATURE_HEADERS).map(([name, description]) => ({
+        name,
+        in: "header",
+        required: true,
+        description,
+        schema: STRING,
+      })),
+      requestBody: { required: true, content: { [JSON_TYPE]: { schema: MessageEvent } } },
+      responses: {
+        "2XX": { description: "The event is delivered" },
+        410: { description: "Pauses the endpoint. Its events wait" },
+        default: { description: "The event is retried with backoff" },
+      },
+    },
+  },
+};
+
 export function openApiDocument(routes: readonly Route[]): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) (paths[route.path] ??= {})[route.method.toLowerCase()] = operationOf(route);
@@ -28,6 +58,7 @@ export function openApiDocument(routes: readonly Route[]): object {
     openapi: "3.1.0",
     info: { title: "Concord hub", version: VERSION, description },
     paths: withReferences(paths, schemas),
+    webhooks: withReferences(WEBHOOKS, schemas),
     components: {
       schemas,
       securitySchemes: {

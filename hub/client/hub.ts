@@ -3,8 +3,10 @@ import type * as delivery from "../delivery/schema.ts";
 import type * as turns from "../delivery/turn-schema.ts";
 import { HistoryMethods } from "../history/client/methods.ts";
 import type { RemoteCall } from "../history/client/remote-connection.ts";
+import type { RemoteFollowOptions } from "../history/client/remote-events.ts";
 import { pathOf, plainCopy, randomKey, type RemoteBackend, type Subject } from "../history/client/remote.ts";
 import type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
+import type { Following } from "../history/model/backend.ts";
 import { checkedName } from "../history/model/plain-input.ts";
 import type * as schema from "../history/model/schema.ts";
 import { chat } from "./chat.ts";
@@ -96,6 +98,11 @@ export class Hub extends HistoryMethods {
   /** Yields a ZIP archive with the person's messages and attachments, decrypted. */
   override export(person: string, options?: ExportOptions): AsyncIterable<Uint8Array> {
     return this.#remote.export(person, options?.onStart);
+  }
+
+  /** Yields a person's changes in order. It reconnects for as long as it runs, without a gap or a repeat. */
+  override follow(person: string, options?: RemoteFollowOptions): Following {
+    return this.#remote.follow(person, options);
   }
 
   /** Resolves with the changes of all people from now on. It cannot resume, so it ends or fails with its connection. */

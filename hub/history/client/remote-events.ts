@@ -1,14 +1,19 @@
 import { createParser, type EventSourceMessage } from "eventsource-parser";
 import { ConcordError } from "../../../common/errors.ts";
 import { problemError } from "../../../common/rejections.ts";
-import type { Following } from "../model/backend.ts";
+import type { Following, FollowOptions } from "../model/backend.ts";
 import type { HistoryEvent } from "../model/schema.ts";
 import { onAbort } from "./remote-attempt.ts";
 import { pauseMs, type RemoteConnection, type RemoteResponse, SILENT_STREAM_MS } from "./remote-connection.ts";
 
 // Follows a hub's events, over Server-Sent Events or a WebSocket.
 
-export interface Subscription {
+export interface RemoteFollowOptions extends FollowOptions {
+  /** Learns when the stream has started, and when it is interrupted and will be resumed. */
+  readonly onConnection?: ((isConnected: boolean) => void) | undefined;
+}
+
+interface Subscription {
   /** The number after which no change is missed. */
   readonly changed: number;
   readonly events: AsyncIterable<HistoryEvent>;
@@ -48,7 +53,11 @@ async function subscribe(
 }
 
 /** Reconnects for as long as failures are temporary, and resumes after the last event that the caller has taken. */
-export function followRemote(connection: RemoteConnection, pathAfter: PathAfter, given?: AbortSignal): Following {
+export function followRemote(
+  connection: RemoteConnection,
+  pathAfter: PathAfter,
+  { signal: given, onConnection }: RemoteFollowOptions,
+): Following {
   const stop = new AbortController();
   const { signal } = stop;
   const release = onAbort(given, () => stop.abort());
@@ -63,7 +72,9 @@ export function followRemote(connection: RemoteConnection, pathAfter: PathAfter,
     for (let attempt = 0, isFirst = true; !hasEnded(); attempt += 1, isFirst = false) {
       try {
         after ??= await started;
-        for await (const event of (await (isFirst ? first : subscribe(connection, pathAfter, after, signal))).events) {
+        const { events } = await (isFirst ? first : subscribe(connection, pathAfter, after, signal));
+        onConnection?.(true);
+        for await (const event of events) {
           if (hasEnded()) return;
           [after, attempt] = [event.data.changed, 0];
           yield event;
@@ -78,6 +89,8 @@ export function followRemote(connection: RemoteConnection, pathAfter: PathAfter,
           throw error;
         }
       }
+      if (hasEnded()) return;
+      onConnection?.(false);
       await connection.pause(pauseMs(attempt), signal);
     }
   }

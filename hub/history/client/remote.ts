@@ -6,7 +6,6 @@ import type {
   Download,
   ErasureReport,
   Following,
-  FollowOptions,
   SqlFormat,
   UpdateOptions,
   UploadOptions,
@@ -14,7 +13,7 @@ import type {
 import { checkedName, JsonCopier } from "../model/plain-input.ts";
 import type * as schema from "../model/schema.ts";
 import { joined, type RemoteCall, type RemoteConnection, type RemoteResponse } from "./remote-connection.ts";
-import { followRemote, openEvents } from "./remote-events.ts";
+import { followRemote, openEvents, type RemoteFollowOptions } from "./remote-events.ts";
 
 export type InputKind = "messages" | "patch" | "upload" | "append" | "list" | "page" | "follow" | "sql" | "backup";
 
@@ -102,10 +101,10 @@ export class RemoteBackend implements Backend {
     });
   }
 
-  follow(person: string, { signal, ...start }: FollowOptions = {}): Following {
+  follow(person: string, { signal, onConnection, ...start }: RemoteFollowOptions = {}): Following {
     const pathAfter = (after?: number): string =>
       pathOf(`${P}/events`, { person }, after === undefined ? this.#check("options", start, "follow") : { after });
-    return followRemote(this.connection, pathAfter, signal);
+    return followRemote(this.connection, pathAfter, { signal, onConnection });
   }
 
   /** Resolves when the subscription to all people has started. It does not reconnect, because it cannot resume. */

@@ -219,7 +219,7 @@ export const HUB: readonly Module[] = [
   {
     folder: "hub/console/",
     purpose: "The web console, which runs in browsers and uses only the public API.",
-    imports: ["common/console/"],
+    imports: ["common/console/", "hub/client/chat-messages.ts"],
     types: ["hub/history/model/schema.ts", "hub/delivery/schema.ts"],
     packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
