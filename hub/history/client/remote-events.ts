@@ -70,9 +70,11 @@ export function followRemote(
     let after: number | undefined;
     const hasEnded = (): boolean => signal.aborted || (after !== undefined && connection.closed.aborted);
     for (let attempt = 0, isFirst = true; !hasEnded(); attempt += 1, isFirst = false) {
+      let connectedAt = Infinity;
       try {
         after ??= await started;
         const { events } = await (isFirst ? first : subscribe(connection, pathAfter, after, signal));
+        connectedAt = performance.now();
         onConnection?.(true);
         for await (const event of events) {
           if (hasEnded()) return;
@@ -90,6 +92,8 @@ export function followRemote(
         }
       }
       if (hasEnded()) return;
+      // A quiet stream that has lasted was no failure, so the next one starts without a long pause.
+      if (performance.now() - connectedAt > SILENT_STREAM_MS) attempt = 0;
       onConnection?.(false);
       await connection.pause(pauseMs(attempt), signal);
     }
