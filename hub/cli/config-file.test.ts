@@ -67,3 +67,8 @@ test.each([
   expect(() => read(content)).toThrow(cause);
   expect(() => read(content)).toThrow(/^(?!.*hush).*hub\.yaml/s);
 });
+
+test("a pulled endpoint needs no secret", () => {
+  const bot = { pull: "true", conversations: ["shop"] };
+  expect(read("endpoints:\n  bot: {pull: true, conversations: [shop]}").endpoints).toEqual({ bot });
+});

@@ -52,7 +52,7 @@ export function readConfigFile(path: string | undefined): HubConfig {
       if (!isMap(entry))
         throw invalidConfiguration(`${subject} has no settings in ${what}. Indent them below the name`);
       // The user would have no way to read a secret that the hub generates at startup.
-      if (name === "endpoints" && (entry["secret"] ?? null) === null)
+      if (name === "endpoints" && entry["pull"] !== "true" && (entry["secret"] ?? null) === null)
         throw invalidConfiguration(
           `${subject} has no secret in ${what}. Create one with: echo "whsec_$(openssl rand -base64 32)"`,
         );

@@ -9,6 +9,7 @@ import { registerCommands } from "./commands.ts";
 import { registerMessages } from "./messages.ts";
 import { registerMigrate } from "./migrate.ts";
 import { applyVariables, warnOfUnknownVariables } from "./options.ts";
+import { registerPeople } from "./people.ts";
 import { registerRegistries } from "./registries.ts";
 import { addServerOptions, serve, type ServerFlags } from "./serve.ts";
 
@@ -20,6 +21,7 @@ const registerHub: Registration = (program, io, setStatus) => {
   addServerOptions(hub);
   registerMessages(hub, io, setStatus);
   registerRegistries(hub, io, setStatus);
+  registerPeople(hub, io);
   registerCommands(hub, io);
   registerBackups(hub, io);
   registerMigrate(hub, io);

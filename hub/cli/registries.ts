@@ -9,11 +9,12 @@ import { registerAccountTest } from "./account-test/command.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatSaved, formatTable, oneLine } from "./format.ts";
 import { readSecret } from "../setting-files.ts";
-import { repeatable, TEXT } from "./options.ts";
+import { repeatable, switchOption, TEXT } from "./options.ts";
 
 interface AddFlags extends ClientFlags {
   readonly set?: readonly string[];
   readonly setFile?: readonly string[];
+  readonly pull?: boolean;
 }
 
 type Info = AccountInfo | EndpointInfo;
@@ -22,7 +23,7 @@ const KINDS = [
   {
     kind: "account",
     description: "bots, phone numbers and Pages that send and receive",
-    argument: "type",
+    argument: "<type>",
     columns: ["name", "type", "state", "waiting", "problem"],
     example: "hub account add bot telegram --set-file token=bot.token",
     put: (hub: Hub, name: string, settings: object): Promise<Info> => hub.putAccount(name, settings as AccountRequest),
@@ -31,8 +32,8 @@ const KINDS = [
   },
   {
     kind: "endpoint",
-    description: "URLs of applications that receive events",
-    argument: "url",
+    description: "applications that receive events at a URL, or pull them",
+    argument: "[url]",
     columns: ["name", "url", "state", "waiting", "failed", "problem"],
     example: "hub endpoint add app http://127.0.0.1:3000/events --set types=message.received,message.failed",
     put: (hub: Hub, name: string, settings: object): Promise<Info> => hub.putEndpoint(name, settings),
@@ -50,15 +51,18 @@ export function registerRegistries(hub: Command, io: StreamingIo, setStatus: (st
         throw usageError(`"${name}" is not a valid ${kind} name. Start it with a letter or digit`);
       return name;
     };
-    clientCommand(parent, `add <name> <${argument}>`, `add an ${kind}, or replace its settings`)
+    const add = clientCommand(parent, `add <name> ${argument}`, `add an ${kind}, or replace its settings`)
       .addOption(repeatable("--set <name=value>", "a setting, such as perSecond=5 or headers.X-Api-Key=1", TEXT))
       .addOption(repeatable("--set-file <name=path>", "a setting from a file, for secrets", TEXT))
       .addHelpText("after", examples(example))
-      .action(async (name: string, value: string, flags: AddFlags) => {
-        const settings = { ...settingsOf(kind, flags), [argument]: value };
+      .action(async (name: string, value: string | undefined, flags: AddFlags) => {
+        const pull = flags.pull === true;
+        if (pull === (value !== undefined)) throw usageError("Pass either the endpoint's URL or --pull");
+        const settings = { ...settingsOf(kind, flags), ...(pull ? { pull } : { [argument.slice(1, -1)]: value }) };
         const info = await withHub(flags, (at) => put(at, checked(name), settings));
         print(io, flags.output, info, () => formatSaved(kind, info));
       });
+    if (kind === "endpoint") add.addOption(switchOption("--pull", "keep events until a bot takes them, instead of a URL"));
     clientCommand(parent, "list", `list the ${kind}s with their state`).action((flags: ClientFlags) =>
       withHub(flags, async (at) => {
         const items: Info[] = [];
@@ -68,7 +72,8 @@ export function registerRegistries(hub: Command, io: StreamingIo, setStatus: (st
           items.push(...page.items);
           ({ cursor } = page);
         } while (cursor !== undefined);
-        print(io, flags.output, { items }, () => formatTable(columns, items));
+        const rows = items.map((item) => (item.pull === true ? { ...item, url: "(pulled)" } : item));
+        print(io, flags.output, { items }, () => formatTable(columns, rows));
       }),
     );
     if (kind === "account") registerAccountTest(parent, io, setStatus);
@@ -101,7 +106,10 @@ function settingsOf(kind: string, { set = [], setFile = [] }: AddFlags): object 
   for (const [name, value] of pairs) {
     const header = /^headers\.(.*)/.exec(name)?.[1];
     if (header !== undefined) settings.set("headers", { ...(settings.get("headers") as object), [header]: value });
-    else settings.set(name, kind === "endpoint" && name === "types" ? (value.match(/[^\s,]+/g) ?? []) : value);
+    else if (kind === "endpoint" && name === "types") settings.set(name, value.match(/[^\s,]+/g) ?? []);
+    // The name of a conversation can have spaces.
+    else if (kind === "endpoint" && name === "conversations") settings.set(name, value.trim().split(/\s*,\s*/));
+    else settings.set(name, value);
   }
   return Object.fromEntries(settings);
 }

@@ -27,6 +27,8 @@ export type { SqlOptions } from "../history/client/methods.ts";
 export type { ConnectOptions } from "../history/client/remote-connection.ts";
 export type { RemoteFollowOptions as FollowOptions } from "../history/client/remote-events.ts";
 export type { IssuedToken, TokenFunction } from "../history/client/remote-tokens.ts";
+export type { HistorySession, SessionOptions } from "../history/client/session.ts";
+export type { TranscriptEntry, TranscriptOptions } from "../history/client/transcript.ts";
 export type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 export type { AppendOptions, Download, ErasureReport, Following, UploadOptions } from "../history/model/backend.ts";
 export type {

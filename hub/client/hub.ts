@@ -5,6 +5,7 @@ import { HistoryMethods } from "../history/client/methods.ts";
 import type { RemoteCall } from "../history/client/remote-connection.ts";
 import type { RemoteFollowOptions } from "../history/client/remote-events.ts";
 import { pathOf, plainCopy, randomKey, type RemoteBackend, type Subject } from "../history/client/remote.ts";
+import type { Transcripts } from "../history/client/session.ts";
 import type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import type { Following } from "../history/model/backend.ts";
 import { checkedName } from "../history/model/plain-input.ts";
@@ -52,8 +53,8 @@ export class Hub extends HistoryMethods {
   readonly #remote: RemoteBackend;
 
   /** Use `connect` instead. */
-  constructor(remote: RemoteBackend, identity?: Identity) {
-    super(remote);
+  constructor(remote: RemoteBackend, identity?: Identity, transcripts?: Transcripts) {
+    super(remote, transcripts);
     this.identity = identity;
     this.#remote = remote;
   }

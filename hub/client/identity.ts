@@ -1,17 +1,18 @@
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
 import type { RemoteConnection } from "../history/client/remote-connection.ts";
 import { RemoteBackend } from "../history/client/remote.ts";
+import type { Transcripts } from "../history/client/session.ts";
 import type { Identity } from "../history/model/access-schema.ts";
 import { Hub } from "./hub.ts";
 
 /** Checks the URL and the token, and returns the client. */
-export async function identified(connection: RemoteConnection): Promise<Hub> {
+export async function identified(connection: RemoteConnection, transcripts?: Transcripts): Promise<Hub> {
   const remote = new RemoteBackend(connection);
   try {
     const identity = await identityAt(remote);
     // The hub takes only a person's token in a URL, and a WebSocket of a browser has no other place for it.
     connection.hasSockets = identity !== undefined && identity.user === undefined;
-    return new Hub(remote, identity);
+    return new Hub(remote, identity, transcripts);
   } catch (error) {
     connection.close();
     throw error;

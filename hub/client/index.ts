@@ -5,6 +5,7 @@
  */
 import type { ConnectOptions } from "../history/client/remote-connection.ts";
 import { nodeConnection } from "../history/client/remote-node.ts";
+import { TRANSCRIPTS } from "../history/client/session.ts";
 import type { Hub } from "./hub.ts";
 import { identified } from "./identity.ts";
 
@@ -12,5 +13,5 @@ export * from "./exports.ts";
 
 /** Connects to a hub. It rejects if the URL or the token is wrong. */
 export async function connect(options: ConnectOptions): Promise<Hub> {
-  return identified(nodeConnection("connect", options));
+  return identified(nodeConnection("connect", options), TRANSCRIPTS);
 }

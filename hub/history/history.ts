@@ -2,11 +2,9 @@ import type { Logger } from "../../common/observability/log.ts";
 import { HistoryMethods } from "./client/methods.ts";
 import { checkedRemote } from "./client/remote-checks.ts";
 import type { ConnectOptions } from "./client/remote-connection.ts";
-import { HistorySession, type SessionOptions } from "./client/session.ts";
-import { readTranscript, recordMessages, type TranscriptEntry, type TranscriptOptions } from "./client/transcript.ts";
+import { TRANSCRIPTS } from "./client/session.ts";
 import type { Backend } from "./model/backend.ts";
 import type { OpenOptions } from "./model/options.ts";
-import type * as schema from "./model/schema.ts";
 import { measuredStream, observed } from "./model/telemetry.ts";
 import type { ImportOptions, ImportReport } from "./transfer/import.ts";
 
@@ -29,7 +27,7 @@ export class History extends HistoryMethods {
   readonly #logger: Logger | undefined;
 
   private constructor(backend: Backend, logger?: Logger) {
-    super(backend, {
+    super(backend, TRANSCRIPTS, {
       call: (operation, work) => observed(logger, operation, work),
       stream: (operation, source) => measuredStream(logger, operation, source),
     });
@@ -68,19 +66,6 @@ export class History extends HistoryMethods {
   }
 
   /**
-   * Like `append`, for what models and tools produce. It takes any number of messages, repairs text that was cut inside
-   * a character, and moves `text` and `content` into an attachment if they do not fit. `transcript` returns them whole.
-   */
-  record(person: string, messages: readonly schema.NewMessage[]): Promise<schema.Message[]> {
-    return observed(this.#logger, "append", () => recordMessages(this.#backend, person, messages));
-  }
-
-  /** Returns the newest whole turns, oldest first, with the role and the text that a model should see. */
-  transcript(person: string, options?: TranscriptOptions): Promise<TranscriptEntry[]> {
-    return observed(this.#logger, "list", () => readTranscript(this.#backend, person, options));
-  }
-
-  /**
    * Adds the messages of our own export, of JSON Lines, or of an export of ChatGPT, Telegram, WhatsApp or Messenger.
    *
    * @example
@@ -100,22 +85,5 @@ export class History extends HistoryMethods {
       tally.rows = report.added;
       return report;
     });
-  }
-
-  /**
-   * Returns one conversation as a `Session` of OpenAI's Agents SDK.
-   *
-   * @example
-   * ```ts
-   * import { History } from "concord-kv/history";
-   *
-   * await using history = await History.open({ memory: true });
-   * const session = history.session("ann", "trip");
-   * await session.addItems([{ role: "user", content: "Where is Oslo?" }]);
-   * const items = await session.getItems();
-   * ```
-   */
-  session(person: string, conversation: string, options?: SessionOptions): HistorySession {
-    return new HistorySession(this.#backend, person, conversation, options);
   }
 }

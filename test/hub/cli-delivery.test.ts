@@ -101,6 +101,29 @@ test("a long id stays exact, a phone number may be typed with spaces, and a reje
   expect([archive.includes("kept.pdf"), archive.includes("gone.pdf")]).toEqual([true, false]);
 });
 
+test("an endpoint is pulled or has a URL, and takes a list of conversations and a timeout", async () => {
+  const settings = ["--set", "conversations=web chat, sandbox"];
+  const conversations = ["web chat", "sandbox"];
+  expect(await json("endpoint", "add", "bot", "--pull", ...settings)).toMatchObject({ pull: true, conversations });
+  expect((await call(["endpoint", "list"])).out).toMatch(/^bot +\(pulled\) +active/m);
+  expect(await json("endpoint", "add", "slow", nowhere, "--set=timeoutSeconds=60")).toMatchObject({ timeoutSeconds: 60 });
+  for (const target of [[], [nowhere, "--pull"]])
+    expect((await call(["endpoint", "add", "bot", ...target])).err).toContain("either the endpoint's URL or --pull");
+  for (const name of ["bot", "slow"]) await json("endpoint", "remove", name);
+});
+
+test("send passes a format and split", async () => {
+  const sent = await json("send", "sandbox", "dan", "**Hello**", "--format=markdown", "--split");
+  expect(sent).toMatchObject({ text: "**Hello**", format: "markdown", split: true });
+});
+
+test("a person is handed to a human and back", async () => {
+  await call(["say", "eve", "A human, please"]);
+  expect(await json("person", "handle", "sandbox:eve", "human")).toMatchObject({ handledBy: "human" });
+  expect((await call(["person", "show", "sandbox:eve"])).out).toMatch(/^sandbox:eve +human/m);
+  expect((await call(["person", "handle", "sandbox:eve", "bot"])).out).toMatch(/^sandbox:eve +bot/m);
+});
+
 test("an endpoint's secret is printed once, and a list has more than one page", async () => {
   const added = await call(["endpoint", "add", "app", nowhere, "--set", "types=message.failed, message.deleted"]);
   expect(added.out).toMatch(/secret is shown only now: whsec_\S+\n/);

@@ -1,5 +1,5 @@
 import { ignore } from "../../../common/concurrency.ts";
-import { invalidArgument } from "../../../common/errors.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type {
   AppendOptions,
   Backend,
@@ -12,7 +12,9 @@ import type {
 import type * as schema from "../model/schema.ts";
 import type { Tally } from "../model/telemetry.ts";
 import { chunksIn, type Content } from "./remote-attempt.ts";
+import type { HistorySession, SessionOptions, Transcripts } from "./session.ts";
 import { streamMessage } from "./stream.ts";
+import type { TranscriptEntry, TranscriptOptions } from "./transcript.ts";
 
 type SqlParams = schema.SqlQuery["params"];
 
@@ -31,12 +33,15 @@ const UNMETERED: Meter = {
   stream: (_, source) => source,
 };
 
-/** The methods that `History` and `Hub` share. They run in browsers too. */
+/** The methods that `History` and `Hub` share. */
 export class HistoryMethods implements AsyncDisposable {
   readonly #backend: Backend;
+  readonly #givenTranscripts: Transcripts | undefined;
   readonly #meter: Meter;
 
-  protected constructor(backend: Backend, meter = UNMETERED) {
+  /** @param transcripts - absent in the build for browsers, which must stay small */
+  protected constructor(backend: Backend, transcripts: Transcripts | undefined, meter = UNMETERED) {
+    this.#givenTranscripts = transcripts;
     this.#backend = backend;
     this.#meter = meter;
   }
@@ -82,6 +87,19 @@ export class HistoryMethods implements AsyncDisposable {
     chunks: AsyncIterable<string> | Iterable<string>,
   ): Promise<schema.Message> {
     return this.#run("stream", (backend) => streamMessage(backend, person, message, chunks));
+  }
+
+  /**
+   * Like `append`, for what models and tools produce. It takes any number of messages, repairs text that was cut inside
+   * a character, and moves `text` and `content` into an attachment if they do not fit. `transcript` returns them whole.
+   */
+  record(person: string, messages: readonly schema.NewMessage[]): Promise<schema.Message[]> {
+    return this.#run("append", (backend) => this.#transcripts().record(backend, person, messages));
+  }
+
+  /** Returns the newest whole turns, oldest first, with the role and the text that a model should see. */
+  transcript(person: string, options?: TranscriptOptions): Promise<TranscriptEntry[]> {
+    return this.#run("list", (backend) => this.#transcripts().read(backend, person, options));
   }
 
   /** Returns a message by its id, or undefined if it is unknown or deleted. */
@@ -264,6 +282,23 @@ export class HistoryMethods implements AsyncDisposable {
     return this.#page("people", (backend) => backend.people(options));
   }
 
+  /**
+   * Returns one conversation as a `Session` of OpenAI's Agents SDK.
+   *
+   * @example
+   * ```ts
+   * import { History } from "concord-kv/history";
+   *
+   * await using history = await History.open({ memory: true });
+   * const session = history.session("ann", "trip");
+   * await session.addItems([{ role: "user", content: "Where is Oslo?" }]);
+   * const items = await session.getItems();
+   * ```
+   */
+  session(person: string, conversation: string, options?: SessionOptions): HistorySession {
+    return this.#transcripts().session(this.#backend, person, conversation, options);
+  }
+
   /** Writes all waiting changes to Parquet files now. They are durable without this. */
   flush(): Promise<void> {
     return this.#backend.flush();
@@ -299,6 +334,12 @@ export class HistoryMethods implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  #transcripts(): Transcripts {
+    if (this.#givenTranscripts !== undefined) return this.#givenTranscripts;
+    const message = "record, transcript and session are not in the build for browsers. Call them on your server";
+    throw new ConcordError("CONCORD_UNIMPLEMENTED", message);
   }
 
   #run<Result>(operation: string, work: (backend: Backend) => Promise<Result>): Promise<Result> {

@@ -1,9 +1,9 @@
-import { getCallSites } from "node:util";
+import util from "node:util";
 import type { Backend } from "../model/backend.ts";
-import { checkedName } from "../model/input.ts";
+import { checkedName } from "../model/plain-input.ts";
 import { LIMITS } from "../model/limits.ts";
 import type { NewMessage } from "../model/schema.ts";
-import { entryOf, recordMessages, shortened, type TranscriptEntry } from "./transcript.ts";
+import { entryOf, readTranscript, recordMessages, shortened, type TranscriptEntry } from "./transcript.ts";
 
 export interface SessionOptions {
   /** Makes `clearSession` start the session anew without deleting a message. @default false */
@@ -98,7 +98,7 @@ export class HistorySession {
 
   /** Deletes the conversation, unless the session has the option `keepMessages` or the SDK is compacting it. */
   async clearSession(): Promise<void> {
-    const isCompacting = getCallSites().some(({ functionName }) => COMPACTING.test(functionName));
+    const isCompacting = callerNames().some((name) => COMPACTING.test(name));
     if (this.#keepsMessages || isCompacting) await this.#append([{ role: "system", content: START }]);
     else await this.#backend.deleteConversation(this.#person, this.#conversation);
   }
@@ -117,6 +117,21 @@ export class HistorySession {
       cursor = page.cursor;
     } while (cursor !== undefined);
   }
+}
+
+/** The code behind `record`, `transcript` and `session`. */
+export const TRANSCRIPTS = {
+  record: recordMessages,
+  read: readTranscript,
+  session: (backend: Backend, person: string, conversation: string, options?: SessionOptions): HistorySession =>
+    new HistorySession(backend, person, conversation, options),
+} as const;
+export type Transcripts = typeof TRANSCRIPTS;
+
+/** Returns the functions on the stack. Node.js 20 and Bun lack `getCallSites`, which no setting of `Error` affects. */
+function callerNames(): string[] {
+  const sites = (util as Partial<typeof util>).getCallSites?.();
+  return sites?.map(({ functionName }) => functionName) ?? new Error("Stack").stack?.match(/\w+/g) ?? [];
 }
 
 /**

@@ -1,0 +1,117 @@
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { ROUTES } from "../../../hub/api/routes.ts";
+import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { requestsOf, TRANSPORTS } from "./clients.ts";
+
+/** Other names of `livez` and `readyz`, for orchestrators that expect them. */
+const ALIASES = ["health", "ready"];
+
+let hub: TestHub;
+beforeAll(async () => void (hub = await startTestHub()));
+afterAll(() => hub[Symbol.asyncDispose]());
+
+describe.each(TRANSPORTS)("%s", (transport, connect) => {
+  const root = () => connect({ url: hub.url, token: hub.token });
+
+  test("every route has a method that succeeds at a real hub", async () => {
+    const from = hub.log.length;
+    const client = await root();
+    const [person, name] = [`shop:${transport}/ann`, transport];
+
+    const events = await client.followAll();
+    const following = client.follow(person);
+    await following.started;
+    const file = await client.upload(person, new Blob(["plan"]), { name: "plan.txt" });
+    const { id } = await client.append(person, { conversation: "trip", text: "Helo" });
+    for (const stream of [events, following])
+      for await (const event of stream) if (event.data.text === "Helo") break;
+    expect(await client.update(person, id, { text: "Hello" })).toEqual(await client.get(person, id));
+    expect((await client.list(person)).items).toMatchObject([{ text: "Hello" }]);
+    expect((await client.conversations(person)).items).toMatchObject([{ name: "trip", count: 1 }]);
+    expect((await client.sql(person, "SELECT text FROM messages")).rows).toEqual([{ text: "Hello" }]);
+    expect((await buffer((await client.download(person, file.id)).content)).toString()).toBe("plan");
+    expect((await buffer(client.export(person))).subarray(0, 2).toString()).toBe("PK");
+    expect(await client.createToken(person, { verbs: ["post"] })).toHaveProperty("token");
+    expect([await client.pseudonym(person), await client.importSalt(person)]).toEqual([expect.any(String), expect.any(String)]);
+    expect((await client.people()).items).toContainEqual(expect.objectContaining({ name: person }));
+    await client.updatePerson(person, { handledBy: "human" });
+    expect(await client.getPerson(person)).toMatchObject({ name: person, handledBy: "human" });
+    await client.deleteFile(person, file.id);
+    await client.delete(person, id);
+    await client.deleteConversation(person, "trip");
+    expect(await client.erase(person, { report: true })).toMatchObject({ person, found: true });
+
+    const meta = { type: "whatsapp", apiUrl: "http://127.0.0.1:1", phoneNumberId: "1", token: "a", appSecret: "b" };
+    await client.putAccount(name, { ...meta, verifyToken: "c" });
+    const challenge = { "hub.mode": "subscribe", "hub.verify_token": "c", "hub.challenge": "4711" };
+    expect(await client.verifyHook(name, challenge)).toBe("4711");
+    expect(await client.getAccount(name)).toMatchObject({ name, type: "whatsapp" });
+    expect((await client.listAccounts({ limit: 1 })).items).toMatchObject([{ name }]);
+    await client.deleteAccount(name);
+    expect(await client.checkAccount("sandbox")).toEqual({ findings: [] });
+    const to = { account: "sandbox", to: name };
+    expect(await client.send([{ ...to, text: "One" }, { ...to, text: "Two" }])).toMatchObject([{ text: "One" }, { text: "Two" }]);
+    await client.typing(to);
+    expect(await client.listFailedMessages("sandbox")).toEqual({ items: [] });
+
+    await client.putEndpoint(name, { pull: true });
+    expect((await client.listEndpoints()).items).toMatchObject([await client.getEndpoint(name)]);
+    await client.receiveHook("sandbox", JSON.stringify({ messages: [{ from: name, text: "Hi" }] }));
+    const take = async () => (await client.next(name, { quietMs: 0 })).items[0]!.lease;
+    await client.fail(name, { lease: await take() });
+    const lease = await take();
+    expect(await client.extend(name, { leases: [lease] })).toEqual({ lost: [] });
+    expect((await client.context(name, { lease })).items.at(-1)).toEqual({ role: "user", text: "Hi" });
+    expect(await client.reply(name, { lease, text: "Hello" })).toMatchObject({ text: "Hello", address: name });
+    expect(await client.confirm(name, { leases: [lease] })).toEqual({ lost: [] });
+    expect([await client.listFailed(name), await client.retry(name)]).toEqual([{ items: [] }, { retried: 0 }]);
+    await client.deleteEndpoint(name);
+
+    await client.flush();
+    expect(await client.convert()).toMatchObject({ fileFormat: 2 });
+    await using folder = await mkdtempDisposable(join(tmpdir(), "backup-"));
+    expect(await client.backup(folder.path)).toMatchObject({ damagedFiles: [] });
+    expect(await client.status()).toMatchObject({ failedPartitions: 0 });
+    for (const probe of ["livez", "readyz", "writez"] as const) await client.probe(probe);
+    expect(await client.metrics()).toContain("# TYPE");
+    expect(await client.openapi()).toMatchObject({ openapi: "3.1.0" });
+    expect(await client.me()).toEqual(client.identity);
+
+    const reached = () => new Set([...ALIASES, ...requestsOf(hub, from).map((request) => request.split(" ")[0])]);
+    await expect.poll(() => ROUTES.map((route) => route.id).filter((route) => !reached().has(route))).toEqual([]);
+  });
+
+  test("a streamed send is sent once, and a repeat takes over an abandoned one", async () => {
+    const client = await root();
+    const request = { account: "sandbox", to: `stream-${transport}`, id: "answer" };
+    async function* failing(): AsyncGenerator<string> {
+      yield await Promise.resolve("A first try");
+      throw new RangeError("The model failed");
+    }
+    await expect(client.send({ ...request, text: failing() })).rejects.toThrow(RangeError);
+    const person = `sandbox:${request.to}`;
+    expect(await client.get(person, "answer")).toMatchObject({ status: "interrupted" });
+    const sent = await client.send({ ...request, text: ["In Norway ", "\ud83d", "\ude00"] });
+    expect(sent).toMatchObject({ text: "In Norway 😀", split: true });
+    await expect.poll(() => client.get(person, "answer")).toMatchObject({ status: "read" });
+    expect(await client.send({ ...request, text: ["Another text"] })).toMatchObject({ text: "In Norway 😀" });
+    await expect(client.send({ ...request, text: Promise.resolve("a") as never })).rejects.toThrow("await it first");
+    expect((await client.list(person)).items).toHaveLength(1);
+  });
+
+  test("update and delete reach the channel with onChannel", async () => {
+    const client = await root();
+    const { person, id } = await client.send({ account: "sandbox", to: `edit-${transport}`, text: "Helo" });
+    await expect.poll(() => client.get(person, id)).toMatchObject({ status: "read" });
+    await client.update(person, id, { text: "Hello", onChannel: true });
+    await expect.poll(() => client.get(person, id)).toMatchObject({ text: "Hello", channelChange: { status: "sent" } });
+    const stored = await client.append(person, { text: "Not on a channel" });
+    await expect(client.delete(person, stored.id, { onChannel: true })).rejects.toThrow(/channel/);
+    await client.delete(person, id, { onChannel: true });
+    await expect.poll(() => client.get(person, id)).toBeUndefined();
+  });
+});
