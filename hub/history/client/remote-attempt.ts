@@ -24,6 +24,8 @@ export interface TransportResponse {
   /** @param name - in lower case */
   header(name: string): string | undefined;
   readonly body: AsyncIterable<Uint8Array>;
+  /** Returns the body if all of it has arrived, which saves a small response the cost of a stream and its timers. */
+  takeWhole?(): Uint8Array | undefined;
 }
 
 /** Sends one request to one origin. It never retries. */

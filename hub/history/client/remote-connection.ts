@@ -231,9 +231,14 @@ export class RemoteConnection {
       header: (name) => received.header(name),
       chunks,
       async text() {
+        const whole = received.takeWhole?.();
+        if (whole !== undefined) {
+          attempt.end();
+          return DECODER.decode(whole);
+        }
         const parts: Uint8Array[] = [];
         for await (const chunk of chunks()) parts.push(chunk);
-        return DECODER.decode(parts.length === 1 ? parts[0] : joined(parts));
+        return DECODER.decode(joined(parts));
       },
       discard: () => attempt.abort(aborted()),
     };

@@ -48,17 +48,25 @@ function nodeTransport(url: URL, tls: ClientTls | undefined): Transport {
         const headers = content === undefined ? given : { ...given, expect: "100-continue" };
         const request = (isSecure ? httpsRequest : httpRequest)({ hostname, port, agent, method, path, headers });
         let received: IncomingMessage | undefined;
+        let wasTaken = false;
         attempt.cancel = () => {
           const error = new Error("The request was aborted");
           // After a whole exchange, the connection is back in the pool.
-          if (received?.readableEnded !== true) received?.destroy(error);
+          if (!wasTaken && received?.readableEnded !== true) received?.destroy(error);
           if (received === undefined || !request.writableEnded) request.destroy(error);
           reject(error);
         };
         request.on("error", reject).on("response", (response) => {
           received = response.on("error", reject);
           const header = (name: string): string | undefined => response.headers[name]?.toString();
-          resolve({ status: response.statusCode ?? 0, header, body: response });
+          const takeWhole = (): Uint8Array | undefined => {
+            wasTaken = response.readableLength === Number(header("content-length"));
+            if (!wasTaken) return undefined;
+            const whole = (response.read() as Uint8Array | null) ?? new Uint8Array();
+            response.resume();
+            return whole;
+          };
+          resolve({ status: response.statusCode ?? 0, header, body: response, takeWhole });
         });
         if (content !== undefined) return void uploadWhenAccepted(request, content, attempt);
         request.on("socket", (socket) => {
