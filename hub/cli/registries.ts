@@ -62,7 +62,8 @@ export function registerRegistries(hub: Command, io: StreamingIo, setStatus: (st
         const info = await withHub(flags, (at) => put(at, checked(name), settings));
         print(io, flags.output, info, () => formatSaved(kind, info));
       });
-    if (kind === "endpoint") add.addOption(switchOption("--pull", "keep events until a bot takes them, instead of a URL"));
+    if (kind === "endpoint")
+      add.addOption(switchOption("--pull", "keep events until a bot takes them, instead of a URL"));
     clientCommand(parent, "list", `list the ${kind}s with their state`).action((flags: ClientFlags) =>
       withHub(flags, async (at) => {
         const items: Info[] = [];

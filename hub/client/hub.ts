@@ -206,7 +206,10 @@ export class Hub extends HistoryMethods {
   /** Waits up to `waitMs` for turns of a pulled endpoint, and leases them. */
   next(endpoint: string, request: turns.NextRequest = {}, options?: CallOptions): Promise<turns.TurnPage> {
     const waitMs = request.waitMs ?? NEXT_WAIT_MS_MAX;
-    return this.#call("POST", `${ENDPOINT}/next`, { name: endpoint }, request, "read", { signal: options?.signal, waitMs });
+    return this.#call("POST", `${ENDPOINT}/next`, { name: endpoint }, request, "read", {
+      signal: options?.signal,
+      waitMs,
+    });
   }
 
   /** Keeps leases for another `leaseMs`. */

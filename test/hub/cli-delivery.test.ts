@@ -106,7 +106,9 @@ test("an endpoint is pulled or has a URL, and takes a list of conversations and 
   const conversations = ["web chat", "sandbox"];
   expect(await json("endpoint", "add", "bot", "--pull", ...settings)).toMatchObject({ pull: true, conversations });
   expect((await call(["endpoint", "list"])).out).toMatch(/^bot +\(pulled\) +active/m);
-  expect(await json("endpoint", "add", "slow", nowhere, "--set=timeoutSeconds=60")).toMatchObject({ timeoutSeconds: 60 });
+  expect(await json("endpoint", "add", "slow", nowhere, "--set=timeoutSeconds=60")).toMatchObject({
+    timeoutSeconds: 60,
+  });
   for (const target of [[], [nowhere, "--pull"]])
     expect((await call(["endpoint", "add", "bot", ...target])).err).toContain("either the endpoint's URL or --pull");
   for (const name of ["bot", "slow"]) await json("endpoint", "remove", name);

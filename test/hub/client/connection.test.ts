@@ -46,7 +46,9 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     const client = await root(old.url);
     const person = await connect({ url: old.url, token: (await client.createToken("old")).token });
     expect([client.identity, (await person.list("old")).items]).toEqual([undefined, []]);
-    await expect(connect({ url: old.url, token: "cnc_wrong" })).rejects.toMatchObject({ code: "CONCORD_TOKEN_INVALID" });
+    await expect(connect({ url: old.url, token: "cnc_wrong" })).rejects.toMatchObject({
+      code: "CONCORD_TOKEN_INVALID",
+    });
   });
 
   test("after a lost response, a send, an append and a hook take effect once, and other writes are unknown", async () => {
@@ -81,7 +83,9 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     await expect(client.append("ann", { content: new Map() })).rejects.toThrow("content is Map");
     await expect(client.send({ account: "sandbox", to: NaN, text: "a" })).rejects.toThrow("message.to is NaN");
     await expect(client.list("a\ud800")).rejects.toThrow("half a surrogate pair");
-    await expect(client.getAccount("..")).rejects.toMatchObject({ code: expect.stringMatching(/NOT_FOUND|ARGUMENT/) as string });
+    await expect(client.getAccount("..")).rejects.toMatchObject({
+      code: expect.stringMatching(/NOT_FOUND|ARGUMENT/) as string,
+    });
     await expect(client.append("ann", { txt: "a" } as never)).rejects.toThrow("txt is an unknown field");
   });
 
@@ -142,7 +146,12 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     });
     const client = await connect({ url: hub.url, token });
     const from = hub.log.length;
-    for (const [aheadMs, calls] of [[500_000, 1], [60_000, 2], [100_000, 2], [3_600_000, 3]] as const) {
+    for (const [aheadMs, calls] of [
+      [500_000, 1],
+      [60_000, 2],
+      [100_000, 2],
+      [3_600_000, 3],
+    ] as const) {
       setClockAhead(aheadMs);
       await client.list("early");
       await expect.poll(() => token).toHaveResolvedTimes(calls);
@@ -190,7 +199,10 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
       else setClockAhead(700_000);
       await server.append(person, { text: String(seen.length) });
     }
-    expect([seen, states]).toEqual([["0", "1", "2"], [true, false, true, false, true]]);
+    expect([seen, states]).toEqual([
+      ["0", "1", "2"],
+      [true, false, true, false, true],
+    ]);
     await expect.poll(() => hub.engine.status().followers).toBe(0);
   });
 
@@ -243,7 +255,9 @@ describe("follow in a browser", () => {
     const { url } = await hub.serve({ testing: { tickMs: 1 } });
     const following = (await CONNECTS.fetch({ url, token: await tokenOf("socket") })).follow("socket");
     await following.started;
-    expect(await new Promise((resolve) => sockets[0]!.addEventListener("message", resolve))).toMatchObject({ data: "" });
+    expect(await new Promise((resolve) => sockets[0]!.addEventListener("message", resolve))).toMatchObject({
+      data: "",
+    });
     await expect.poll(() => hub.engine.status().followers).toBe(1);
     await hub.engine.append("socket", [{ text: "a" }]);
     expect(await following[Symbol.asyncIterator]().next()).toMatchObject({ value: { data: { text: "a" } } });

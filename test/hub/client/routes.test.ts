@@ -27,8 +27,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     await following.started;
     const file = await client.upload(person, new Blob(["plan"]), { name: "plan.txt" });
     const { id } = await client.append(person, { conversation: "trip", text: "Helo" });
-    for (const stream of [events, following])
-      for await (const event of stream) if (event.data.text === "Helo") break;
+    for (const stream of [events, following]) for await (const event of stream) if (event.data.text === "Helo") break;
     expect(await client.update(person, id, { text: "Hello" })).toEqual(await client.get(person, id));
     expect((await client.list(person)).items).toMatchObject([{ text: "Hello" }]);
     expect((await client.conversations(person)).items).toMatchObject([{ name: "trip", count: 1 }]);
@@ -36,7 +35,10 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect((await buffer((await client.download(person, file.id)).content)).toString()).toBe("plan");
     expect((await buffer(client.export(person))).subarray(0, 2).toString()).toBe("PK");
     expect(await client.createToken(person, { verbs: ["post"] })).toHaveProperty("token");
-    expect([await client.pseudonym(person), await client.importSalt(person)]).toEqual([expect.any(String), expect.any(String)]);
+    expect([await client.pseudonym(person), await client.importSalt(person)]).toEqual([
+      expect.any(String),
+      expect.any(String),
+    ]);
     expect((await client.people()).items).toContainEqual(expect.objectContaining({ name: person }));
     await client.updatePerson(person, { handledBy: "human" });
     expect(await client.getPerson(person)).toMatchObject({ name: person, handledBy: "human" });
@@ -54,7 +56,12 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     await client.deleteAccount(name);
     expect(await client.checkAccount("sandbox")).toEqual({ findings: [] });
     const to = { account: "sandbox", to: name };
-    expect(await client.send([{ ...to, text: "One" }, { ...to, text: "Two" }])).toMatchObject([{ text: "One" }, { text: "Two" }]);
+    expect(
+      await client.send([
+        { ...to, text: "One" },
+        { ...to, text: "Two" },
+      ]),
+    ).toMatchObject([{ text: "One" }, { text: "Two" }]);
     await client.typing(to);
     expect(await client.listFailedMessages("sandbox")).toEqual({ items: [] });
 

@@ -72,5 +72,7 @@ test("verifies a hub's webhook, which the OpenAPI document describes", async () 
   });
   const parameters = Object.keys(headersOf(SECRET)).map((name) => ({ name }));
   const content = { "application/json": { schema: { $ref: "#/components/schemas/MessageEvent" } } };
-  expect(await client.openapi()).toMatchObject({ webhooks: { event: { post: { parameters, requestBody: { content } } } } });
+  expect(await client.openapi()).toMatchObject({
+    webhooks: { event: { post: { parameters, requestBody: { content } } } },
+  });
 });
