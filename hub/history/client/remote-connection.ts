@@ -158,11 +158,12 @@ export class RemoteConnection {
   /** Ends early when the connection is closed or the signal aborts. */
   async pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
     const attempt = this.#begin(signal);
-    if (attempt.failure !== undefined) return void attempt.end();
-    await new Promise<void>((resolve) => {
-      attempt.cancel = resolve;
-      attempt.watch(0, ms);
-    });
+    if (attempt.failure === undefined)
+      await new Promise<void>((resolve) => {
+        attempt.cancel = resolve;
+        attempt.watch(0, ms);
+      });
+    attempt.end();
   }
 
   close(): void {
@@ -231,7 +232,7 @@ export class RemoteConnection {
       header: (name) => received.header(name),
       chunks,
       async text() {
-        const whole = received.takeWhole?.();
+        const whole = attempt.failure === undefined ? received.takeWhole?.() : undefined;
         if (whole !== undefined) {
           attempt.end();
           return DECODER.decode(whole);

@@ -68,12 +68,15 @@ function nodeTransport(url: URL, tls: ClientTls | undefined): Transport {
           };
           resolve({ status: response.statusCode ?? 0, header, body: response, takeWhole });
         });
-        if (content !== undefined) return void uploadWhenAccepted(request, content, attempt);
-        request.on("socket", (socket) => {
-          if (socket.connecting) socket.once(isSecure ? "secureConnect" : "connect", () => (attempt.wasSent = true));
-          else attempt.wasSent = true;
-        });
-        request.end(body);
+        if (content === undefined)
+          request
+            .on("socket", (socket) => {
+              if (socket.connecting)
+                socket.once(isSecure ? "secureConnect" : "connect", () => (attempt.wasSent = true));
+              else attempt.wasSent = true;
+            })
+            .end(body);
+        else uploadWhenAccepted(request, content, attempt);
       }),
     explain: (cause) => connectionFailure(cause),
     close: () => agent.destroy(),
