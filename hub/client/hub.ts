@@ -90,10 +90,8 @@ export class Hub extends HistoryMethods {
   }
 
   /** Deletes a message, and its attachments unless another message has them. */
-  override async delete(person: string, id: string, { onChannel }: DeleteOptions = {}): Promise<void> {
-    // A hub of version 0.2.0 rejects the parameter, even if it is false.
-    const path = pathOf(`${PERSON}/messages/{id}`, { person, id }, onChannel === true ? { onChannel } : {});
-    await this.#remote.json({ method: "DELETE", path, effect: "repeatable" });
+  override delete(person: string, id: string, options?: DeleteOptions): Promise<void> {
+    return this.#remote.delete(person, id, options?.onChannel);
   }
 
   /** Yields a ZIP archive with the person's messages and attachments, decrypted. */

@@ -1,4 +1,5 @@
 import { ignore } from "../../common/concurrency.ts";
+import { ConcordError } from "../../common/errors.ts";
 import type { SendRequest } from "../delivery/schema.ts";
 import { idempotencyHeader, pathOf, plainCopy, type RemoteBackend } from "../history/client/remote.ts";
 import { checkChunks, type Chunks, pumpChunks } from "../history/client/stream.ts";
@@ -42,6 +43,8 @@ export async function send(
     await pumpChunks(text, (delta, offset) => write({ delta, offset }));
     return await remote.json({ ...call, json: { status: "complete" }, signal });
   } catch (error) {
+    // After a failed condition, the message belongs to the call that has taken it over.
+    if (ConcordError.is(error) && error.code === "CONCORD_CONDITION_FAILED") throw error;
     // If this fails too, the message is interrupted when it has been idle long enough.
     await remote.json({ ...call, json: { status: "interrupted" }, retries: "none" }).catch(ignore);
     throw error;

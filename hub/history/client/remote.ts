@@ -1,3 +1,4 @@
+import { warnOnce } from "../../../node/client/store/warnings.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type {
   Appended,
@@ -49,7 +50,7 @@ export class RemoteBackend implements Backend {
     const certainlyNew = idempotencyKey === undefined ? withoutId : 0;
     const call = { method: "POST", path, headers, json: { messages }, effect: "repeatable" } as const;
     return this.connection.call(call, async (response) => ({
-      ...(await jsonOf<{ messages: schema.Message[] }>(response)),
+      ...(await changeOf<{ messages: schema.Message[] }>(response)),
       added: Math.max(certainlyNew, Number(response.header("concord-added"))),
     }));
   }
@@ -82,11 +83,14 @@ export class RemoteBackend implements Backend {
       (field) => ["status", "offset"].includes(field) || (field === "delta" && "offset" in json),
     );
     const headers = options.isMinimal === true ? { prefer: "return=minimal" } : {};
-    return this.json({ method: "PATCH", path, headers, json, effect: isRepeatable ? "repeatable" : "write" });
+    const effect = isRepeatable ? "repeatable" : "write";
+    return this.connection.call({ method: "PATCH", path, headers, json, effect }, changeOf<schema.Message>);
   }
 
-  async delete(person: string, id: string): Promise<void> {
-    await this.json({ method: "DELETE", path: pathOf(`${P}/messages/{id}`, { person, id }), effect: "repeatable" });
+  async delete(person: string, id: string, onChannel = false): Promise<void> {
+    // A hub of version 0.2.0 rejects the parameter, even if it is false.
+    const path = pathOf(`${P}/messages/{id}`, { person, id }, onChannel ? { onChannel } : {});
+    await this.connection.call({ method: "DELETE", path, effect: "repeatable" }, changeOf);
   }
 
   async conversations(person: string, options: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
@@ -208,6 +212,13 @@ export class RemoteBackend implements Backend {
 async function jsonOf<Result>(response: RemoteResponse): Promise<Result> {
   const text = await response.text();
   return (text === "" ? undefined : JSON.parse(text)) as Result;
+}
+
+/** Reads the response to a change of messages. The hub warns if the change has not reached the message's channel. */
+function changeOf<Result>(response: RemoteResponse): Promise<Result> {
+  const warning = /^299 - "(.*)"$/.exec(response.header("warning") ?? "")?.[1];
+  if (warning !== undefined) warnOnce(warning);
+  return jsonOf(response);
 }
 
 const base64 = (bytes: Uint8Array): string => btoa(String.fromCharCode(...bytes));

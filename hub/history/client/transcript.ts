@@ -1,10 +1,12 @@
+import { Readable } from "node:stream";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Backend } from "../model/backend.ts";
-import { checkedMessages, tooLarge } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
+import { JsonCopier, tooLarge } from "../model/plain-input.ts";
 import { OVERFLOW_TYPE } from "../model/row.ts";
 import type { ListOptions, Message, NewMessage } from "../model/schema.ts";
+import { checkSize } from "../model/size.ts";
 
 // Stores whatever a model or a tool produces, and reads any conversation in the form that a model needs (ADR 28).
 
@@ -58,7 +60,7 @@ export async function recordMessages(
       uploads = [];
       const complete: NewMessage[] = [];
       for (const { message, overflow } of batch) {
-        const file = overflow && (await backend.upload(person, ReadableStream.from([overflow]), OVERFLOW));
+        const file = overflow && (await backend.upload(person, Readable.from([overflow]), OVERFLOW));
         if (file !== undefined) uploads.push(file.id);
         complete.push(file === undefined ? message : { ...message, files: [...(message.files ?? []), file] });
       }
@@ -80,9 +82,8 @@ interface Prepared {
 function prepare({ text, content, ...rest }: NewMessage): Prepared {
   const json = wellFormedJson({ text, content });
   const body = JSON.parse(json) as Body;
-  // A message that is invalid without its body needs no attachment, because the backend rejects it anyway.
-  const isInvalid = (): boolean => json === "{}" || !isAccepted({ ...rest, text: "" });
-  if (isAccepted({ ...rest, ...body }) || isInvalid()) return { message: { ...rest, ...body } };
+  // If a message does not fit even without its body, it needs no attachment, because the backend rejects it anyway.
+  if (fits({ ...rest, ...body }) || !fits(rest)) return { message: { ...rest, ...body } };
   const overflow = Buffer.from(json);
   if (overflow.length > OVERFLOW_BYTES)
     throw tooLarge(`A message has ${overflow.length} bytes, expected at most ${OVERFLOW_BYTES}. Upload it as a file`);
@@ -90,9 +91,10 @@ function prepare({ text, content, ...rest }: NewMessage): Prepared {
   return { message: { ...rest, ...shown }, overflow };
 }
 
-function isAccepted(message: NewMessage): boolean {
+/** Whether a message is within the limits of size and nesting. */
+function fits(message: NewMessage): boolean {
   try {
-    checkedMessages([message]);
+    checkSize("message", new JsonCopier().copy("message", message) as Body);
     return true;
   } catch {
     return false;

@@ -1,12 +1,13 @@
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { gzipSync } from "node:zlib";
 import { rolldown } from "rolldown";
 import { expect, test } from "vitest";
 import * as browser from "../../../hub/client/browser.ts";
 import * as node from "../../../hub/client/index.ts";
 
+const CLIENT = join(import.meta.dirname, "../../../hub/client");
 const PAGE = `
-import { connect } from ${JSON.stringify(join(import.meta.dirname, "../../../hub/client/browser.ts"))};
+import { connect } from ${JSON.stringify(join(CLIENT, "browser.ts"))};
 connect({ url: "/hub" }).then((hub) => console.log(hub.chat("support")));
 `;
 
@@ -22,6 +23,17 @@ test("a page with a chat is below 20 KB compressed, and needs nothing of Node.js
   expect([output.length, imports, moduleIds.filter((id) => id.includes("typebox"))]).toEqual([1, [], []]);
   expect(code.match(/\bBuffer\.|\bprocess\.|\bimport\.meta|"node:/g)).toBeNull();
   expect(gzipSync(code).length).toBeLessThan(20_000);
+});
+
+test("the entry for Node.js loads neither the schemas nor the engine", async () => {
+  await using bundle = await rolldown({ input: join(CLIENT, "index.ts"), platform: "node" });
+  const { output } = await bundle.generate({ format: "cjs" });
+  const [{ code, moduleIds }] = output;
+  expect([output.length, moduleIds.filter((id) => /typebox|engine|transfer/.test(relative(CLIENT, id)))]).toEqual([
+    1,
+    [],
+  ]);
+  expect(code).not.toMatch(/URL\.parse|withResolvers|groupBy|AbortSignal\.any|fromAsync/);
 });
 
 test("both entries have the same exports", () => {

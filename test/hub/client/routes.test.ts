@@ -2,10 +2,10 @@ import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { ROUTES } from "../../../hub/api/routes.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
-import { requestsOf, TRANSPORTS } from "./clients.ts";
+import { CONNECTS, requestsOf, TRANSPORTS } from "./clients.ts";
 
 /** Other names of `livez` and `readyz`, for orchestrators that expect them. */
 const ALIASES = ["health", "ready"];
@@ -121,4 +121,26 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     await client.delete(person, id, { onChannel: true });
     await expect.poll(() => client.get(person, id)).toBeUndefined();
   });
+});
+
+test("a change that does not reach the channel gets one warning", async () => {
+  using warned = vi.spyOn(process, "emitWarning").mockReturnValue();
+  const client = await CONNECTS.node({ url: hub.url, token: hub.token });
+  const { person, id } = await client.send({ account: "sandbox", to: "warned", text: "One" });
+  await expect.poll(() => client.get(person, id)).toMatchObject({ status: "read" });
+  for (const text of ["Two", "Three"]) await client.update(person, id, { text });
+  await client.delete(person, id);
+  expect(warned.mock.calls.map(([text]) => text)).toEqual([
+    expect.stringContaining("Set onChannel"),
+    expect.stringContaining("the person still sees it"),
+  ]);
+});
+
+test("record, transcript and session work on a server, and say so in a browser", async () => {
+  const options = { url: hub.url, token: hub.token };
+  const [client, text] = [await CONNECTS.node(options), "a".repeat(300_000)];
+  await client.record("model", [{ conversation: "trip", role: "user", text }]);
+  expect(await client.transcript("model")).toMatchObject([{ role: "user", text }]);
+  expect(await client.session("model", "trip").getItems()).toMatchObject([{ role: "user", content: text }]);
+  await expect((await CONNECTS.fetch(options)).transcript("model")).rejects.toThrow("Call them on your server");
 });
