@@ -16,6 +16,8 @@ import type { Usage } from "./shares/shares.ts";
 /** One timer serves all followers. Counting its ticks instead of time keeps a pause of the process from ending them. */
 export const TICKS = { blocked: 10, heartbeat: 15, recheck: 60 } as const;
 const CLOSE_CODES = { goingAway: 1001, unexpectedData: 1003, policy: 1008, failure: 1011 } as const;
+/** A page cannot see pings, so with this subprotocol a heartbeat is an empty message. */
+const HEARTBEAT_PROTOCOL = "concord.heartbeat";
 const INCOMING_BYTES_MAX = 1024;
 
 /** The events of a subscription, and the change after which they start. The stream of all people has no such number. */
@@ -132,6 +134,7 @@ class Follower {
     if (this.#mayGoOn() && !this.socket.writableNeedDrain) {
       if (this.#ticks % TICKS.heartbeat !== 0) return;
       if (this.#webSocket === undefined) this.socket.write(":\n\n");
+      else if (this.#webSocket.protocol === HEARTBEAT_PROTOCOL) this.#webSocket.send("");
       else this.#webSocket.ping();
     } else if (++this.#blockedTicks > TICKS.blocked) {
       this.end(new ConcordError("CONCORD_REQUEST_TOO_SLOW", "The follower stopped reading"));
