@@ -1,14 +1,244 @@
-import { ConcordError } from "../../common/errors.ts";
+import { ConcordError, invalidArgument } from "../../common/errors.ts";
+import { pause } from "../../common/timers.ts";
+import { pauseMs } from "../history/client/remote-connection.ts";
+import type { FileInfo, Message, MessageFile, NewMessage } from "../history/model/schema.ts";
+import { ChatFiles } from "./chat-files.ts";
+import { ChatMessages } from "./chat-messages.ts";
 import type { Hub } from "./hub.ts";
 
 export interface ChatOptions {
+  /** Whose conversation it is. The default is the person of the hub's token. */
   readonly person?: string | undefined;
+  /** The number of messages that are loaded at a time. @default 50 */
+  readonly limit?: number | undefined;
 }
 
+/** A stored message, or one that this chat has not stored yet. That one has the `position` 0. */
+export interface ChatMessage extends Readonly<Omit<Message, "status">> {
+  readonly status: Message["status"] | "sending" | "unsent";
+  /** Why the message is `unsent`. */
+  readonly problem?: ConcordError;
+}
+
+/** The state of a chat. It never changes, and an unchanged message is the same object in the next snapshot. */
+export interface ChatSnapshot {
+  /** Oldest first. */
+  readonly messages: readonly ChatMessage[];
+  readonly hasOlder: boolean;
+  /** A chat reconnects by itself, unless it is `closed`. */
+  readonly connection: "connecting" | "connected" | "reconnecting" | "closed";
+  /** Why the chat could not be loaded, or has closed by itself. */
+  readonly error?: ConcordError | undefined;
+}
+
+export interface ChatSendOptions extends Pick<NewMessage, "replyTo" | "metadata"> {
+  /** Files to upload and attach, such as the `files` of an input element. */
+  readonly files?: ArrayLike<Blob & { readonly name?: string }> | null | undefined;
+}
+
+/** A live list of the messages of a conversation. Its functions need no `this`. */
 export interface Chat {
-  close(): void;
+  /** Calls `listener` after each change, and returns the function that removes it. A chat runs while it has one. */
+  readonly subscribe: (listener: () => void) => () => void;
+  readonly getSnapshot: () => ChatSnapshot;
+  /** Returns the empty snapshot with which every chat starts. */
+  readonly getServerSnapshot: () => ChatSnapshot;
+  /** Shows a message at once, and resolves with it when it is stored or `unsent`. Messages are stored in order. */
+  readonly send: (text: string, options?: ChatSendOptions) => Promise<ChatMessage>;
+  /** Sends an `unsent` message again. It is stored only once. */
+  readonly retry: (id: string) => Promise<ChatMessage | undefined>;
+  /** Removes an `unsent` message from the list. */
+  readonly discard: (id: string) => void;
+  /** Replaces the text of a stored message. */
+  readonly edit: (id: string, text: string) => Promise<void>;
+  /** Adds the page before the oldest message. */
+  readonly loadOlder: () => Promise<void>;
+  /** Downloads a file of a message once, and returns a URL for `src` or `href`. It has no token. */
+  readonly fileUrl: (file: MessageFile) => Promise<string>;
+  /** Stops for good, and releases the URLs of files. */
+  readonly close: () => void;
 }
 
-export function chat(_hub: Hub, _conversation: string, _options?: ChatOptions): Chat {
-  throw new ConcordError("CONCORD_UNIMPLEMENTED");
+/** A message that the hub has not confirmed. */
+interface Outgoing {
+  shown: ChatMessage;
+  /** Uploads the files that are still missing, and appends the message. */
+  readonly store: () => Promise<Message>;
+}
+
+const EMPTY: ChatSnapshot = { messages: [], hasOlder: false, connection: "connecting" };
+
+const errorOf = (cause: unknown): ConcordError =>
+  ConcordError.is(cause) ? cause : new ConcordError("CONCORD_INTERNAL", String(cause), { cause });
+const isTemporary = (error: ConcordError | undefined): boolean =>
+  error !== undefined && (error.retryable || error.outcome === "unknown");
+
+export function chat(hub: Hub, conversation: string, options: ChatOptions = {}): Chat {
+  const { person = hub.identity?.person ?? "", limit } = options;
+  if (person === "") throw invalidArgument("The chat has no person. Connect with a person's token, or pass { person }");
+  // Without a name, the first page would have the messages of all conversations.
+  if (!conversation) throw invalidArgument('The chat has no conversation. Pass a name such as "support"');
+  const listeners = new Set<() => void>();
+  const outbox = new Map<string, Outgoing>();
+  const files = new ChatFiles((id) => hub.download(person, id));
+  let loaded: ChatMessages | undefined;
+  let state: Pick<ChatSnapshot, "connection" | "error"> = { connection: EMPTY.connection };
+  let snapshot: ChatSnapshot | undefined = EMPTY;
+  let running: AbortController | undefined;
+  let sending: Promise<unknown> = Promise.resolve();
+  let loadingOlder: Promise<void> | undefined;
+  let erasures = 0;
+  let isClosed = false;
+
+  function notify(): void {
+    snapshot = undefined;
+    // A listener that throws is reported like one of an event, and does not stop the chat.
+    for (const listener of listeners) queueMicrotask(() => listeners.has(listener) && listener());
+  }
+
+  function setState(connection: ChatSnapshot["connection"], error?: ConcordError): void {
+    if (connection === state.connection && error === state.error) return;
+    state = { connection, ...(error && { error }) };
+    if (connection === "connected")
+      for (const [id, { shown }] of outbox) if (isTemporary(shown.problem)) void retry(id);
+    notify();
+  }
+
+  /** Shows the result of a request, unless it is from before an erasure. */
+  async function applied<Result>(request: Promise<Result>, add: (result: Result) => unknown): Promise<Result> {
+    const before = erasures;
+    const result = await request;
+    if (erasures === before) add(result);
+    notify();
+    return result;
+  }
+
+  async function follow(signal: AbortSignal): Promise<void> {
+    if (loaded === undefined) {
+      const page = await hub.list(person, { conversation, limit });
+      if (signal.aborted) return;
+      loaded = new ChatMessages(conversation, page);
+      notify();
+    }
+    const onConnection = (isConnected: boolean): void => {
+      if (!signal.aborted) setState(isConnected ? "connected" : "reconnecting");
+    };
+    for await (const event of hub.follow(person, { after: loaded.changed, signal, onConnection })) {
+      if (event.type === "person.erased") {
+        erasures += 1;
+        files.release();
+      } else outbox.delete(event.data.id);
+      if (event.type === "message.deleted") files.release(loaded.get(event.data.id)?.files ?? []);
+      if (loaded.apply(event)) notify();
+    }
+    if (!signal.aborted) setState("closed");
+  }
+
+  /** `hub.follow` resumes by itself once it has started. This repeats what comes before. */
+  function run(signal: AbortSignal, attempt = 0): void {
+    if (signal.aborted) return;
+    follow(signal).catch((cause: unknown) => {
+      if (signal.aborted) return;
+      const error = errorOf(cause);
+      const mayRetry = isTemporary(error) && !hub.closed.aborted;
+      setState(mayRetry ? "reconnecting" : "closed", error);
+      if (mayRetry) void pause(pauseMs(attempt), signal).then(() => run(signal, attempt + 1));
+    });
+  }
+
+  function deliver(outgoing: Outgoing): Promise<ChatMessage> {
+    const { problem: _, ...message } = outgoing.shown;
+    outgoing.shown = { ...message, status: "sending" };
+    outbox.set(message.id, outgoing);
+    notify();
+    const delivered = sending.then(async () => {
+      try {
+        const stored = await applied(outgoing.store(), (each) => loaded?.put(each));
+        outbox.delete(message.id);
+        return stored;
+      } catch (cause) {
+        outgoing.shown = { ...message, status: "unsent", problem: errorOf(cause) };
+        // An event may have confirmed the message although the response was lost.
+        return loaded?.get(message.id) ?? outgoing.shown;
+      } finally {
+        notify();
+      }
+    });
+    sending = delivered;
+    return delivered;
+  }
+
+  async function retry(id: string): Promise<ChatMessage | undefined> {
+    const outgoing = outbox.get(id);
+    return outgoing?.shown.status === "unsent" ? deliver(outgoing) : undefined;
+  }
+
+  function send(text: string, { files: given, ...fields }: ChatSendOptions = {}): Promise<ChatMessage> {
+    // Pages without HTTPS lack `randomUUID`.
+    const id = Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join("-");
+    const message = { id, conversation, role: "user", ...(text !== "" && { text }), ...fields };
+    const local = Array.from(given ?? [], (blob) => ({ blob, file: files.describe(blob) }));
+    const uploaded: FileInfo[] = [];
+    const time = new Date().toISOString();
+    const unstored = { person, position: 0, changed: 0, time, status: "sending" } as const;
+    return deliver({
+      shown: { ...message, ...unstored, ...(local.length > 0 && { files: local.map(({ file }) => file) }) },
+      async store() {
+        for (const { blob, file } of local.slice(uploaded.length))
+          uploaded.push(await hub.upload(person, blob, { name: file.name, type: file.type }));
+        const stored = await hub.append(person, { ...message, files: uploaded });
+        files.release(local.map(({ file }) => file));
+        return stored;
+      },
+    });
+  }
+
+  return {
+    subscribe(given) {
+      const listener = (): void => given();
+      if (listeners.add(listener).size === 1 && !isClosed) run((running = new AbortController()).signal);
+      return () => {
+        if (!listeners.delete(listener) || listeners.size > 0 || isClosed) return;
+        running?.abort();
+        setState("connecting");
+      };
+    },
+    getSnapshot: () =>
+      (snapshot ??= {
+        messages: [
+          ...(loaded?.messages ?? []),
+          ...Array.from(outbox.values(), ({ shown }) => shown).filter(({ id }) => loaded?.get(id) === undefined),
+        ],
+        hasOlder: loaded?.cursor !== undefined,
+        ...state,
+      }),
+    getServerSnapshot: () => EMPTY,
+    send,
+    retry,
+    discard(id) {
+      if (outbox.get(id)?.shown.status === "unsent" && outbox.delete(id)) notify();
+    },
+    async edit(id, text) {
+      await applied(
+        hub.update(person, id, { text }),
+        (message) => message.conversation === conversation && loaded?.put(message),
+      );
+    },
+    async loadOlder() {
+      const cursor = loaded?.cursor;
+      if (cursor === undefined) return;
+      await (loadingOlder ??= applied(hub.list(person, { conversation, limit, cursor }), (page) =>
+        loaded?.addPage(page),
+      )
+        .then(() => undefined)
+        .finally(() => (loadingOlder = undefined)));
+    },
+    fileUrl: (file) => files.urlOf(file),
+    close() {
+      isClosed = true;
+      running?.abort();
+      files.release();
+      setState("closed");
+    },
+  };
 }

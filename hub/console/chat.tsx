@@ -10,21 +10,21 @@ import { notify } from "../../common/console/parts/notices.tsx";
 import { Loading } from "../../common/console/loading.tsx";
 import { SaveNote, Submit } from "../../common/console/saving.tsx";
 import { describeError } from "../../common/console/text/failures.ts";
+import { ChatMessages } from "../client/chat-messages.ts";
 import type { MessagePage } from "../history/model/schema.ts";
 import { call, follow } from "./api.ts";
 import { Bubble, type OnChoice } from "./message.tsx";
-import { Transcript } from "./transcript.ts";
 
 const RECONNECT_MS = 1000;
 
-type Chat = Loaded<Transcript> & { readonly loadOlder: () => Promise<void> };
+type Chat = Loaded<ChatMessages> & { readonly loadOlder: () => Promise<void> };
 
 /** Loads the newest messages and follows their changes. If the stream ends, it starts again with a fresh page. */
 export function useChat(person: string, conversation: string): Chat {
   const [, redraw] = useState({});
   const list = (cursor?: string): Promise<MessagePage> =>
     call("GET", "v1/people/-/messages", { query: { person, conversation, cursor } });
-  const loaded = useLoad(async () => new Transcript(conversation, await list()), [person, conversation]);
+  const loaded = useLoad(async () => new ChatMessages(conversation, await list()), [person, conversation]);
   const { data: transcript } = loaded;
   // A browser opens only six connections to a host, so hidden tabs give theirs up.
   const isVisible = visibility.value === "visible";
@@ -52,7 +52,7 @@ export function useChat(person: string, conversation: string): Chat {
 }
 
 export function Messages({ chat, empty, onChoice }: { chat: Chat; empty: string; onChoice?: OnChoice }): VNode {
-  const show = (transcript: Transcript): VNode => (
+  const show = (transcript: ChatMessages): VNode => (
     <div class={onChoice ? "chat customer" : "chat"} role="log" aria-label="Messages" tabIndex={0}>
       <div>
         {transcript.cursor !== undefined && <button onClick={() => void chat.loadOlder()}>Show older messages</button>}

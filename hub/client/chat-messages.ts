@@ -1,8 +1,9 @@
-import { utf8 } from "../../common/console/text/bytes.ts";
 import type { HistoryEvent, Message, MessagePage } from "../history/model/schema.ts";
 
+const utf8Length = (text: string): number => new TextEncoder().encode(text).length;
+
 /** The loaded part of a conversation. Pages and events may arrive in any order, and more than once. */
-export class Transcript {
+export class ChatMessages {
   /** The change after which events must be followed. */
   changed: number;
   /** Present while older messages exist. */
@@ -10,6 +11,8 @@ export class Transcript {
   readonly #conversation: string;
   /** Deleted messages stay here, so that a late page cannot bring them back. */
   readonly #messages = new Map<string, Message>();
+  /** The UTF-8 length of each growing text, so that a delta does not measure all of it again. */
+  readonly #lengths = new WeakMap<Message, number>();
   #oldest = 0;
 
   constructor(conversation: string, newest: MessagePage) {
@@ -18,7 +21,7 @@ export class Transcript {
     this.addPage(newest);
   }
 
-  /** Returns the messages from oldest to newest, without a gap. */
+  /** Returns the messages from oldest to newest. */
   get messages(): Message[] {
     return [...this.#messages.values()]
       .filter(({ status, position }) => status !== "deleted" && position >= this.#oldest)
@@ -32,22 +35,30 @@ export class Transcript {
   addPage({ items, cursor }: MessagePage): void {
     this.cursor = cursor;
     this.#oldest = cursor === undefined ? 0 : (items.at(-1)?.position ?? this.#oldest);
-    for (const message of items) this.#put(message);
+    for (const message of items) this.put(message);
   }
 
-  apply(event: HistoryEvent): void {
+  /** Returns whether the event concerns this conversation. */
+  apply(event: HistoryEvent): boolean {
     this.changed = event.data.changed;
     if (event.type === "person.erased") {
       this.#messages.clear();
       this.addPage({ items: [], changed: 0 });
-    } else if (event.type === "message.delta") {
-      const { id, changed, offset, text } = event.data;
-      const old = this.#messages.get(id);
-      if (old && utf8(old.text ?? "").length === offset) this.#put({ ...old, changed, text: (old.text ?? "") + text });
-    } else if (event.data.conversation === this.#conversation) this.#put(event.data);
+      return true;
+    }
+    if (event.type !== "message.delta") return event.data.conversation === this.#conversation && this.put(event.data);
+    const { id, changed, offset, text } = event.data;
+    const old = this.#messages.get(id);
+    if (old === undefined || (this.#lengths.get(old) ?? utf8Length(old.text ?? "")) !== offset) return false;
+    const grown = { ...old, changed, text: (old.text ?? "") + text };
+    this.#lengths.set(grown, offset + utf8Length(text));
+    return this.put(grown);
   }
 
-  #put(message: Message): void {
-    if (message.changed > (this.#messages.get(message.id)?.changed ?? 0)) this.#messages.set(message.id, message);
+  /** Keeps a message unless a newer version is known, and returns whether it did. */
+  put(message: Message): boolean {
+    const isNewer = message.changed > (this.#messages.get(message.id)?.changed ?? 0);
+    if (isNewer) this.#messages.set(message.id, message);
+    return isNewer;
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { Transcript } from "../../../hub/console/transcript.ts";
-import type { Message } from "../../../hub/history/model/schema.ts";
+import { ChatMessages } from "./chat-messages.ts";
+import type { Message } from "../history/model/schema.ts";
 
 const message = (position: number, fields: Partial<Message> = {}): Message => ({
   id: `m${position}`,
@@ -14,10 +14,10 @@ const message = (position: number, fields: Partial<Message> = {}): Message => ({
   ...fields,
 });
 const updated = (data: Message) => ({ type: "message.updated", timestamp: "", data }) as const;
-const texts = ({ messages }: Transcript) => messages.map(({ text }) => text);
+const texts = ({ messages }: ChatMessages) => messages.map(({ text }) => text);
 
 test("an older page that arrives late undoes neither an edit nor a deletion", () => {
-  const transcript = new Transcript("trip", { items: [message(4)], cursor: "3", changed: 4 });
+  const transcript = new ChatMessages("trip", { items: [message(4)], cursor: "3", changed: 4 });
   transcript.apply(updated(message(1, { changed: 5, text: "edited" })));
   transcript.apply(updated(message(2, { changed: 6, status: "deleted" })));
   transcript.apply(updated(message(7, { conversation: "other" })));
@@ -28,7 +28,7 @@ test("an older page that arrives late undoes neither an edit nor a deletion", ()
 });
 
 test("a delta applies once, at its offset in bytes", () => {
-  const transcript = new Transcript("trip", { items: [message(1, { status: "open", text: "Grü" })], changed: 1 });
+  const transcript = new ChatMessages("trip", { items: [message(1, { status: "open", text: "Grü" })], changed: 1 });
   const data = { id: "m1", person: "ann", changed: 2, offset: 4, text: "ße" };
   transcript.apply({ type: "message.delta", timestamp: "", data });
   transcript.apply({ type: "message.delta", timestamp: "", data });
