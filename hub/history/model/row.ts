@@ -1,4 +1,4 @@
-import { type Message, SENDING_STATUSES } from "./schema.ts";
+import type { Message } from "./schema.ts";
 
 /** A stored message. The fields beside `json` can be read without decrypting or parsing it. */
 export interface Row {
@@ -46,11 +46,21 @@ export function withRole(message: Message): Message {
   return { ...message, role: message.direction === "in" ? "user" : "assistant" };
 }
 
+/** Only the messages of channels have these statuses, and each belongs to one direction. */
+const ROLE_OF_STATUS: Partial<Record<Message["status"], string>> = {
+  received: "user",
+  accepted: "assistant",
+  sent: "assistant",
+  failed: "assistant",
+  delivered: "assistant",
+  read: "assistant",
+};
+
 /** Like `withRole`, for JSON text. It parses only the few messages whose status and text do not tell their role. */
 export function jsonWithRole({ json, status }: Pick<Row, "json" | "status">): string {
   if (!json.includes('"direction":')) return json;
-  const role = status === "received" ? "user" : SENDING_STATUSES.some((each) => each === status) && "assistant";
-  if (role !== false && !json.includes('"role":')) return `${json.slice(0, -1)},"role":"${role}"}`;
+  const role = ROLE_OF_STATUS[status];
+  if (role !== undefined && !json.includes('"role":')) return `${json.slice(0, -1)},"role":"${role}"}`;
   const stored = messageOf({ json });
   const read = withRole(stored);
   return read === stored ? json : JSON.stringify(read);

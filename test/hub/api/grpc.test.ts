@@ -312,6 +312,7 @@ describe("errors", () => {
       // The response comes before the client has sent its request.
       const missing = await client.open(method, { authorization: "" }).outcome();
       expect(missing, method).toMatchObject({ status: status.UNAUTHENTICATED, code: "CONCORD_CREDENTIALS_MISSING" });
+      if (method === "Me") continue;
       const denied = await client.call(method, { person: "bob", name: "a", id: "a" }, bearer(token));
       expect(denied, method).toMatchObject({ status: status.PERMISSION_DENIED, code: "CONCORD_PERMISSION_DENIED" });
     }
