@@ -1,6 +1,7 @@
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
 import { pause } from "../../common/timers.ts";
 import { pauseMs } from "../history/client/remote-connection.ts";
+import { randomKey } from "../history/client/remote.ts";
 import type { FileInfo, Message, MessageFile, NewMessage } from "../history/model/schema.ts";
 import { ChatFiles } from "./chat-files.ts";
 import { ChatMessages } from "./chat-messages.ts";
@@ -174,8 +175,7 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
   }
 
   function send(text: string, { files: given, ...fields }: ChatSendOptions = {}): Promise<ChatMessage> {
-    // Pages without HTTPS lack `randomUUID`.
-    const id = Array.from(crypto.getRandomValues(new Uint32Array(4)), (part) => part.toString(36)).join("-");
+    const id = randomKey().replace(/\W/g, "_");
     const message = { id, conversation, role: "user", ...(text !== "" && { text }), ...fields };
     const local = Array.from(given ?? [], (blob) => ({ blob, file: files.describe(blob) }));
     const uploaded: FileInfo[] = [];
