@@ -5,6 +5,7 @@ import { DEFAULT_CONVERSATION, type MessageInput } from "../model/messages.ts";
 import { conversationDenial, unknownFile, unknownMessage } from "../model/missing.ts";
 import { attachmentsOf, isPersonsOwn, isWithin, messageOf, OVERFLOW_TYPE, type Row } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
+import { personTurn } from "../model/turns.ts";
 import type { Person } from "./person.ts";
 import { consistently, findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
 
@@ -63,6 +64,7 @@ function checkFields(given: object, permitted: readonly string[]): void {
 
 /** A model that reads the conversation would take the message for one that the channel has delivered. */
 async function checkNoChannelIn(person: Person, conversation: string): Promise<void> {
+  await personTurn(person.pseudonym);
   let count = 0;
   for await (const row of newestRows(person, person.tail.changed, conversation)) {
     if (row.json.includes('"account":') && isOfChannel(row))
@@ -90,8 +92,9 @@ async function checkAttachable(person: Person, files: readonly FileReference[], 
   // A bot or a model would fetch the link.
   if (by.isPost === true && files.some(({ url }) => url !== undefined)) throw postDenial("link to a file");
   if (by.within === undefined || files.length === 0) return;
-  for (const [id, holders] of await holdersOf(person, new Set(files.flatMap(({ id }) => id ?? []))))
-    if (!holders.some((row) => isWithin(row, by.within))) throw unknownFile(id);
+  const ids = new Set(files.flatMap(({ id }) => id ?? []));
+  for (const [id, isReached] of await findHolders(person, ids, (message) => isWithin(message, by.within)))
+    if (!isReached) throw unknownFile(id);
 }
 
 /** @param files - completed references, which have the type of their upload unless they name another */
@@ -113,39 +116,41 @@ export async function checkReach(person: Person, { use, id, within }: Reach): Pr
     if (row === undefined || !isWithin(row, within)) throw unknownMessage(id);
     return;
   }
-  const holders = (await holdersOf(person, new Set([id]))).get(id) ?? [];
-  if (!holders.some((row) => isWithin(row, within))) throw unknownFile(id);
-  if (use === "deleteFile" && !holders.every((row) => isWithin(row, within)))
+  if (!(await hasHolder(person, id, (message) => isWithin(message, within)))) throw unknownFile(id);
+  if (use === "deleteFile" && (await hasHolder(person, id, (message) => !isWithin(message, within))))
     throw denial(
       `The file "${id}" is also in a conversation that the token does not reach. Delete the message instead`,
     );
 }
 
 export async function checkAttachmentNotOfChannel(person: Person, id: string): Promise<void> {
-  if ((await holdersOf(person, new Set([id]))).get(id)?.some(({ account }) => account !== undefined) === true)
+  if (await hasHolder(person, id, ({ account }) => account !== undefined))
     throw channelDenial(`The file "${id}"`, "delete");
 }
 
-type Holder = Pick<Message, "conversation"> & { readonly account: string | undefined };
+type Matcher = (holder: Message) => boolean;
 
-/** Finds the live messages that have each of these attachments. One that no message has is left out. */
-function holdersOf(person: Person, ids: ReadonlySet<string>): Promise<Map<string, Holder[]>> {
+const hasHolder = async (person: Person, id: string, matches: Matcher): Promise<boolean> =>
+  (await findHolders(person, new Set([id]), matches)).get(id) === true;
+
+/** Finds out for each attachment whether a message that has it matches. One that no message has is left out. */
+function findHolders(person: Person, ids: ReadonlySet<string>, matches: Matcher): Promise<Map<string, boolean>> {
   return consistently(person, async () => {
-    const summaries = await mapInParallel(person.files, (file) => summaryOf(person, file));
-    const filed = summaries.flatMap(({ attachments }) => attachments).filter(([id]) => ids.has(id));
-    const holders = new Map<string, Holder[]>();
-    for (const position of new Set([...filed.map(([, at]) => at), ...person.tail.rows.keys()])) {
+    const found = new Map<string, boolean>();
+    const isOpen = (id: string): boolean => ids.has(id) && found.get(id) !== true;
+    const read = async (position: number): Promise<void> => {
+      await personTurn(person.pseudonym);
       const row = await rowAt(person, position);
-      if (row?.json.includes('"files":') !== true) continue;
+      if (row === undefined) return;
       const message = messageOf(row);
-      const { conversation, account } = message;
-      for (const id of attachmentsOf(message).filter((each) => ids.has(each)))
-        holders
-          .set(id, holders.get(id) ?? [])
-          .get(id)
-          ?.push({ conversation, account });
-    }
-    return holders;
+      for (const id of attachmentsOf(message)) if (isOpen(id)) found.set(id, matches(message));
+    };
+    // The ids of attachments have a fixed form, so most rows need not be parsed.
+    for (const { json, position } of [...person.tail.rows.values()])
+      if (json.match(/fi_[0-9a-f]{32}/g)?.some(isOpen) === true) await read(position);
+    for (const { attachments } of await mapInParallel(person.files, (file) => summaryOf(person, file)))
+      for (const [id, position] of attachments) if (isOpen(id)) await read(position);
+    return found;
   });
 }
 

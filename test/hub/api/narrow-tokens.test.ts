@@ -5,6 +5,7 @@ import { WebSocket } from "ws";
 import { ROUTES } from "../../../hub/api/routes.ts";
 import { OVERFLOW_TYPE } from "../../../hub/history/model/row.ts";
 import type { HistoryEvent, Message } from "../../../hub/history/model/schema.ts";
+import { HubCluster } from "../cluster/rig.ts";
 import { openIdProvider, type SecuredHub, securedHub } from "../secured-hub.ts";
 import { grpcClient } from "./grpc-client.ts";
 
@@ -226,4 +227,26 @@ test("with --auth=off, a post token counts as its person's, and other tokens are
   expect((await own("POST /messages", { text: "x", role: "system" })).status).toBe(403);
   for (const other of [undefined, "wrong", await open.personToken("ivy")])
     expect((await open.call(other, "POST /v1/people/bob/messages", { text: "x", role: "system" })).status).toBe(201);
+});
+
+test("the limits hold for a person of another hub, and no narrow token works beside a hub of 0.2.0", async () => {
+  const cluster = await HubCluster.open();
+  const [near, owner] = [await cluster.join(), await cluster.join()];
+  const person = owner.own();
+  const create = () => near.call(`POST /v1/people/${person}/tokens`, { ...POST, conversations: ["support"] });
+  const headers = { authorization: `Bearer ${String((await create()).json["token"])}` };
+  const own = (line: string, body?: object) => near.call(line.replace(" ", ` /v1/people/${person}`), body, headers);
+  await owner.engine.append(person, [{ id: "note", conversation: "notes", text: "secret" }]);
+  const message = { conversation: "support", text: "x" };
+  expect((await own("POST /messages", { ...message, role: "system" })).status).toBe(403);
+  expect((await own("PATCH /messages/note", { text: "x" })).status).toBe(404);
+  expect((await own("POST /messages", message)).status).toBe(201);
+  expect((await own("GET /messages")).json["items"]).toMatchObject([{ ...message, role: "user" }]);
+  const events = near.engine.follow(person, { after: 0 }, { within: ["support"] })[Symbol.asyncIterator]();
+  expect((await events.next()).value).toMatchObject({ data: message });
+  await events.return?.();
+
+  await cluster.store.put("hub/data/cluster/hubs/older", JSON.stringify({ version: "0.2.0", state: "starting" }));
+  await expect.poll(async () => (await create()).code).toBe("CONCORD_MEMBERS_TOO_OLD");
+  expect((await own("GET /messages")).code).toBe("CONCORD_MEMBERS_TOO_OLD");
 });

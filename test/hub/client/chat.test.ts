@@ -149,3 +149,21 @@ test("it closes with the reason if its token cannot be renewed", async () => {
   await is(chat, "closed");
   expect(chat.getSnapshot()).toMatchObject({ messages: [], error: { code: "CONCORD_TOKEN_INVALID" } });
 });
+
+test("a bot answers a chat, also with --auth=off", async () => {
+  await using unsecured = await startTestHub({ access: { auth: "off" } });
+  await using bot = await connect({ url: unsecured.url });
+  await bot.putEndpoint("bot", { pull: true });
+  const stop = new AbortController();
+  const receiving = bot.receive("bot", (turn) => turn.reply(`You said ${turn.text}`), {
+    signal: stop.signal,
+    quietMs: 0,
+  });
+  const token = () => bot.createToken("hal", { verbs: ["read", "post"], conversations: [conversation] });
+  const chat = await open("hal", { url: unsecured.url, token });
+  await chat.send("hello");
+  await shows(chat, "complete hello", "complete You said hello");
+  chat.close();
+  stop.abort();
+  await receiving;
+});
