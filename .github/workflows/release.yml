@@ -115,7 +115,7 @@ jobs:
           for chart in concord-operator concord-hub; do
             helm push "release/$chart-$version.tgz" oci://ghcr.io/concord-kv/charts
           done
-      - name: Check anonymous pulls, publish the npm package and create the GitHub release
+      - name: Check anonymous pulls, publish the npm packages and create the GitHub release
         env:
           GH_TOKEN: ${{ github.token }}
         run: node tools/release/publish.ts finish

@@ -25,7 +25,7 @@ import { allCommands } from "../../tools/generate/reference.ts";
 
 const PACKAGE = JSON.parse(textOf("package.json")) as {
   readonly name: string;
-  readonly exports: Readonly<Record<string, { readonly types: string; readonly default?: string }>>;
+  readonly exports: Readonly<Record<string, { readonly types: string; readonly node?: string; readonly default?: string }>>;
   readonly scripts: Readonly<Record<string, string>>;
 };
 
@@ -33,9 +33,9 @@ const PACKAGE = JSON.parse(textOf("package.json")) as {
  * The package's entry points, by the name a program imports, and the source each is built from. Examples are checked
  * against the sources, and run with the bundled library, which `fresh-program.ts` keeps current.
  */
-const ENTRIES = Object.entries(PACKAGE.exports).map(([subpath, { types, default: bundle }]) => ({
+const ENTRIES = Object.entries(PACKAGE.exports).map(([subpath, { types, node, default: other }]) => ({
   subpath,
-  bundle,
+  bundle: node ?? other,
   name: PACKAGE.name + subpath.slice(1),
   source: types.replace(/^\.\/dist\//, "").replace(/\.d\.ts$/, ".ts"),
 }));
@@ -50,6 +50,7 @@ test("the entry points have sources", () => {
   expect(ENTRIES.map(({ name }) => name)).toEqual([
     "concord-kv",
     "concord-kv/client",
+    "concord-kv/hub",
     "concord-kv/history",
     "concord-kv/connector",
   ]);

@@ -28,7 +28,7 @@ const UNPUBLISHED: readonly RegExp[] = [
   /npmjs\.(?:com|org)\/(?:package\/)?concord/,
   // Outside a project that has Concord, these commands fetch a package from the registry.
   /\b(?:npx|bunx|dlx|npm exec) (?:-\S+ )*concord\b/,
-  /\b(?:npm|pnpm|yarn|bun|deno) (?:global )?(?:install|add|i) (?:[^\s`#&;]+ )*(?:npm:)?concord(?:-kv)?(?![\w/-])/,
+  /\b(?:npm|pnpm|yarn|bun|deno) (?:global )?(?:install|add|i) (?:[^\s`#&;]+ )*(?:npm:)?concord(?:-kv|-client)?(?![\w/-])/,
 ];
 
 const namesUnpublished = (line: string): boolean => UNPUBLISHED.some((pattern) => pattern.test(line));
@@ -39,6 +39,7 @@ test.each([
   ["npx concord status", true],
   ["Run `npm install --global concord-kv`.", true],
   ["pnpm add zod concord-kv@latest", true],
+  ["bun add concord-client", true],
   ["npm install ./concord-kv-*.tgz", false],
   ["npm install && concord status", false],
   ['import { connect } from "concord-kv/client";', false],

@@ -1,6 +1,5 @@
 // Builds the package's exports. Unlike the executable, they also run on other runtimes and inside applications' bundles:
 // see node/adr/0057. Their types come from `build:types`.
-import { existsSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build, type Plugin } from "rolldown";
@@ -67,7 +66,7 @@ const disposalSymbols: Plugin = {
 async function bundleForBrowsers(directory: string): Promise<string[]> {
   const { output } = await build({
     cwd: ROOT,
-    input: existsSync(join(ROOT, "hub/client/browser.ts")) ? "hub/client/browser.ts" : "common/errors.ts",
+    input: "hub/client/browser.ts",
     platform: "browser",
     plugins: [disposalSymbols],
     transform: { target: "es2022" },

@@ -10,12 +10,14 @@ import { CHARTS, distTag, isPrerelease } from "./version.ts";
 const ORGANIZATION = "concord-kv";
 const REPOSITORY = `${ORGANIZATION}/concord`;
 const TAG = `v${VERSION}`;
-const PACKAGE: NpmPackage = {
+const npmPackage = (name: string): NpmPackage => ({
   registry: "https://registry.npmjs.org",
-  name: "concord-kv",
+  name,
   version: VERSION,
-  path: `./release/concord-kv-${VERSION}.tgz`,
-};
+  path: `./release/${name}-${VERSION}.tgz`,
+});
+const MAIN_PACKAGE = npmPackage("concord-kv");
+const PACKAGES = [MAIN_PACKAGE, npmPackage("concord-client")];
 const STEPS = new Map([
   ["check", check],
   ["finish", finish],
@@ -30,7 +32,7 @@ async function check(): Promise<void> {
   // The GitHub release is created last, so it marks a complete release, whose image must not be replaced.
   if (spawnSync("gh", ["api", `repos/${REPOSITORY}/releases/tags/${TAG}`]).status === 0)
     fail(`${TAG} is already released. Raise the version, and push a new tag.`);
-  await checkPublishing(PACKAGE, process.env);
+  for (const each of PACKAGES) await checkPublishing(each, process.env);
 }
 
 async function finish(): Promise<void> {
@@ -38,8 +40,8 @@ async function finish(): Promise<void> {
   const problems = await pullProblems("https://ghcr.io", repositories, VERSION);
   if (problems.length > 0) fail(problems.join("\n"));
 
-  const isLatest = distTag(VERSION, await publishedVersions(PACKAGE)) === "latest";
-  console.log(await publish(PACKAGE, process.env));
+  const isLatest = distTag(VERSION, await publishedVersions(MAIN_PACKAGE)) === "latest";
+  for (const each of PACKAGES) console.log(await publish(each, process.env));
   const flags = ["--verify-tag", `--prerelease=${isPrerelease(VERSION)}`, `--latest=${isLatest}`];
   const files = readdirSync("release").flatMap((name) => (name === "NOTES.md" ? [] : [`release/${name}`]));
   run("gh", "release", "create", TAG, ...flags, "--notes-file=release/NOTES.md", ...files);

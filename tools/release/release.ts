@@ -41,7 +41,7 @@ function buildFiles(): void {
   mkdirSync("release");
   run("helm", "package", ...CHARTS, "--destination=release");
   run("npm", "run", "build");
-  run("npm", "pack", "--ignore-scripts", "--silent", "--pack-destination=release");
+  run("npm", "pack", "--ignore-scripts", "--silent", "--pack-destination=release", ".", "./dist/concord-client");
   copyFileSync("charts/concord-operator.yaml", "release/concord-operator.yaml");
   copyFileSync("dist/concord.cdx.json", `release/concord-${VERSION}.cdx.json`);
   const sums = readdirSync("release").map((name) => `${hash("sha256", readFileSync(`release/${name}`))}  ${name}\n`);

@@ -1,0 +1,289 @@
+import { once } from "node:events";
+import { cpSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join, relative } from "node:path";
+import { gzipSync } from "node:zlib";
+import express from "express";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { packagePath } from "../../common/package.ts";
+import { Concord } from "../../node/index.ts";
+import { launchBrowser } from "../console/support/browser.ts";
+import { freePort } from "../support/free-port.ts";
+import {
+  APP,
+  archive,
+  createFolder,
+  node,
+  prepareWorkspace,
+  removeWorkspace,
+  run,
+  serve,
+  tool,
+  WORKSPACE,
+} from "./runtimes/workspace.ts";
+
+// These tests pack both packages, install them, and use them in each runtime and bundler against a real store and hub.
+// They end with a table. With CONCORD_TEST_RUNTIMES set to a folder, the tools stay installed there between runs.
+
+const SUBJECTS = {
+  "concord-client": ["concord-client", "concord-client/hub"],
+  "concord-kv clients": ["concord-kv/client", "concord-kv/hub"],
+  "embedded store": ["concord-kv", "concord-kv/client"],
+} as const;
+type Subject = keyof typeof SUBJECTS;
+const ALL = Object.keys(SUBJECTS) as Subject[];
+const CLIENTS = ALL.filter((subject) => subject !== "embedded store");
+const TIMEOUT_MS = 1_800_000;
+
+const table: Record<string, Partial<Record<Subject, string>>> = {};
+const servers = new AsyncDisposableStack();
+/** Nothing is installed in this folder or above it. */
+const bare = servers.adopt(mkdtempSync(join(tmpdir(), "concord-bare-")), (path) => rmSync(path, { recursive: true }));
+let settings: string;
+let pagesUrl: string;
+let nextPort: number;
+
+beforeAll(async () => {
+  await prepareWorkspace();
+  const pages = servers.use(express().use(express.static(APP)).listen(0, "127.0.0.1"));
+  await once(pages, "listening");
+  pagesUrl = `http://127.0.0.1:${(pages.address() as AddressInfo).port}`;
+  nextPort = await freePort();
+  const store = servers.use(await Concord.open({ memory: true, listenClientUrls: ["http://127.0.0.1:0"] }));
+  const flags = ["--listen=127.0.0.1:0", `--allow-origins=${pagesUrl},http://127.0.0.1:${nextPort}`];
+  const command = [join(APP, "node_modules/.bin/concord"), "hub", "--log-level=error", ...flags];
+  const hub = servers.use(await serve(bare, command, /ready at (\S+)/));
+  const token = readFileSync(join(bare, ".concord/hub/store/root-token"), "utf8").trim();
+  settings = JSON.stringify({ storeUrl: store.clientUrls[0], hubUrl: hub.url, token, dataDir: bare });
+}, TIMEOUT_MS);
+
+afterAll(async () => {
+  console.table(table, ALL);
+  await servers.disposeAsync();
+  removeWorkspace();
+});
+
+/** Adds a row to the table, with a test for each subject. A check may return a note, such as a size. */
+function row(name: string, subjects: readonly Subject[], check: (subject: Subject) => Promise<string | void>): void {
+  for (const subject of subjects)
+    test(`${name}: ${subject}`, { timeout: TIMEOUT_MS }, async () => {
+      const cells = (table[name] ??= {});
+      cells[subject] = "FAILED";
+      cells[subject] = (await check(subject)) ?? "ok";
+    });
+}
+
+/** Returns a module that loads the subject, and defines `check`, which resolves with "ok". */
+function checker(subject: Subject, style: "import" | "require" = "import", checks = "./checks.mjs"): string {
+  const load = (name: string, from: string): string =>
+    style === "import" ? `import * as ${name} from "${from}";` : `const ${name} = require("${from}");`;
+  const [first, second] = SUBJECTS[subject];
+  const calls =
+    subject === "embedded store"
+      ? `await checks.checkEmbedded(first, second, ${settings});`
+      : `await checks.checkStoreClient(first, ${settings}); await checks.checkHubClient(second, ${settings});`;
+  const check = `async function check() { ${calls} return "ok"; }`;
+  return [load("first", first), load("second", second), load("checks", checks), check].join("\n");
+}
+
+const program = (subject: Subject, style?: "require"): string =>
+  `${checker(subject, style)}\ncheck().then(console.log);\n`;
+const project = (files: Record<string, string>): string => createFolder(join(APP, "project"), files);
+
+const RUNTIMES: readonly [name: string, command: readonly string[], canEmbed: boolean][] = [
+  ["Node.js 20", [node(20)], false],
+  ["Node.js 22", [node(22), "--disable-warning=ExperimentalWarning"], false],
+  ["Node.js 24", [node(24)], true],
+  ["Bun", [tool("bun")], true],
+  ["Deno", [tool("deno"), "run", "--allow-all"], true],
+];
+for (const [name, command, canEmbed] of RUNTIMES)
+  for (const style of ["import", "require"] as const)
+    row(`${name}, ${style}`, ALL, async (subject) => {
+      const file = style === "import" ? "main.mjs" : "main.cjs";
+      const folder = project({ [file]: program(subject, style === "require" ? style : undefined) });
+      const output = run(folder, [...command, file]);
+      if (canEmbed || subject !== "embedded store") return expect(await output).toBe("ok");
+      await expect(output).rejects.toThrow("Concord needs Node.js 24 or newer");
+      return "asks for 24";
+    });
+
+/** A bundle of the clients runs on Node.js 20 without any package. One of the store needs its package's files. */
+async function runBundle(subject: Subject, folder: string, file: string): Promise<void> {
+  const isEmbedded = subject === "embedded store";
+  const place = isEmbedded ? join(folder, "out") : mkdtempSync(join(bare, "bundle-"));
+  if (!isEmbedded) cpSync(join(folder, "out"), place, { recursive: true });
+  expect(await run(place, [node(isEmbedded ? 24 : 20), file])).toBe("ok");
+}
+
+for (const [name, file, ...flags] of [
+  ["esbuild, CommonJS", "main.cjs"],
+  ["esbuild, ESM", "main.mjs", "--format=esm"],
+] as const)
+  row(name, ALL, async (subject) => {
+    const folder = project({ "main.js": program(subject) });
+    const options = ["--bundle", "--platform=node", `--outfile=out/${file}`, "--log-level=warning", ...flags];
+    expect(await run(folder, [tool("esbuild"), "main.js", ...options])).toBe("");
+    await runBundle(subject, folder, file);
+  });
+
+const viteSsr = [tool("vite"), "build", "--ssr=main.js", "--outDir=out", "--logLevel=warn"];
+
+row("Vite, SSR", ALL, async (subject) => {
+  const folder = project({ "package.json": "{}", "main.js": program(subject) });
+  expect(await run(folder, viteSsr)).toBe("");
+  expect(await run(join(folder, "out"), [node(24), "main.mjs"])).toBe("ok");
+});
+
+row("Vite, SSR with noExternal", ALL, async (subject) => {
+  const config = "export default { ssr: { noExternal: true } };";
+  const folder = project({ "package.json": "{}", "vite.config.mjs": config, "main.js": program(subject) });
+  expect(await run(folder, viteSsr)).toBe("");
+  await runBundle(subject, folder, "main.mjs");
+});
+
+/** Returns a module that loads the hub's client, and defines `show`, which makes the outcome the page's title. */
+const pageChecker = (subject: Subject, checks: string): string => `
+import { connect, ConcordError } from "${SUBJECTS[subject][1]}";
+import { checkHubClient } from "${checks}";
+const show = () => checkHubClient({ connect, ConcordError }, ${settings})
+  .then(() => "ok", String).then((outcome) => void (document.title = outcome));
+`;
+
+async function expectPageWorks(url: string): Promise<void> {
+  await using browser = await launchBrowser();
+  const page = await browser.newPage();
+  await page.goto(url);
+  await expect.poll(() => page.title()).not.toBe("");
+  expect(await page.title()).toBe("ok");
+}
+
+const PAGE = '<!doctype html><script type="module" src="./main.js"></script>';
+const BROWSER_BUILDS = {
+  "esbuild, Chromium": [tool("esbuild"), "main.js", "--bundle", "--minify", "--outdir=out", "--log-level=warning"],
+  "Vite, Chromium": [tool("vite"), "build", "--base=./", "--outDir=out", "--logLevel=warn"],
+};
+for (const [name, command] of Object.entries(BROWSER_BUILDS))
+  row(name, CLIENTS, async (subject) => {
+    const main = `${pageChecker(subject, "./checks.mjs")}show();`;
+    const folder = project({ "index.html": PAGE, "out/index.html": PAGE, "main.js": main });
+    expect(await run(folder, command)).toBe("");
+    await expectPageWorks(`${pagesUrl}/${relative(APP, folder)}/out/`);
+    const sizes = globSync(join(folder, "out/**/*.js")).map((path) => gzipSync(readFileSync(path)).length);
+    const bytes = sizes.reduce((sum, size) => sum + size, 0);
+    expect(bytes).toBeLessThan(20_000);
+    return `ok, ${(bytes / 1000).toFixed(1)} KB gzip`;
+  });
+
+/** A build takes a long time, so one application has a route for each subject, and a page for each hub client. */
+async function buildNext(name: string, config: object): Promise<string> {
+  const routes = ALL.map((subject, at) => [
+    `app/route-${at}/route.js`,
+    `${checker(subject, "import", "../../checks.mjs")}
+     export const dynamic = "force-dynamic";
+     export const GET = async () => new Response(await check().catch((error) => error.stack));`,
+  ]);
+  const pages = CLIENTS.map((subject, at) => [
+    `app/page-${at}/page.js`,
+    `"use client"; import { useEffect } from "react"; ${pageChecker(subject, "../../checks.mjs")}
+     export default function Page() { useEffect(() => void show(), []); return null; }`,
+  ]);
+  const folder = createFolder(join(APP, name), {
+    ...(Object.fromEntries([...routes, ...pages]) as Record<string, string>),
+    "app/layout.js": "export default function Layout({ children }) { return <html><body>{children}</body></html>; }",
+    "next.config.mjs": `export default ${JSON.stringify(config)};`,
+  });
+  expect(await run(folder, [tool("next"), "build"])).not.toMatch(/node_modules\/concord-/);
+  return folder;
+}
+
+let nextBuild: Promise<string> | undefined;
+async function startNext(): ReturnType<typeof serve> {
+  const command = [tool("next"), "start", "--hostname=127.0.0.1", `--port=${nextPort}`];
+  return await serve(await (nextBuild ??= buildNext("next-default", {})), command, /Local: +(\S+)/);
+}
+
+async function expectRouteWorks(url: string, subject: Subject): Promise<void> {
+  await expect.poll(async () => (await fetch(`${url}/page-0`)).status).toBe(200);
+  expect(await (await fetch(`${url}/route-${ALL.indexOf(subject)}`)).text()).toBe("ok");
+}
+
+row("Next.js, route", ALL, async (subject) => {
+  await using next = await startNext();
+  await expectRouteWorks(next.url, subject);
+});
+
+row("Next.js, Chromium", CLIENTS, async (subject) => {
+  await using next = await startNext();
+  await expect.poll(async () => (await fetch(`${next.url}/page-0`)).status).toBe(200);
+  await expectPageWorks(`${next.url}/page-${CLIENTS.indexOf(subject)}`);
+});
+
+let standaloneBuild: Promise<string> | undefined;
+row("Next.js, standalone", ALL, async (subject) => {
+  // This is the line of docs/develop/bundlers.md. The application is one folder below its packages.
+  const outputFileTracingIncludes = { "/*": ["../node_modules/concord-kv/**"] };
+  standaloneBuild ??= buildNext("next-standalone", { output: "standalone", outputFileTracingIncludes });
+  const place = mkdtempSync(join(bare, "standalone-"));
+  cpSync(join(await standaloneBuild, ".next/standalone"), place, { recursive: true, verbatimSymlinks: true });
+  const [server = ""] = globSync("{.,*}/next-standalone/server.js", { cwd: place });
+  const address = { HOSTNAME: "127.0.0.1", PORT: String(nextPort) };
+  await using next = await serve(place, [node(24), server], /Local: +(\S+)/, address);
+  await expectRouteWorks(next.url, subject);
+  return subject === "embedded store" ? "ok, with one line" : "ok";
+});
+
+const TYPED = (subject: Subject): string => `
+import { connect as connectStore, type JsonView } from "${SUBJECTS[subject][0]}";
+const ports: JsonView<number> = (await connectStore({ endpoints: [] })).json<number>("ports/");
+// @ts-expect-error A key is not a number.
+await ports.put(1, 2);
+`;
+const TYPED_HUB = (subject: Subject): string => `
+import { connect } from "${SUBJECTS[subject][1]}";
+const hub = await connect({ url: "", token: "" });
+const position: number = (await hub.send({ account: "sandbox", to: "ann", text: "Hello" })).position;
+// @ts-expect-error An account has a name.
+await hub.send({ account: position, to: "ann", text: "Hello" });
+await hub.receive("bot", (turn) => turn.reply(turn.text.trim()));
+`;
+const TSC = [node(24), packagePath("node_modules/typescript-7/bin/tsc"), "--noEmit", "--strict", "--ignoreConfig"];
+const NODE_TYPES = ["--types", "node", "--typeRoots", packagePath("node_modules/@types")];
+
+row("Types, nodenext and bundler", CLIENTS, async (subject) => {
+  const folder = project({ "store.mts": TYPED(subject), "hub.mts": TYPED_HUB(subject) });
+  for (const module of ["nodenext", "preserve"])
+    expect(await run(folder, [...TSC, ...NODE_TYPES, "--module", module, "store.mts", "hub.mts"])).toBe("");
+});
+
+row("Types, a page without Node's", ["concord-client"], async (subject) => {
+  const folder = project({ "hub.mts": TYPED_HUB(subject) });
+  expect(await run(folder, [...TSC, "--module", "preserve", "--lib", "es2022,dom", "hub.mts"])).toBe("");
+});
+
+const megabytesIn = (folder: string): number =>
+  readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .reduce((sum, { parentPath, name }) => sum + statSync(join(parentPath, name)).blocks * 512, 0) / 1e6;
+
+const INSTALLS = {
+  npm: ["npm", "install", "--engine-strict", "--no-audit", "--no-fund"],
+  pnpm: [tool("pnpm"), "add", "--config.engine-strict=true"],
+  // Yarn's cache identifies an archive by its path, and its default registry is not npm's.
+  Yarn: [tool("yarn"), "add", `--cache-folder=${join(bare, "yarn")}`],
+};
+for (const [name, command] of Object.entries(INSTALLS))
+  row(`${name} on Node.js 20`, ALL, async (subject) => {
+    const folder = createFolder(mkdtempSync(join(bare, "install-")), {
+      "package.json": '{"private": true}',
+      ".yarnrc": `registry "${await run(WORKSPACE, ["npm", "config", "get", "registry"])}"`,
+      "main.mjs": program(subject),
+    });
+    await run(folder, [...command, archive(subject === "concord-client" ? subject : "concord-kv")], 20);
+    expect(await run(folder, [node(subject === "embedded store" ? 24 : 20), "main.mjs"])).toBe("ok");
+    const megabytes = megabytesIn(join(folder, "node_modules"));
+    if (subject === "concord-client") expect(megabytes).toBeLessThan(2);
+    rmSync(folder, { recursive: true });
+    return `ok, ${megabytes.toFixed(1)} MB`;
+  });

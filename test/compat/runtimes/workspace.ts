@@ -1,0 +1,102 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { promisify } from "node:util";
+import { packagePath, VERSION } from "../../../common/package.ts";
+
+const KEPT = process.env["CONCORD_TEST_RUNTIMES"];
+const TOOL_TIMEOUT_MS = 900_000;
+const PROGRAM_TIMEOUT_MS = 60_000;
+
+/** This folder is outside the checkout, so that no program can find a development dependency. */
+export const WORKSPACE = KEPT ?? mkdtempSync(join(tmpdir(), "concord-runtimes-"));
+/** An application that has both packages installed. */
+export const APP = join(WORKSPACE, "app");
+export const archive = (name: string): string => join(WORKSPACE, `${name}-${VERSION}.tgz`);
+export const tool = (name: string): string => join(WORKSPACE, "node_modules/.bin", name);
+export const node = (major: number): string =>
+  major === 24 ? process.execPath : join(WORKSPACE, `node_modules/node-${major}/bin/node`);
+
+/** The variables of the test run would change what npm and the bundlers do. */
+function environment(major: number): NodeJS.ProcessEnv {
+  const own = Object.entries(process.env).filter(([name]) => !/^(CONCORD_|VITEST|NODE_(ENV|PATH|COMPILE))/.test(name));
+  return {
+    ...Object.fromEntries(own),
+    PATH: [dirname(node(major)), process.env["PATH"]].join(delimiter),
+    NEXT_TELEMETRY_DISABLED: "1",
+    DENO_NO_UPDATE_CHECK: "1",
+    DO_NOT_TRACK: "1",
+    // npm 10 ignores `--ignore-scripts` when it packs, and would build again.
+    CONCORD_PREPARING: "yes",
+  };
+}
+
+/** Runs a command with this version of Node.js on the PATH, and returns all its output. It rejects if that fails. */
+export async function run(cwd: string, [command = "", ...argv]: readonly string[], major = 24): Promise<string> {
+  try {
+    const timeout = /^main\.[cm]js$/.test(argv.at(-1) ?? "") ? PROGRAM_TIMEOUT_MS : TOOL_TIMEOUT_MS;
+    const options = { cwd, env: environment(major), timeout };
+    const { stdout, stderr } = await promisify(execFile)(command, argv, options);
+    return (stdout + stderr).trim();
+  } catch (error) {
+    const { message, stdout = "" } = error as Error & { stdout?: string };
+    throw new Error(`${message}\n${stdout}`, { cause: error });
+  }
+}
+
+/** Starts a server, and resolves with the first group of the first line that matches `ready`. */
+export async function serve(
+  cwd: string,
+  [command = "", ...argv]: readonly string[],
+  ready: RegExp,
+  variables: NodeJS.ProcessEnv = {},
+): Promise<AsyncDisposable & { readonly url: string }> {
+  const env = { ...environment(24), ...variables };
+  const child = spawn(command, argv, { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
+  const exited = once(child, "exit");
+  const url = await new Promise<string>((resolve, reject) => {
+    createInterface(child.stdout).on("line", (line) => {
+      const found = ready.exec(line)?.[1];
+      if (found !== undefined) resolve(found);
+    });
+    exited.then(() => reject(new Error(`${command} ${argv.join(" ")} has exited`)), reject);
+  });
+  return {
+    url,
+    async [Symbol.asyncDispose]() {
+      child.kill("SIGKILL");
+      await exited;
+    },
+  };
+}
+
+/** Creates a folder with these files and the checks, in place of an earlier one. */
+export function createFolder(folder: string, files: Readonly<Record<string, string>>): string {
+  rmSync(folder, { recursive: true, force: true });
+  const checks = readFileSync(new URL("checks.js", import.meta.url), "utf8");
+  for (const [name, text] of Object.entries({ ...files, "checks.mjs": checks })) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
+  return folder;
+}
+
+/** Installs the tools, packs both packages and installs them in the application. */
+export async function prepareWorkspace(): Promise<void> {
+  const install = ["npm", "install", "--no-audit", "--no-fund"];
+  mkdirSync(WORKSPACE, { recursive: true });
+  copyFileSync(new URL("package.json", import.meta.url), join(WORKSPACE, "package.json"));
+  if (!existsSync(node(20))) await run(WORKSPACE, install);
+  // The other parts of the build are current, because `fresh-program.ts` has run.
+  for (const script of ["build:types", "build:client"]) await run(packagePath("."), ["npm", "run", script]);
+  await run(WORKSPACE, ["npm", "pack", "--ignore-scripts", packagePath("."), packagePath("dist/concord-client")]);
+  createFolder(APP, { "package.json": "{}" });
+  await run(APP, [...install, "--prefer-offline", archive("concord-kv"), archive("concord-client")]);
+}
+
+export function removeWorkspace(): void {
+  if (KEPT === undefined) rmSync(WORKSPACE, { recursive: true, force: true });
+}
