@@ -25,7 +25,9 @@ import { allCommands } from "../../tools/generate/reference.ts";
 
 const PACKAGE = JSON.parse(textOf("package.json")) as {
   readonly name: string;
-  readonly exports: Readonly<Record<string, { readonly types: string; readonly node?: string; readonly default?: string }>>;
+  readonly exports: Readonly<
+    Record<string, { readonly types: string; readonly node?: string; readonly default?: string }>
+  >;
   readonly scripts: Readonly<Record<string, string>>;
 };
 

@@ -6,11 +6,13 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { runInNewContext } from "node:vm";
+import { gzipSync } from "node:zlib";
+import { minifySync } from "rolldown/utils";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { IS_DEEP, RUNS_SLOW } from "../support/depth.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
 import { OUTSIDE } from "../../tools/build/bundle.ts";
-import { NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
+import { CLIENT_CHECK, NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
 
 test("the package depends only on what is not bundled, and on typebox for its types", () => {
   const { dependencies, optionalDependencies } = JSON.parse(textOf("package.json")) as Record<string, object>;
@@ -40,6 +42,57 @@ test("the library names the Node.js that it needs", () => {
   expect(() => load("24.0.0")).not.toThrow();
 });
 
+const LIBRARY = join(ROOT, "dist/library");
+const builtText = (name: string): string => readFileSync(join(LIBRARY, name), "utf8");
+const minified = (name: string): string => minifySync(name, builtText(name), { module: true }).code;
+
+/** The compiler's `lib` setting already rejects the newer methods of sets and iterators. */
+const NEWER_THAN_NODE_20 = new RegExp(
+  [
+    /Promise\.(?:withResolvers|try)|(?:Object|Map)\.groupBy|Array\.fromAsync|RegExp\.escape|Error\.isError/,
+    /\.transferToFixedLength|[bB]uffer\.transfer\(|new (?:(?:Async)?DisposableStack|URLPattern)|\bnavigator\./,
+  ]
+    .map(({ source }) => source)
+    .join("|"),
+  "g",
+);
+
+test("the clients use nothing that Node.js 20 or a CommonJS bundle lacks", () => {
+  const files = readdirSync(LIBRARY).filter((name) => builtText(name).includes(CLIENT_CHECK));
+  expect(files).toEqual(expect.arrayContaining(["client.js", "hub.js"]));
+  expect(files).not.toContain("index.js");
+  const found = [...files, "hub.browser.js"].flatMap((name) => {
+    const code = minified(name);
+    const uses = [...(code.match(NEWER_THAN_NODE_20) ?? []), ...(code.match(/import\.meta|createRequire/g) ?? [])];
+    return uses.map((use) => `${name}: ${use}`);
+  });
+  expect(found).toEqual([]);
+});
+
+test("the hub's client for browsers uses nothing of Node.js, and is below 20 KB", () => {
+  const code = minified("hub.browser.js");
+  expect(code.match(/["`]node:\w+|(?<![.\w])(?:Buffer|process)\.\w+|\bsetImmediate\(/g)).toBeNull();
+  expect(gzipSync(code).length).toBeLessThan(20_000);
+});
+
+test("the embedded store runs in memory without its package, and names the package when it needs its files", () => {
+  const directory = mkdtempSync(join(tmpdir(), "concord-bundle-"));
+  try {
+    cpSync(LIBRARY, directory, { recursive: true });
+    writeFileSync(join(directory, "package.json"), '{"type": "module"}');
+    const program = `
+      import { Concord } from "./index.js";
+      await using store = await Concord.open({ memory: true });
+      console.log((await store.put("greeting", "hello")).revision > 0);
+      await Concord.open({ dataDir: "data" }).catch((error) => console.log(error.message));`;
+    writeFileSync(join(directory, "program.js"), program);
+    const output = execFileSync(process.execPath, ["program.js"], { cwd: directory, encoding: "utf8" });
+    expect(output).toMatch(/^true\n.*install the package where the bundle runs/);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
 /** A minimal user of the package. */
 const PROGRAM = `
 import { Concord } from "concord-kv";
@@ -55,10 +108,12 @@ const TYPED_PROGRAM = `
 import { Concord } from "concord-kv";
 import type { JsonView } from "concord-kv/client";
 import type { Connector } from "concord-kv/connector";
+import { connect, type Hub } from "concord-kv/hub";
 import { History, type Message } from "concord-kv/history";
 const ports: JsonView<number> = (await Concord.open({ memory: true })).json<number>("ports/");
 // @ts-expect-error A connector needs more than a name.
 const connector: Connector = { name: "sms" };
+const hub: Hub = await connect({ url: "http://127.0.0.1:8480", token: "secret" });
 const history = await History.open({ memory: true });
 const message: Message | undefined = await history.get("ann", "m1");
 const position: number | undefined = message?.position;
