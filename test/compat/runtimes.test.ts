@@ -33,7 +33,7 @@ const SUBJECTS = {
 } as const;
 type Subject = keyof typeof SUBJECTS;
 const ALL = Object.keys(SUBJECTS) as Subject[];
-const CLIENTS = ALL.filter((subject) => subject !== "embedded store");
+const CLIENTS: readonly Subject[] = ALL.filter((subject) => subject !== "embedded store");
 const TIMEOUT_MS = 1_800_000;
 
 const table: Record<string, Partial<Record<Subject, string>>> = {};
@@ -65,12 +65,13 @@ afterAll(async () => {
 });
 
 /** Adds a row to the table, with a test for each subject. A check may return a note, such as a size. */
-function row(name: string, subjects: readonly Subject[], check: (subject: Subject) => Promise<string | void>): void {
+function row(name: string, subjects: readonly Subject[], check: (subject: Subject) => Promise<unknown>): void {
   for (const subject of subjects)
     test(`${name}: ${subject}`, { timeout: TIMEOUT_MS }, async () => {
       const cells = (table[name] ??= {});
       cells[subject] = "FAILED";
-      cells[subject] = (await check(subject)) ?? "ok";
+      const note = await check(subject);
+      cells[subject] = typeof note === "string" ? note : "ok";
     });
 }
 
@@ -104,9 +105,10 @@ for (const [name, command, canEmbed] of RUNTIMES)
       const file = style === "import" ? "main.mjs" : "main.cjs";
       const folder = project({ [file]: program(subject, style === "require" ? style : undefined) });
       const output = run(folder, [...command, file]);
-      if (canEmbed || subject !== "embedded store") return expect(await output).toBe("ok");
-      await expect(output).rejects.toThrow("Concord needs Node.js 24 or newer");
-      return "asks for 24";
+      const isTooOld = subject === "embedded store" && !canEmbed;
+      if (isTooOld) await expect(output).rejects.toThrow("Concord needs Node.js 24 or newer");
+      else expect(await output).toBe("ok");
+      return isTooOld ? "asks for 24" : "ok";
     });
 
 /** A bundle of the clients runs on Node.js 20 without any package. One of the store needs its package's files. */

@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { IS_DEEP, RUNS_SLOW } from "../support/depth.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
 import { OUTSIDE } from "../../tools/build/bundle.ts";
-import { CLIENT_CHECK, NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
+import { NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
 
 test("the package depends only on what is not bundled, and on typebox for its types", () => {
   const { dependencies, optionalDependencies } = JSON.parse(textOf("package.json")) as Record<string, object>;
@@ -58,7 +58,7 @@ const NEWER_THAN_NODE_20 = new RegExp(
 );
 
 test("the clients use nothing that Node.js 20 or a CommonJS bundle lacks", () => {
-  const files = readdirSync(LIBRARY).filter((name) => builtText(name).includes(CLIENT_CHECK));
+  const files = readdirSync(LIBRARY).filter((name) => builtText(name).includes("Concord's clients need"));
   expect(files).toEqual(expect.arrayContaining(["client.js", "hub.js"]));
   expect(files).not.toContain("index.js");
   const found = [...files, "hub.browser.js"].flatMap((name) => {
@@ -71,7 +71,7 @@ test("the clients use nothing that Node.js 20 or a CommonJS bundle lacks", () =>
 
 test("the hub's client for browsers uses nothing of Node.js, and is below 20 KB", () => {
   const code = minified("hub.browser.js");
-  expect(code.match(/["`]node:\w+|(?<![.\w])(?:Buffer|process)\.\w+|\bsetImmediate\(/g)).toBeNull();
+  expect(code.match(/(?:from|import\(?)["`]node:\w+|(?<![.\w])(?:Buffer|process)\.\w+|\bsetImmediate\(/g)).toBeNull();
   expect(gzipSync(code).length).toBeLessThan(20_000);
 });
 

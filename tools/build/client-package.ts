@@ -1,28 +1,14 @@
 // Builds the package concord-client in dist/concord-client/. It needs the declarations of `build:types`.
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { build } from "rolldown";
-import { dts } from "rolldown-plugin-dts";
 import { ROOT } from "./bundle.ts";
+import { copyDeclarations } from "./declarations.ts";
 import { buildExports } from "./library.ts";
 import { licenceNotices, packageFolders } from "./licences.ts";
 
 const DIRECTORY = "concord-client";
+const TYPES = { client: "node/client/index.d.ts", hub: "hub/client/index.d.ts" };
 const output = (name: string): string => join(ROOT, "dist", DIRECTORY, name);
-
-/** Bundles the declarations with those that they use of typebox, which would be most of an install as a dependency. */
-async function bundleTypes(): Promise<string[]> {
-  const built = await build({
-    cwd: ROOT,
-    input: { client: "dist/node/client/index.d.ts", hub: "dist/hub/client/index.d.ts" },
-    platform: "node",
-    treeshake: { moduleSideEffects: false },
-    checks: { bundlerTimings: false },
-    plugins: [dts({ dtsOnly: true, tsconfig: false })],
-    output: { dir: output("."), format: "esm" },
-  });
-  return built.output.flatMap((each) => (each.type === "chunk" ? each.moduleIds : []));
-}
 
 function manifest(): object {
   const main = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<string, unknown>;
@@ -38,13 +24,13 @@ function manifest(): object {
     type: "module",
     engines: { node: ">=20.19" },
     exports: {
-      ".": { types: "./client.d.ts", default: "./client.js" },
-      "./hub": { types: "./hub.d.ts", node: "./hub.js", default: "./hub.browser.js" },
+      ".": { types: `./types/${TYPES.client}`, default: "./client.js" },
+      "./hub": { types: `./types/${TYPES.hub}`, node: "./hub.js", default: "./hub.browser.js" },
     },
   };
 }
 
-const modules = [...(await buildExports(DIRECTORY)), ...(await bundleTypes())];
+const modules = [...(await buildExports(DIRECTORY)), ...copyDeclarations(Object.values(TYPES), output("types"))];
 writeFileSync(output("package.json"), `${JSON.stringify(manifest(), null, 2)}\n`);
 writeFileSync(output("THIRD-PARTY-NOTICES.txt"), licenceNotices(packageFolders(modules)));
 copyFileSync(join(ROOT, "LICENSE"), output("LICENSE"));

@@ -39,7 +39,7 @@ export const NODE_CHECK =
   "this is ${process.version}. Only concord-kv/client and concord-kv/hub run on older versions`);\n";
 
 /** The clients start with this check. It tests a feature, because Bun and Deno have versions of their own. */
-export const CLIENT_CHECK =
+const CLIENT_CHECK =
   "if (process.getBuiltinModule === undefined) throw new Error(`Concord's clients need Node.js 20.19 or newer, " +
   "and its store needs 24. This is ${process.version}`);\n";
 

@@ -4,7 +4,7 @@ import { execSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
 const run = (command) => execSync(command, { stdio: "inherit", env: { ...process.env, CONCORD_PREPARING: "yes" } });
-const isComplete = existsSync("node_modules/typescript-7") && existsSync("node_modules/rolldown-plugin-dts");
+const isComplete = existsSync("node_modules/typescript-7") && existsSync("node_modules/rolldown");
 
 // `npx concord` in a checkout runs this script too. A build would delay it, and replace the files of running members.
 const isBuiltForNpx = process.env["npm_command"] === "exec" && existsSync("dist/program/node.js");

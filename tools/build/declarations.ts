@@ -1,0 +1,53 @@
+// Copies the declarations that the clients need. They derive their types from typebox, whose declarations are hundreds of
+// small files. On disk these would be larger than all the rest, so they become the ambient modules of one file.
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join, relative, resolve, sep } from "node:path";
+import { ROOT } from "./bundle.ts";
+import { packageInfo } from "./licences.ts";
+
+const DIST = join(ROOT, "dist");
+const TYPEBOX = join(ROOT, "node_modules/typebox/build/index.d.mts");
+/** Ambient modules are global, so those of two versions in one program need different names. */
+const AMBIENT_PREFIX = `concord-client-${packageInfo(ROOT).version}/typebox/`;
+/** Matches the start of an import or export up to the name of its module, and that name. */
+const IMPORT = /(^(?:import|export|\})[^"'\n]* from |\bimport\()["']([^"']+)["']/gm;
+
+const withSlashes = (path: string): string => path.replaceAll(sep, "/");
+const ambientName = (file: string): string => AMBIENT_PREFIX + withSlashes(relative(dirname(TYPEBOX), file));
+const declarationOf = (importer: string, name: string): string =>
+  resolve(dirname(importer), name).replace(/\.(m?)[jt]s$/, ".d.$1ts");
+
+/** Returns the texts of these files and of those that they import by a relative path. */
+function withImported(entries: readonly string[]): Map<string, string> {
+  const texts = new Map(entries.map((file) => [file, readFileSync(file, "utf8")]));
+  for (const [importer, text] of texts)
+    for (const [, , name = ""] of text.matchAll(IMPORT)) {
+      const file = declarationOf(importer, name);
+      if (name.startsWith(".") && !texts.has(file)) texts.set(file, readFileSync(file, "utf8"));
+    }
+  return texts;
+}
+
+function ambientModule([file, text]: [string, string]): string {
+  const body = text
+    .replace(IMPORT, (_, start: string, name: string) => `${start}"${ambientName(declarationOf(file, name))}"`)
+    .replace(/^(export )?declare /gm, "$1");
+  return `declare module "${ambientName(file)}" {\n${body}}\n`;
+}
+
+/** Copies declarations of `dist/` with all that they import, and returns the source files. */
+export function copyDeclarations(entries: readonly string[], target: string): string[] {
+  const [own, typebox] = [withImported(entries.map((entry) => join(DIST, entry))), withImported([TYPEBOX])];
+  const ambientFile = join(target, "typebox.d.ts");
+  for (const [file, text] of own) {
+    const copy = join(target, relative(DIST, file));
+    const changed = text.replace(IMPORT, (whole, start: string, name: string) =>
+      name === "typebox" ? `${start}"${ambientName(TYPEBOX)}"` : whole,
+    );
+    const reference = `/// <reference path="${withSlashes(relative(dirname(copy), ambientFile))}" />\n`;
+    mkdirSync(dirname(copy), { recursive: true });
+    writeFileSync(copy, changed === text ? text : reference + changed);
+  }
+  writeFileSync(ambientFile, [...typebox].map(ambientModule).join(""));
+  return [...own.keys(), ...typebox.keys()];
+}
