@@ -1,5 +1,6 @@
 import type { TSchema } from "typebox";
 import * as delivery from "../delivery/schema.ts";
+import * as turns from "../delivery/turn-schema.ts";
 import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import * as history from "../history/model/schema.ts";
 import { batchSchemaOf } from "./batches.ts";
@@ -13,6 +14,7 @@ const [, DeltaEvent, ErasedEvent] = history.HistoryEvent.anyOf;
 export const NAMED_SCHEMAS = Object.entries({
   ...history,
   ...delivery,
+  ...turns,
   Identity,
   PersonToken,
   TokenRequest,

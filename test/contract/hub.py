@@ -54,6 +54,22 @@ def new_endpoint() -> dict[str, str]:
     return {"name": name}
 
 
+def new_turn() -> dict[str, str]:
+    """Creates a pulled endpoint in which a turn is waiting."""
+    name = new_name()
+    call("PUT", f"/v1/accounts/{name}", json={"type": "sandbox"})
+    call("PUT", f"/v1/endpoints/{name}", json={"pull": True, "conversations": [name]})
+    call("POST", f"/v1/hooks/{name}", json={"messages": [{"from": name, "text": "Hello"}]})
+    return {"name": name}
+
+
+def new_lease() -> dict[str, str]:
+    names = new_turn()
+    page = call("POST", f"/v1/endpoints/{names['name']}/next", json={"quietMs": 0, "leaseMs": 3_600_000})
+    return {**names, "lease": page["items"][0]["lease"]}
+
+
+TURN_OPERATIONS = ("next", "extend", "confirm", "fail", "reply", "context")
 SEEDS = {
     "/v1/people/": new_person,
     "/v1/accounts/": new_account,
@@ -73,6 +89,8 @@ BODIES = {
     "sql": {"sql": "select * from messages"},
     "putAccount": {"type": "sandbox"},
     "putEndpoint": {"url": MOCK_URL},
+    "updatePerson": {"handledBy": "human"},
+    "reply": {"lease": "lease", **MESSAGE},
 }
 
 
@@ -90,6 +108,8 @@ def confine(case: Case) -> None:
         hooks.pin(body, "target", os.path.join(os.environ["CONTRACT_FOLDER"], new_name()))
     elif operation == "putEndpoint":
         hooks.pin(body, "url", MOCK_URL)
+    elif operation == "next":
+        shorten_waits(case)
     elif operation == "putAccount" and isinstance(body, dict) and body.get("type"):
         kind = next(account_types)
         hooks.pin(body, "type", kind)
@@ -98,12 +118,25 @@ def confine(case: Case) -> None:
         body.update(ACCOUNTS[kind])
 
 
+def shorten_waits(case: Case) -> None:
+    """Keeps `next` from waiting for up to a minute. An invalid request is rejected without a wait."""
+    if hooks.is_valid(case, "body"):
+        case.body = {**(case.body if isinstance(case.body, dict) else {}), "waitMs": 100, "quietMs": 0}
+        case.media_type = "application/json"
+
+
 def seed(case: Case) -> None:
     """Makes a request refer to data that exists, and replaces the values whose format no schema describes."""
     operation = hooks.operation_of(case)
     valid, is_batch = BODIES.get(operation), isinstance(case.body, dict) and "messages" in case.body
     hooks.narrow(case, QUERIES.get(operation, {}), {"messages": [valid]} if is_batch else valid)
     body = case.body
+    if operation in TURN_OPERATIONS:
+        names = shared(new_turn if operation == "next" else new_lease)
+        hooks.set_names(case, names)
+        for field in ("lease", "leases"):
+            hooks.pin(body, field, names.get("lease", "lease"))
+        return
     for prefix, create in SEEDS.items():
         if case.operation.path.startswith(prefix):
             hooks.set_names(case, shared(create))
