@@ -24,9 +24,11 @@ export const HUB_ERROR_GROUPS: readonly (readonly [title: string, codes: Meaning
         "unknown route also has the header `Concord-Unknown-Route: true`. An unknown person has an empty history.",
       CONCORD_METHOD_NOT_ALLOWED: "The header `Allow` lists the methods of the route.",
       CONCORD_IDEMPOTENCY_CONFLICT: "The message's `id` or the idempotency key was already used with other content.",
-      CONCORD_CONDITION_FAILED: "A delta has a wrong `offset`, or its message is no longer open.",
+      CONCORD_CONDITION_FAILED:
+        "A delta has a wrong `offset`, its message is no longer open, or `next` was called on an endpoint that is disabled or has a URL.",
+      CONCORD_LEASE_NOT_FOUND: "The lease of a [turn](../hub/bots.md) has ended. Stop working on the turn.",
       CONCORD_MEMBERS_TOO_OLD:
-        "A hub of the cluster cannot read [the new file format](../hub/storage.md#convert-a-history).",
+        "A hub of the cluster lacks the feature, or cannot read [the new file format](../hub/storage.md#convert-a-history).",
       CONCORD_UNSUPPORTED_MEDIA_TYPE: "The body is compressed, a form, or not JSON.",
       CONCORD_REQUEST_TOO_LARGE:
         "A message, request, attachment or query exceeds a [limit](limits.md#the-hub) on its size or memory.",

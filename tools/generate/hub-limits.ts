@@ -13,8 +13,13 @@ import { GIVE_UP_MS, PARALLEL_DOWNLOADS } from "../../hub/delivery/receive/downl
 import { KEEP_MS } from "../../hub/delivery/send/failed-messages.ts";
 import { RESPONSE_BYTES, TIMEOUT_MS } from "../../hub/delivery/http/http-client.ts";
 import { DELIVERY_LIMITS } from "../../hub/delivery/schema.ts";
+import { TURN_LIMITS } from "../../hub/delivery/turn-limits.ts";
 import { PARALLEL_CALLS as PARALLEL_SENDS } from "../../hub/delivery/send/sender.ts";
-import { KEEP_FAILED_MS, PARALLEL_CALLS as PARALLEL_WEBHOOKS } from "../../hub/delivery/webhooks/webhooks.ts";
+import {
+  KEEP_FAILED_MS,
+  PARALLEL_CALLS as PARALLEL_WEBHOOKS,
+  PARALLEL_TURNS,
+} from "../../hub/delivery/webhooks/webhooks.ts";
 import { QUEUE_BYTES as ALL_PEOPLE_QUEUE_BYTES } from "../../hub/history/follow/broadcast.ts";
 import { PRESSURE_MAX } from "../../hub/history/files/flusher.ts";
 import { QUEUE_BYTES as PERSON_QUEUE_BYTES } from "../../hub/history/follow/follower.ts";
@@ -292,8 +297,23 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       },
       {
         what: "Time for an endpoint to respond",
-        bound: durationText(TIMES.webhookMs),
+        bound: `its \`timeoutSeconds\` (default ${durationText(TIMES.webhookMs)})`,
         beyond: "The event is retried.",
+      },
+      {
+        what: "Messages in a [turn](../hub/bots.md), and replies to it",
+        bound: `${TURN_LIMITS.messages} messages and ${TURN_LIMITS.replies} replies`,
+        beyond: "Further messages form the next turn. Further replies are rejected with `CONCORD_INVALID_ARGUMENT`.",
+      },
+      {
+        what: "Turns of an endpoint that are offered or leased, at each hub",
+        bound: countText(PARALLEL_TURNS),
+        beyond: "The turns of further people wait.",
+      },
+      {
+        what: "Pictures in the context of a turn",
+        bound: `${bytesText(TURN_LIMITS.pictureBytes)} each, and ${bytesText(TURN_LIMITS.picturesBytes)} together`,
+        beyond: "The picture is only named.",
       },
       {
         what: "Time for which an event is retried while other people's events get through",

@@ -1,4 +1,4 @@
-import { ConcordError } from "../../../common/errors.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import {
   checked,
   type Engine,
@@ -36,6 +36,7 @@ export class Handlers {
 
   async update(name: string, given: unknown): Promise<PersonInfo> {
     const patch = checked("patch", PersonPatch, given);
+    if (patch.handledBy === undefined) throw invalidArgument("patch is empty, expected handledBy");
     this.#engine.hubs.requireUpgraded("handledBy");
     return this.#update(this.#engine.pseudonymOf(name), patch);
   }

@@ -10,6 +10,7 @@ import { Validator } from "@seriousme/openapi-schema-validator";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Overload } from "../../../hub/api/overload.ts";
+import type { TurnPage } from "../../../hub/delivery/turn-schema.ts";
 import { ROUTES } from "../../../hub/api/routes.ts";
 import { Shares } from "../../../hub/api/shares/shares.ts";
 import { History } from "../../../hub/history/index.ts";
@@ -93,7 +94,15 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("send", {}, { json: { account: "described", to: "ann", text: "a", choices: [{ id: "a", text: "A" }] } });
   await call("send", {}, { json: { messages: [{ account: "described", to: "unreachable", text: "a" }] } });
   await call("typing", {}, { json: { account: "described", to: "ann" } });
+  const bot = { name: "bot" };
+  await call("putEndpoint", bot, { json: { pull: true } });
   await call("receiveHook", {}, { json: { messages: [{ from: "ann", text: "a" }] } });
+  const { lease } = ((await call("next", bot, { json: { quietMs: 0 } })) as unknown as TurnPage).items[0]!;
+  for (const id of ["context", "reply"])
+    await call(id, bot, { json: { lease, text: id === "reply" ? "a" : undefined } });
+  for (const id of ["extend", "confirm"]) await call(id, bot, { json: { leases: [lease] } });
+  await call("fail", bot, { json: { lease } });
+  await call("updatePerson", {}, { json: { handledBy: "human" } });
   await call("retry");
   await vi.waitUntil(async () => (await hub.delivery.failed("described")).items.length > 0, { timeout: 60_000 });
   const meta = { token: "token", appSecret: "secret", verifyToken: "verify", apiUrl: hub.url };

@@ -149,8 +149,11 @@ export async function runBots({ seed, seconds, rate, directory, journal, progres
   await Promise.all([...customers.map(ask), killBots(), killHubs()]);
 
   progress?.("waiting for the last answers");
+  /** Returns the text of each message after its edits. */
+  const textsOf = (channel: MockChannel, address: string) =>
+    channel === telegram ? telegram.screen(address).map(({ text }) => text as string) : channel.texts(address);
   const hasLastAnswer = ({ channel, address, questions }: Customer): boolean => {
-    const text = channel.texts(address).at(-1);
+    const text = textsOf(channel, address).at(-1);
     return questions.length === 0 || (questionsIn(text).at(-1) === questions.at(-1) && text?.endsWith(" end") === true);
   };
   const waitingIn = (path: string) =>
@@ -167,7 +170,8 @@ export async function runBots({ seed, seconds, rate, directory, journal, progres
   const violations: string[] = [];
   for (const { person, address, channel, questions } of customers) {
     const { items } = await first.json<MessagePage>("GET", `people/${person}/messages?limit=1000`);
-    const seen = channel.seen(address).map(({ text, request }) => ({ text, atMs: arrivals.get(request)! }));
+    const texts = textsOf(channel, address);
+    const seen = channel.seen(address).map(({ request }, at) => ({ text: texts[at], atMs: arrivals.get(request)! }));
     const result = checkCustomer(questions, items.reverse(), seen, hubKillsMs);
     violations.push(...result.violations.map((violation) => `${person}: ${violation}`));
     totals.questions += questions.length;

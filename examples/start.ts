@@ -1,0 +1,67 @@
+// Starts a hub, the support bot and the web chat, until Ctrl-C. See examples/README.md.
+import { type ChildProcess, spawn } from "node:child_process";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { connect, type Hub } from "concord-kv/hub";
+import { startScriptedModel } from "./scripted-model.ts";
+
+const { values: options } = parseArgs({
+  options: {
+    python: { type: "boolean", default: false },
+    port: { type: "string", default: "3000" },
+    "hub-port": { type: "string", default: "8480" },
+    "data-dir": { type: "string", default: ".concord/example" },
+  },
+});
+const [url, page, dataDir] = [
+  `http://127.0.0.1:${options["hub-port"]}`,
+  `http://127.0.0.1:${options.port}`,
+  options["data-dir"],
+];
+const { MODEL_URL = await startScriptedModel(), MODEL = "scripted" } = process.env;
+const children: ChildProcess[] = [];
+const stop = (): void => children.forEach((child) => child.kill());
+
+/** Starts one of the three programs. If it ends, the others are stopped. */
+function start(command: string, [file = "", ...args]: readonly string[], env: object = {}): void {
+  const child = spawn(command, [join(import.meta.dirname, file), ...args], {
+    env: { ...process.env, ...env },
+    stdio: ["ignore", "inherit", "inherit"],
+  });
+  children.push(child);
+  child.on("error", (error) => console.error(`Cannot start ${command}: ${error.message}`));
+  child.on("close", (status) => {
+    if (status !== null && status !== 0) process.exitCode = 1;
+    stop();
+  });
+}
+
+/** Returns undefined until the hub is listening. */
+async function tryToConnect(): Promise<{ hub: Hub; token: string } | undefined> {
+  try {
+    const token = (await readFile(join(dataDir, "store/root-token"), "utf8")).trim();
+    return { hub: await connect({ url, token }), token };
+  } catch {
+    return undefined;
+  }
+}
+
+process.on("SIGINT", stop).on("SIGTERM", stop);
+const flags = [`--listen=${new URL(url).host}`, `--data-dir=${dataDir}`, `--allow-origins=${page}`, "--log-level=warn"];
+start(process.execPath, ["../node/cli/concord.js", "hub", ...flags]);
+let root;
+while (children[0]?.exitCode === null && !children[0].killed && (root = await tryToConnect()) === undefined)
+  await delay(100);
+
+if (root !== undefined) {
+  await root.hub.putEndpoint("support-bot", { pull: true });
+  await root.hub.close();
+  // Root's token keeps this short. In production, give each program its own: see docs/hub/security.md.
+  const env = { HUB_URL: url, HUB_TOKEN: root.token, PORT: options.port, MODEL_URL, MODEL };
+  if (options.python) start("python3", ["support_bot.py"], env);
+  else start(process.execPath, ["support-bot.ts"], env);
+  start(process.execPath, ["web-chat/server.ts"], env);
+  console.log(`Sandbox: concord hub say ann "Where is my parcel?" --url=${url} --data-dir=${dataDir}`);
+}
