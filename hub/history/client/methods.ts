@@ -10,7 +10,6 @@ import type {
   UploadOptions,
 } from "../model/backend.ts";
 import type * as schema from "../model/schema.ts";
-import type { Tally } from "../model/telemetry.ts";
 import { chunksIn, type Content } from "./remote-attempt.ts";
 import type { HistorySession, SessionOptions, Transcripts } from "./session.ts";
 import { streamMessage } from "./stream.ts";
@@ -24,7 +23,7 @@ export interface SqlOptions {
 
 /** Measures the operations of a history. */
 export interface Meter {
-  call<Result>(operation: string, work: (tally: Tally) => Promise<Result>): Promise<Result>;
+  call<Result>(operation: string, work: (tally: { rows: number; bytes: number }) => Promise<Result>): Promise<Result>;
   stream<Item>(operation: string, source: AsyncIterable<Item>): AsyncIterable<Item>;
 }
 
