@@ -119,9 +119,10 @@ export class Concord extends Store {
     const ending = new Failure();
     const { listenClientUrls = [], auth = "off", logger = LOGGER_OFF } = given;
     const assembled = await openMember({ ...checked, logger, onFatal: ending.fail });
+    const waiting = new AbortController();
     try {
       await Promise.race([
-        assembled.node.ready({ timeoutMs: checked.readyTimeoutMs }),
+        assembled.node.ready({ timeoutMs: checked.readyTimeoutMs, signal: waiting.signal }),
         ending.failed.then(() => ending.failure.throwIfAborted()),
       ]);
       if (listenClientUrls.length === 0 && auth === "off") return new Concord(assembled, checked, ending, undefined);
@@ -130,6 +131,8 @@ export class Concord extends Store {
       const listeners = await openListeners(assembled, { ...checked, listenClientUrls, auth, logger });
       return new Concord(assembled, checked, ending, listeners);
     } catch (error) {
+      // After a failure, the wait would keep the process alive until its timeout.
+      waiting.abort();
       await assembled.close();
       throw error;
     }

@@ -15,7 +15,8 @@ import type { AdminClient } from "../client/admin-client.ts";
 import type { Credentials } from "../client/credentials.ts";
 import { type Client as Store, connect } from "../client/connect.ts";
 import type { Transport } from "../client/session/member-connection.ts";
-import { type ClientTls, clientTlsFromFiles, hasTls, readPemFile } from "../client/client-tls.ts";
+import { type ClientTls, clientTlsFromFiles, hasTls } from "../client/client-tls.ts";
+import { readPemFile } from "../client/pem-file.ts";
 import type { ConnectionOptions } from "../client/http-connection.ts";
 
 /** A command's access to its environment, other than the network. */

@@ -1,8 +1,7 @@
-import { readFileSync } from "node:fs";
 import { CERTIFICATE_USAGES, certificateInfo, readPair } from "../../common/certificates/certificate.ts";
-import { ConcordError } from "../../common/errors.ts";
-import { looksLikePem, type PemSource, pemOf, readCertificates } from "../../common/certificates/pem.ts";
+import { type PemSource, pemOf, readCertificates } from "../../common/certificates/pem.ts";
 import { tlsFailure } from "../../common/certificates/tls-failure.ts";
+import { readPemFile } from "./pem-file.ts";
 import { warnOnce } from "./store/warnings.ts";
 
 /** The contents of PEM files, not their paths. Without `cert` and `key`, no client certificate is sent. */
@@ -56,22 +55,6 @@ export function clientTlsFromFiles(files: {
   readonly key?: string | undefined;
 }): ClientTls {
   return pemMaterial(readPemFile(files.ca), readPemFile(files.cert), readPemFile(files.key));
-}
-
-/**
- * Reads a file without parsing it.
- *
- * @throws ConcordError `CONCORD_USAGE`
- */
-export function readPemFile(path: string | undefined): PemSource | undefined {
-  if (path === undefined) return undefined;
-  if (looksLikePem(path))
-    throw new ConcordError("CONCORD_USAGE", "A flag contains the contents of a PEM file, expected its path");
-  try {
-    return { content: readFileSync(path), name: `The file "${path}"`, code: "CONCORD_USAGE" };
-  } catch (cause) {
-    throw new ConcordError("CONCORD_USAGE", `Cannot read the file "${path}"`, { cause });
-  }
 }
 
 function pemMaterial(

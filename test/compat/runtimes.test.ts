@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { cpSync, globSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { cpSync, globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
@@ -264,16 +264,11 @@ row("Types, a page without Node's", ["concord-client"], async (subject) => {
   expect(await run(folder, [...TSC, "--module", "preserve", "--lib", "es2022,dom", "hub.mts"])).toBe("");
 });
 
-const megabytesIn = (folder: string): number =>
-  readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .reduce((sum, { parentPath, name }) => sum + statSync(join(parentPath, name)).blocks * 512, 0) / 1e6;
-
 const INSTALLS = {
   npm: ["npm", "install", "--engine-strict", "--no-audit", "--no-fund"],
   pnpm: [tool("pnpm"), "add", "--config.engine-strict=true"],
   // Yarn's cache identifies an archive by its path, and its default registry is not npm's.
-  Yarn: [tool("yarn"), "add", `--cache-folder=${join(bare, "yarn")}`],
+  Yarn: [tool("yarn"), "add", "--ignore-optional", `--cache-folder=${join(bare, "yarn")}`],
 };
 for (const [name, command] of Object.entries(INSTALLS))
   row(`${name} on Node.js 20`, ALL, async (subject) => {
@@ -284,7 +279,7 @@ for (const [name, command] of Object.entries(INSTALLS))
     });
     await run(folder, [...command, archive(subject === "concord-client" ? subject : "concord-kv")], 20);
     expect(await run(folder, [node(subject === "embedded store" ? 24 : 20), "main.mjs"])).toBe("ok");
-    const megabytes = megabytesIn(join(folder, "node_modules"));
+    const megabytes = (parseInt(await run(folder, ["du", "-sk", "node_modules"])) * 1024) / 1e6;
     if (subject === "concord-client") expect(megabytes).toBeLessThan(2);
     rmSync(folder, { recursive: true });
     return `ok, ${megabytes.toFixed(1)} MB`;

@@ -84,9 +84,11 @@ test("the embedded store runs in memory without its package, and names the packa
       import { Concord } from "./index.js";
       await using store = await Concord.open({ memory: true });
       console.log((await store.put("greeting", "hello")).revision > 0);
-      await Concord.open({ dataDir: "data" }).catch((error) => console.log(error.message));`;
+      await Concord.open({ dataDir: "data", readyTimeoutMs: 600_000 }).catch((error) => console.log(error.message));`;
     writeFileSync(join(directory, "program.js"), program);
-    const output = execFileSync(process.execPath, ["program.js"], { cwd: directory, encoding: "utf8" });
+    // A failed `open` must not keep the process alive until its timeout.
+    const options = { cwd: directory, encoding: "utf8", timeout: 120_000 } as const;
+    const output = execFileSync(process.execPath, ["program.js"], options);
     expect(output).toMatch(/^true\n.*install the package where the bundle runs/);
   } finally {
     rmSync(directory, { recursive: true });

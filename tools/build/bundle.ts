@@ -117,13 +117,15 @@ interface BundleOptions {
   readonly plugins?: readonly Plugin[];
   readonly groups?: typeof PROGRAM_GROUPS;
   readonly define?: Record<string, string>;
+  /** Whether documentation comments stay in the code. */
+  readonly jsdoc?: boolean;
 }
 
 /** Bundles entries for Node.js into a folder of `dist/`, and returns the modules in them. */
 export async function bundle(
   directory: string,
   input: Readonly<Record<string, string>>,
-  { plugins = [], groups = [], define = {} }: BundleOptions,
+  { plugins = [], groups = [], define = {}, jsdoc = true }: BundleOptions,
 ): Promise<string[]> {
   const { output } = await build({
     cwd: ROOT,
@@ -141,6 +143,7 @@ export async function bundle(
       chunkFileNames: "[name]-[hash].js",
       codeSplitting: { groups },
       banner: licencesIn,
+      comments: { jsdoc },
     },
   });
   return output.flatMap((each) => (each.type === "chunk" ? each.moduleIds : []));

@@ -7,13 +7,10 @@ import { packageInfo } from "./licences.ts";
 
 const DIST = join(ROOT, "dist");
 const TYPEBOX = join(ROOT, "node_modules/typebox/build/index.d.mts");
-/** Ambient modules are global, so those of two versions in one program need different names. */
-const AMBIENT_PREFIX = `concord-client-${packageInfo(ROOT).version}/typebox/`;
 /** Matches the start of an import or export up to the name of its module, and that name. */
 const IMPORT = /(^(?:import|export|\})[^"'\n]* from |\bimport\()["']([^"']+)["']/gm;
 
 const withSlashes = (path: string): string => path.replaceAll(sep, "/");
-const ambientName = (file: string): string => AMBIENT_PREFIX + withSlashes(relative(dirname(TYPEBOX), file));
 const declarationOf = (importer: string, name: string): string =>
   resolve(dirname(importer), name).replace(/\.(m?)[jt]s$/, ".d.$1ts");
 
@@ -28,8 +25,9 @@ function withImported(entries: readonly string[]): Map<string, string> {
   return texts;
 }
 
-function ambientModule([file, text]: [string, string]): string {
+function ambientModule(file: string, text: string, ambientName: (file: string) => string): string {
   const body = text
+    .replace(/^ *\/\*\*[^]*?\*\/\r?\n/gm, "")
     .replace(IMPORT, (_, start: string, name: string) => `${start}"${ambientName(declarationOf(file, name))}"`)
     .replace(/^(export )?declare /gm, "$1");
   return `declare module "${ambientName(file)}" {\n${body}}\n`;
@@ -38,6 +36,9 @@ function ambientModule([file, text]: [string, string]): string {
 /** Copies declarations of `dist/` with all that they import, and returns the source files. */
 export function copyDeclarations(entries: readonly string[], target: string): string[] {
   const [own, typebox] = [withImported(entries.map((entry) => join(DIST, entry))), withImported([TYPEBOX])];
+  // Ambient modules are global, so those of two versions in one program need different names.
+  const [prefix, files] = [`concord-client-${packageInfo(ROOT).version}`, [...typebox.keys()]];
+  const ambientName = (file: string): string => `${prefix}/${files.indexOf(file)}`;
   const ambientFile = join(target, "typebox.d.ts");
   for (const [file, text] of own) {
     const copy = join(target, relative(DIST, file));
@@ -48,6 +49,11 @@ export function copyDeclarations(entries: readonly string[], target: string): st
     mkdirSync(dirname(copy), { recursive: true });
     writeFileSync(copy, changed === text ? text : reference + changed);
   }
-  writeFileSync(ambientFile, [...typebox].map(ambientModule).join(""));
+  // The clients support `await using`, whose types a project for browsers does not have by default.
+  const library = '/// <reference lib="esnext.disposable" />\n';
+  writeFileSync(
+    ambientFile,
+    library + [...typebox].map(([file, text]) => ambientModule(file, text, ambientName)).join(""),
+  );
   return [...own.keys(), ...typebox.keys()];
 }

@@ -70,7 +70,12 @@ async function bundleForBrowsers(directory: string): Promise<string[]> {
     platform: "browser",
     plugins: [disposalSymbols],
     transform: { target: "es2022" },
-    output: { file: join(ROOT, "dist", directory, "hub.browser.js"), format: "esm", banner: licencesIn },
+    output: {
+      file: join(ROOT, "dist", directory, "hub.browser.js"),
+      format: "esm",
+      banner: licencesIn,
+      comments: { jsdoc: false },
+    },
   });
   return output[0].moduleIds;
 }
@@ -83,7 +88,7 @@ export async function buildExports(directory: string, further: Record<string, st
   const modules = await bundle(
     directory,
     { ...CLIENTS, ...further },
-    { plugins: [withoutRequire, runtimeChecks], define },
+    { plugins: [withoutRequire, runtimeChecks], define, jsdoc: false },
   );
   return [...modules, ...(await bundleForBrowsers(directory))];
 }

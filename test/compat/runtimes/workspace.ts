@@ -94,7 +94,13 @@ export async function prepareWorkspace(): Promise<void> {
   for (const script of ["build:types", "build:client"]) await run(packagePath("."), ["npm", "run", script]);
   await run(WORKSPACE, ["npm", "pack", "--ignore-scripts", packagePath("."), packagePath("dist/concord-client")]);
   createFolder(APP, { "package.json": "{}" });
-  await run(APP, [...install, "--prefer-offline", archive("concord-kv"), archive("concord-client")]);
+  await run(APP, [
+    ...install,
+    "--prefer-offline",
+    "--no-package-lock",
+    archive("concord-kv"),
+    archive("concord-client"),
+  ]);
 }
 
 export function removeWorkspace(): void {
