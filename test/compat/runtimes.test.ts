@@ -10,6 +10,8 @@ import { packagePath } from "../../common/package.ts";
 import { Concord } from "../../node/index.ts";
 import { launchBrowser } from "../console/support/browser.ts";
 import { freePort } from "../support/free-port.ts";
+import { serverTls } from "../support/server-tls.ts";
+import { startTestServer } from "../support/test-server.ts";
 import {
   APP,
   archive,
@@ -41,6 +43,7 @@ const servers = new AsyncDisposableStack();
 /** Nothing is installed in this folder or above it. */
 const bare = servers.adopt(mkdtempSync(join(tmpdir(), "concord-bare-")), (path) => rmSync(path, { recursive: true }));
 let settings: string;
+let hubSettings: string;
 let pagesUrl: string;
 let nextPort: number;
 
@@ -51,11 +54,15 @@ beforeAll(async () => {
   pagesUrl = `http://127.0.0.1:${(pages.address() as AddressInfo).port}`;
   nextPort = await freePort();
   const store = servers.use(await Concord.open({ memory: true, listenClientUrls: ["http://127.0.0.1:0"] }));
+  const { tls, ca, client } = await serverTls((cleanUp) => servers.defer(cleanUp));
+  const secured = servers.adopt(await startTestServer({ tls }), (server) => server.close());
   const flags = ["--listen=127.0.0.1:0", `--allow-origins=${pagesUrl},http://127.0.0.1:${nextPort}`];
   const command = [join(APP, "node_modules/.bin/concord"), "hub", "--log-level=error", ...flags];
   const hub = servers.use(await serve(bare, command, /ready at (\S+)/));
   const token = readFileSync(join(bare, ".concord/hub/store/root-token"), "utf8").trim();
-  settings = JSON.stringify({ storeUrl: store.clientUrls[0], hubUrl: hub.url, token, dataDir: bare });
+  hubSettings = JSON.stringify({ hubUrl: hub.url, token });
+  const mutualTls = { tlsUrl: secured.url, tls: { ca, ...client, serverName: "localhost" } };
+  settings = JSON.stringify({ storeUrl: store.clientUrls[0], ...mutualTls, dataDir: bare });
 }, TIMEOUT_MS);
 
 afterAll(async () => {
@@ -83,7 +90,7 @@ function checker(subject: Subject, style: "import" | "require" = "import", check
   const calls =
     subject === "embedded store"
       ? `await checks.checkEmbedded(first, second, ${settings});`
-      : `await checks.checkStoreClient(first, ${settings}); await checks.checkHubClient(second, ${settings});`;
+      : `await checks.checkStoreClient(first, ${settings}); await checks.checkHubClient(second, ${hubSettings});`;
   const check = `async function check() { ${calls} return "ok"; }`;
   return [load("first", first), load("second", second), load("checks", checks), check].join("\n");
 }
@@ -149,7 +156,7 @@ row("Vite, SSR with noExternal", ALL, async (subject) => {
 const pageChecker = (subject: Subject, checks: string): string => `
 import { connect, ConcordError } from "${SUBJECTS[subject][1]}";
 import { checkHubClient } from "${checks}";
-const show = () => checkHubClient({ connect, ConcordError }, ${settings})
+const show = () => checkHubClient({ connect, ConcordError }, ${hubSettings})
   .then(() => "ok", String).then((outcome) => void (document.title = outcome));
 `;
 

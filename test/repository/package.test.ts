@@ -51,6 +51,7 @@ const NEWER_THAN_NODE_20 = new RegExp(
   [
     /Promise\.(?:withResolvers|try)|(?:Object|Map)\.groupBy|Array\.fromAsync|RegExp\.escape|Error\.isError/,
     /\.transferToFixedLength|[bB]uffer\.transfer\(|new (?:(?:Async)?DisposableStack|URLPattern)|\bnavigator\./,
+    /\.valid(?:From|To)Date/,
   ]
     .map(({ source }) => source)
     .join("|"),

@@ -15,7 +15,7 @@ export interface ServerTls {
 }
 
 /** Creates a member's TLS configuration, which lasts until the test ends. */
-export async function serverTls(): Promise<ServerTls> {
+export async function serverTls(defer: (cleanUp: () => void) => void = onTestFinished): Promise<ServerTls> {
   const directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
   const file = (name: string, text: string): string => {
     writeFileSync(join(directory, name), text, { mode: 0o600 });
@@ -35,7 +35,7 @@ export async function serverTls(): Promise<ServerTls> {
   };
   const tls = new TlsSource(files, { logger: SILENT_LOGGER });
   tls.open();
-  onTestFinished(() => {
+  defer(() => {
     tls.close();
     rmSync(directory, { recursive: true, force: true });
   });

@@ -40,8 +40,8 @@ export const NODE_CHECK =
 
 /** The clients start with this check. It tests a feature, because Bun and Deno have versions of their own. */
 const CLIENT_CHECK =
-  "if (process.getBuiltinModule === undefined) throw new Error(`Concord's clients need Node.js 20.19 or newer, " +
-  "and its store needs 24. This is ${process.version}`);\n";
+  "if (globalThis.process?.getBuiltinModule === undefined) throw new Error(`Concord's clients need Node.js 20.19 or " +
+  "newer, and its store needs 24. Only the hub's client runs in a browser`);\n";
 
 /** Starts each file with a check of the runtime. The files that a client can load get the weaker one. */
 const runtimeChecks: Plugin = {

@@ -23,9 +23,11 @@ async function putGetWatch(store, ConcordError) {
   await store.close();
 }
 
-export async function checkStoreClient({ connect, ConcordError }, { storeUrl }) {
-  for (const transport of ["session", "rest"])
+export async function checkStoreClient({ connect, ConcordError }, { storeUrl, tlsUrl, tls }) {
+  for (const transport of ["session", "rest"]) {
     await putGetWatch(await connect({ endpoints: [storeUrl], transport }), ConcordError);
+    await putGetWatch(await connect({ endpoints: [tlsUrl], tls, transport }), ConcordError);
+  }
 }
 
 export async function checkHubClient({ connect, ConcordError }, { hubUrl, token }) {
