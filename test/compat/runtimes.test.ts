@@ -275,12 +275,14 @@ const INSTALLS = {
   npm: ["npm", "install", "--engine-strict", "--no-audit", "--no-fund"],
   pnpm: [tool("pnpm"), "add", "--config.engine-strict=true"],
   // Yarn's cache identifies an archive by its path, and its default registry is not npm's.
-  Yarn: [tool("yarn"), "add", "--ignore-optional", `--cache-folder=${join(bare, "yarn")}`],
+  Yarn: [tool("yarn"), "add", `--cache-folder=${join(bare, "yarn")}`],
 };
 for (const [name, command] of Object.entries(INSTALLS))
   row(`${name} on Node.js 20`, ALL, async (subject) => {
     const folder = createFolder(mkdtempSync(join(bare, "install-")), {
-      "package.json": '{"private": true}',
+      // Yarn looks up this optional package's binaries for all platforms, which a mirror may lack. Only systemd needs it.
+      "package.json": JSON.stringify(name === "Yarn" ? { resolutions: { "node-unix-socket": "file:./empty" } } : {}),
+      "empty/package.json": '{"name": "node-unix-socket", "version": "0.2.7"}',
       ".yarnrc": `registry "${await run(WORKSPACE, ["npm", "config", "get", "registry"])}"`,
       "main.mjs": program(subject),
     });

@@ -14,7 +14,7 @@ export interface ServerTls {
   readonly client: { readonly cert: string; readonly key: string };
 }
 
-/** Creates a member's TLS configuration, which lasts until the test ends. */
+/** Creates a member's TLS configuration, which lasts until the test ends, or as long as `defer` decides. */
 export async function serverTls(defer: (cleanUp: () => void) => void = onTestFinished): Promise<ServerTls> {
   const directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
   const file = (name: string, text: string): string => {
