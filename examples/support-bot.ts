@@ -8,6 +8,6 @@ const hub = await connect({ url: HUB_URL, token: HUB_TOKEN });
 
 await hub.receive("support-bot", async (turn) => {
   const messages = await turn.modelMessages({ limit: 20 });
-  const { fullStream } = streamText({ model, messages, abortSignal: turn.signal });
-  await turn.reply(fullStream, { format: "markdown" });
+  const { stream } = streamText({ model, messages, abortSignal: turn.signal });
+  await turn.reply(stream, { format: "markdown" });
 });

@@ -7,7 +7,7 @@ import type { Hub } from "./hub.ts";
 /** The fields of a send request that a reply can have. */
 export type ReplyOptions = Omit<ReplyRequest, "lease" | "index" | "status" | "delta" | "offset">;
 
-/** A part of the AI SDK's `fullStream`. */
+/** A part of the AI SDK's full stream. */
 interface StreamPart {
   readonly type: string;
   readonly text?: unknown;
@@ -15,7 +15,7 @@ interface StreamPart {
   readonly finishReason?: unknown;
 }
 
-/** Chunks of text, or the AI SDK's `fullStream`. */
+/** Chunks of text, or the AI SDK's full stream. */
 export type ReplyStream = AsyncIterable<string | StreamPart> | (Iterable<string | StreamPart> & object);
 
 /** A text, a stream, or a send request, whose `account` and `to` are those of the turn. */
@@ -49,6 +49,8 @@ export interface Turn extends Readonly<LeasedTurn> {
   readonly modelMessages: (options?: Omit<ContextRequest, "lease">) => Promise<ModelMessage[]>;
 }
 
+/** Each delta is a durable write, and a model produces a chunk every few milliseconds. */
+const DELTA_MS = 100;
 /** Ends the reading of a stream whose reply an earlier attempt has completed. */
 const ANSWERED = new Error("The turn has been answered");
 
@@ -124,23 +126,27 @@ export class Attempt {
     return message;
   }
 
-  /** The message is opened with its first word, so a model that fails before that leaves nothing in the history. */
+  /**
+   * The message is opened with its first words, so a model that fails before them leaves nothing in the history. A stream
+   * that has ended by then is sent as a whole.
+   */
   async #stream(stream: ReplyStream, fields: ReplyOptions): Promise<Message> {
-    let opened: Message | undefined;
+    let stored: Message | undefined;
+    const write = async (delta: string, offset: number, isLast: boolean): Promise<void> => {
+      const status = isLast ? "complete" : "open";
+      stored = await this.#post(
+        offset === 0 ? { ...fields, text: delta, status } : { delta, offset, ...(isLast && { status }) },
+      );
+      if (!isLast && stored.status !== "open") throw ANSWERED;
+    };
     try {
-      await pumpChunks(textOf(stream), async (delta, offset) => {
-        if (opened !== undefined) return this.#post({ delta, offset });
-        opened = await this.#post({ ...fields, status: "open", text: delta });
-        if (opened.status !== "open") throw ANSWERED;
-        return opened;
-      });
+      await pumpChunks(textOf(stream), write, { intervalMs: DELTA_MS });
     } catch (error) {
-      if (opened === undefined || opened.status === "open") throw error;
-      return opened;
+      if (stored === undefined || stored.status === "open") throw error;
     }
-    if (opened === undefined)
+    if (stored === undefined)
       throw invalidArgument("The model's stream ended without text. Check the model's settings");
-    return this.#post({ status: "complete" });
+    return stored.status === "open" ? this.#post({ status: "complete" }) : stored;
   }
 
   #post(request: Omit<ReplyRequest, "lease">): Promise<Message> {
@@ -168,7 +174,8 @@ async function* textOf(stream: ReplyStream): AsyncGenerator<string> {
       typeof part === "string" ? { type: "text-delta", text: part } : (Object(part) as Partial<StreamPart>);
     if (type === "error") throw error;
     if (type === "abort" || finishReason === "error") throw new Error("The model's stream was aborted or has failed");
-    if (type === undefined) throw invalidArgument("A chunk is neither a string nor a part of fullStream. Pass text");
+    if (type === undefined)
+      throw invalidArgument("A chunk is neither a string nor a part of the AI SDK's stream. Pass text");
     // The texts before and after a tool call are separate paragraphs.
     if (type === "finish-step" && hasText) pending = "\n\n";
     if (type !== "text-delta" || typeof text !== "string" || text === "") continue;

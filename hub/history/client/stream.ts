@@ -1,6 +1,7 @@
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { Backend } from "../model/backend.ts";
 import { ignore } from "../../../common/concurrency.ts";
+import { pause } from "../../../common/timers.ts";
 import type { Message, NewMessage } from "../model/schema.ts";
 
 export type Chunks = AsyncIterable<string> | Iterable<string>;
@@ -14,31 +15,40 @@ export function checkChunks(chunks: unknown): void {
     throw invalidArgument("chunks is not iterable. Pass a stream of text, and await it first if it is a promise");
 }
 
+export interface PumpOptions {
+  /** The text that the message has already. */
+  readonly before?: string | undefined;
+  /** How long chunks are gathered before each write. If the source then fails, they are not written. @default 0 */
+  readonly intervalMs?: number;
+}
+
 /**
  * Writes a stream of text as deltas, one at a time. Chunks that arrive during a write share the next delta, so the
  * writes never slow the source down. It settles only when no write is running.
  *
- * @param write - gets well-formed text that is not empty, and the UTF-8 length of the text before it
- * @param before - the text that the message has already
- * @returns the UTF-8 length of the whole text
+ * @param write - gets well-formed text that is not empty, the UTF-8 length of the text before it, and whether the
+ *   source is known to have ended with it
  */
 export async function pumpChunks(
   chunks: Chunks,
-  write: (delta: string, offset: number) => Promise<unknown>,
-  before = "",
-): Promise<number> {
+  write: (delta: string, offset: number, isLast: boolean) => Promise<unknown>,
+  { before = "", intervalMs = 0 }: PumpOptions = {},
+): Promise<void> {
   const state = { offset: bytesOf(before), text: "", endsInHalf: false, failure: undefined as Error | undefined };
+  const ended = new AbortController();
   let writing: Promise<void> | undefined;
   /** A chunk may end in the first half of a surrogate pair, which must wait for the second. */
   const sendable = (): number => state.text.length - (state.endsInHalf ? 1 : 0);
+  const writeNext = async (length: number, isLast: boolean): Promise<void> => {
+    const delta = state.text.slice(0, length).toWellFormed();
+    state.text = state.text.slice(length);
+    await write(delta, state.offset, isLast);
+    state.offset += bytesOf(delta);
+  };
   const drain = async (): Promise<void> => {
     try {
-      for (let length = sendable(); length > 0; length = sendable()) {
-        const delta = state.text.slice(0, length).toWellFormed();
-        state.text = state.text.slice(length);
-        await write(delta, state.offset);
-        state.offset += bytesOf(delta);
-      }
+      while (sendable() > 0 && (intervalMs === 0 || (await pause(intervalMs, ended.signal))))
+        await writeNext(sendable(), false);
       writing = undefined;
     } catch (error) {
       state.failure = error as Error;
@@ -54,13 +64,12 @@ export async function pumpChunks(
       if (sendable() > 0) writing ??= drain();
     }
   } finally {
+    ended.abort(null);
     await writing;
   }
-  // The source may have been cut in the middle of a character.
-  state.endsInHalf = false;
-  if (state.failure === undefined) await drain();
   if (state.failure !== undefined) throw state.failure;
-  return state.offset;
+  // The source may have been cut in the middle of a character.
+  if (state.text !== "") await writeNext(state.text.length, true);
 }
 
 /** Adds an open message or takes over an abandoned one, extends it with each chunk, and closes it. */
@@ -82,7 +91,7 @@ export async function streamMessage(
   try {
     const write = (delta: string, offset: number): Promise<Message> =>
       backend.update(person, id, { delta, offset }, { isMinimal: true });
-    await pumpChunks(chunks, write, start.text ?? "");
+    await pumpChunks(chunks, write, { before: start.text ?? "" });
     return await backend.update(person, id, { status: "complete" });
   } catch (error) {
     // After a failed condition, the message belongs to the call that has taken it over.

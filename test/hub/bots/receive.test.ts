@@ -1,9 +1,13 @@
+import { setImmediate as nextIteration } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { connect } from "../../../hub/client/index.ts";
 import { until } from "../delivery/rig.ts";
 import { securedHub } from "../secured-hub.ts";
 import { gate, Shop, startBot } from "./shop.ts";
 
+async function* endless() {
+  for (;;) yield await nextIteration("word ");
+}
 const never = () => new Promise(() => undefined);
 
 test("a bot creates its endpoint, and answers with the conversation in order", async () => {
@@ -91,6 +95,7 @@ describe("a worker that dies", () => {
   test.each([
     ["a string", "Another text"],
     ["a stream", ["Another ", "text"]],
+    ["an endless stream", endless()],
   ])("after its reply causes no second one from %s", async (_, again) => {
     const shop = await Shop.open();
     await shop.say("ann", "Hi");

@@ -29,12 +29,12 @@ function botWith(script: (prompt: Prompt) => Part[] | AsyncIterable<Part>) {
   const doStream = ({ prompt }: { prompt: Prompt }) => Promise.resolve({ stream: ReadableStream.from(script(prompt)) });
   const model = new MockLanguageModelV4({ doStream });
   return async (turn: Turn) => {
-    const { fullStream } = streamText({
+    const { stream } = streamText({
       model,
       messages: await turn.modelMessages({ limit: 20 }),
       onError: () => undefined,
     });
-    await turn.reply(fullStream, { format: "markdown" });
+    await turn.reply(stream, { format: "markdown" });
   };
 }
 
@@ -42,7 +42,12 @@ test("a stream with an error or without text fails the turn, which is retried (v
   const shop = await Shop.open();
   const telegram = await shop.telegram();
   const error: Part = { type: "error", error: new Error("Rate limit") };
-  const attempts = [[error], [...says("Half an").slice(0, 2), error], says(" ", "\n"), says("An **answer**")];
+  async function* failsHalfway() {
+    yield* says("Half an").slice(0, 2);
+    await until(() => shop.answers("telegram:7")).toEqual(["Half an"]);
+    yield error;
+  }
+  const attempts = [[error], failsHalfway(), says(" ", "\n"), says("An **answer**")];
   const bot = await shop.bot(botWith(() => attempts.shift()!));
   telegram.say("7", "Hi");
   await until(() => telegram.texts("7")).toEqual(["An answer"]);
@@ -58,7 +63,14 @@ test.each([10_000, 50_000])("%i streamed characters arrive complete and in order
   const shop = await Shop.open();
   const telegram = await shop.telegram();
   const words = Array.from({ length: length / 8 }, (_, at) => `w${String(at).padStart(6, "0")}`);
-  await shop.bot(botWith(() => says(...words.join(" ").match(/.{1,37}/g)!)));
+  const parts = says(...words.join(" ").match(/.{1,37}/g)!);
+  await shop.bot(
+    botWith(async function* () {
+      yield* parts.slice(0, 200);
+      await until(() => telegram.calls("sendMessageDraft")).not.toHaveLength(0);
+      yield* parts.slice(200);
+    }),
+  );
   telegram.say("7", "Hi");
   await until(async () => (await shop.history("telegram:7"))[1]?.status).toBe("sent");
   expect(telegram.texts("7").join(" ").split(/\s+/)).toEqual(words);
