@@ -229,8 +229,11 @@ class Worker {
   #report(error: unknown, turn?: Turn): void {
     const { onError } = this.#options;
     const subject = turn === undefined ? "Taking turns" : `Attempt ${turn.attempt} of a turn`;
-    if (onError !== undefined) onError(error, turn);
-    else console.error(`${subject} of "${this.#name}" failed:`, error);
+    const log = (failure: unknown): void => console.error(`${subject} of "${this.#name}" failed:`, failure);
+    // An error of the callback must not end the other turns.
+    Promise.resolve()
+      .then(() => (onError ?? log)(error, turn))
+      .catch(log);
   }
 }
 
@@ -238,5 +241,6 @@ const lostLease = (): ConcordError => new ConcordError("CONCORD_LEASE_NOT_FOUND"
 
 function describe(error: unknown): string {
   const { message } = Object(error) as { message?: unknown };
-  return (typeof message === "string" ? message : String(error)).slice(0, 1000).toWellFormed();
+  const text = typeof message === "string" ? message : Object(error) === error ? "An object was thrown" : String(error);
+  return text.slice(0, 1000).toWellFormed();
 }

@@ -303,6 +303,8 @@ export interface Connector<Settings = Record<string, unknown>> {
   isInternational?(given: string): boolean;
   /** Returns whether an address is a group chat. An erasure searches those, and chats whose messages have a `sender`. */
   isGroup?(address: string): boolean;
+  /** Returns whether only one member of a group sees a message. A bot gets it only in private turns of that member. */
+  isPrivate?(message: Message): boolean;
   /** Returns the person's own address if this one names a separate chat of theirs. Their erasure erases that chat. */
   ownerOf?(address: string): string | undefined;
   /** Throws an error that names the limit if the channel would reject the message. */

@@ -15,6 +15,9 @@ export const TURN_LIMITS = {
   messages: 100,
   /** The replies in one turn. */
   replies: 100,
+  /** What one person of a web chat can have waiting. */
+  visitorMessages: 500,
+  visitorBytes: 2 ** 20,
   pictureBytes: 5 * 2 ** 20,
   picturesBytes: 10 * 2 ** 20,
 } as const;

@@ -306,6 +306,12 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         beyond: "Further messages form the next turn. Further replies are rejected with `CONCORD_INVALID_ARGUMENT`.",
       },
       {
+        what: "Messages of one person in a web chat that wait for a bot",
+        bound: `${TURN_LIMITS.visitorMessages} messages or ${bytesText(TURN_LIMITS.visitorBytes)}, and for all such people half of the endpoint's space`,
+        beyond: "Further messages are stored, but start no turn. The metric has the reason `flood`.",
+        metrics: ["concord_hub_delivery_problems_total"],
+      },
+      {
         what: "Turns of an endpoint that are offered or leased, at each hub",
         bound: countText(PARALLEL_TURNS),
         beyond: "The turns of further people wait.",

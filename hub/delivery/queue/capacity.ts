@@ -74,11 +74,20 @@ export class Capacity {
     return bytesOf(queue) > LEAST_BYTES / 2 && this.#sizeOf(queue) >= 1 - this.#messages;
   }
 
+  /** Returns whether the events of an endpoint take half of what makes them `overflowing`. */
+  isHalfFull(queue: Queue): boolean {
+    return this.#sizeOf(queue) > this.#forEvents / 2;
+  }
+
   /** Returns the endpoint with the most waiting events, if the events of all endpoints no longer fit. */
   overflowing(): string | undefined {
-    if (this.#totalOf("webhook") <= Math.max(1 - this.#messages, 0.25)) return undefined;
+    if (this.#totalOf("webhook") <= this.#forEvents) return undefined;
     const sizeOf = (name: string): number => this.#sizeOf(this.#queues.get(`webhook/${name}`));
     return this.#queues.names("webhook").sort((a, b) => sizeOf(b) - sizeOf(a))[0];
+  }
+
+  get #forEvents(): number {
+    return Math.max(1 - this.#messages, 0.25);
   }
 
   #capacityOf({ quotaBytes, usedBytes, freeDiskBytes }: Space): number {

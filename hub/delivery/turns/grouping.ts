@@ -1,8 +1,16 @@
-import { blocksIn, isPersonsOwn, type Message, messageOf, type Person, type Row } from "../../history/internal.ts";
-import { rowFor } from "../context.ts";
+import {
+  blocksIn,
+  isPersonsOwn,
+  type Message,
+  messageOf,
+  type Person,
+  type PersonKey,
+  type Row,
+} from "../../history/internal.ts";
+import { type Context, rowFor } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import { TURN_LIMITS } from "../turn-limits.ts";
-import { covers, replyPrefix, type Span, spanIn } from "./reply-ids.ts";
+import { covers, replyId, type Span, spanIn } from "./reply-ids.ts";
 
 // Decides which of a person's waiting messages form the next turn.
 
@@ -35,6 +43,7 @@ export function startsTurn(message: Message, row: Pick<Row, "mark">): boolean {
  * @param attempted - the span of an earlier attempt, if this hub remembers one
  */
 export async function groupOf(
+  context: Context,
   person: Person,
   endpoint: string,
   waiting: readonly [TurnTask, ...TurnTask[]],
@@ -49,7 +58,12 @@ export async function groupOf(
     const isOpen = opening !== undefined && bytes < TURN_BYTES && task.turn === head.turn && unanswered.has(task);
     if (known === undefined ? !isOpen : !covers(known, task.order)) break;
     const message = await messageFor(person, task);
-    if (known === undefined && message !== undefined && placeOf(message) !== placeOf(opening as Message)) break;
+    if (
+      known === undefined &&
+      message !== undefined &&
+      placeOf(context, message) !== placeOf(context, opening as Message)
+    )
+      break;
     tasks.push(task);
     if (message !== undefined) messages.push(message);
     bytes += task.bytes;
@@ -58,8 +72,18 @@ export async function groupOf(
 }
 
 /** One reply can answer only messages of one author in one place. */
-const placeOf = ({ conversation, address, thread, sender }: Message): string =>
-  JSON.stringify([conversation, address, thread, sender]);
+function placeOf(context: Context, message: Message): string {
+  const { conversation, address, thread, sender } = message;
+  return JSON.stringify([conversation, address, thread, sender, isPrivate(context, message)]);
+}
+
+/** Returns whether only one member of a group sees a message. */
+export const isPrivate = ({ accounts }: Context, message: Message): boolean =>
+  accounts.find(message.conversation)?.connector.isPrivate?.(message) === true;
+
+/** Returns whether a task is from a time in which a human handled the person. A manual retry overrides a hand-back. */
+export const isLeftToHuman = ({ handledBy, handedBackAt = 0 }: PersonKey["profile"], task: TurnTask): boolean =>
+  handledBy === "human" || (task.order <= handedBackAt && task.turn === undefined);
 
 async function messageFor(person: Person, task: Task): Promise<Message | undefined> {
   // An endpoint that had a URL or `types` before can still have the tasks of other events.
@@ -85,7 +109,7 @@ async function answeredSpan(
   for await (const { rows } of blocksIn(person, range))
     for (const { id } of rows) {
       const span = spanIn(id);
-      if (span === undefined || !id.startsWith(replyPrefix(key, endpoint, span))) continue;
+      if (span === undefined || id !== replyId(key, endpoint, span, span.slot)) continue;
       if (covers(span, head.order)) return span;
       spans.push(span);
     }

@@ -22,7 +22,11 @@ export class Handlers {
       const old = infoOf(person);
       const { id, profile } = person.existingKey;
       if (handledBy !== undefined && handledBy !== old.handledBy)
-        await person.partition.marking.saveProfile(person, { ...profile, handledBy });
+        await person.partition.marking.saveProfile(person, {
+          ...profile,
+          handledBy,
+          handedBackAt: person.tail.changed,
+        });
       // A reply needs the lock that this holds, so none is stored after a takeover.
       if (handledBy === "human") turns.takeOver(id, lease);
       return infoOf(person);

@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { ConcordError } from "../../../common/errors.ts";
+import { present } from "../../connectors/content.ts";
 import type { Message } from "../../history/internal.ts";
 import type { NextRequest } from "../turn-schema.ts";
 import type { Group } from "./grouping.ts";
@@ -35,7 +36,7 @@ export class Lease {
   readonly offer: Offer;
   readonly group: Omit<Group, "messages">;
   /** The turn's last message, without its content. */
-  readonly source: Pick<Message, "id" | "conversation" | "account" | "address" | "thread">;
+  readonly source: Pick<Message, "id" | "conversation" | "account" | "address" | "thread" | "sender">;
   readonly attempt: number;
   readonly terms: Terms;
   readonly startedMs = performance.now();
@@ -51,20 +52,14 @@ export class Lease {
     { messages, ...group }: Group,
     events: LeaseEvents,
   ) {
-    const { id, conversation, account, address, thread } = messages.at(-1) as Message;
+    const { id, conversation, account, address, thread, sender } = messages.at(-1) as Message;
     this.id = `${place.partition}.${randomUUID()}`;
     this.endpoint = place.endpoint;
     this.offer = place.offer;
     this.attempt = place.attempt;
     this.terms = place.terms;
     this.group = group;
-    this.source = {
-      id,
-      conversation,
-      ...(account && { account }),
-      ...(address && { address }),
-      ...(thread && { thread }),
-    };
+    this.source = { id, conversation, ...present({ account, address, thread, sender }) };
     this.#events = events;
     this.extend();
   }

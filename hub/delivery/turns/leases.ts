@@ -13,7 +13,7 @@ import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import { DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import type { LeasedTurn } from "../turn-schema.ts";
-import { type Group, groupOf } from "./grouping.ts";
+import { type Group, groupOf, isLeftToHuman } from "./grouping.ts";
 import { Lease, type Terms } from "./lease.ts";
 import { FILES_WAIT_MS, Offer, Offers } from "./offers.ts";
 import type { Span } from "./reply-ids.ts";
@@ -54,8 +54,8 @@ export class Leases {
   readonly #hooks: LeaseHooks;
   readonly #byId = new Map<string, Lease>();
   readonly #byOffer = new Map<Offer, Lease>();
-  /** The span and the failures of each turn that has been leased, by its first task. */
-  readonly #attempts = new WeakMap<Task, Span & { failures: number }>();
+  /** The span and the failures of each turn that has been leased, by its first task. An outage is not counted. */
+  readonly #attempts = new WeakMap<Task, Span & { failures: number; counted: number }>();
   /** The lanes that have failed since the last success. */
   readonly #failing = new Set<string>();
   #lastFailure: { readonly problem: string; readonly atMs: number } | undefined;
@@ -80,7 +80,7 @@ export class Leases {
     this.offers.add(offer);
     // Messages from the time of a takeover must not wait for a worker, or they would be answered after the hand-back.
     const skipIfTakenOver = (key: PersonKey | undefined): void => {
-      if (key?.profile.handledBy === "human" && !offer.isTaken) this.withdraw(offer, SKIPPED);
+      if (key !== undefined && isLeftToHuman(key.profile, task) && !offer.isTaken) this.withdraw(offer, SKIPPED);
     };
     if (hasTurns) this.#context.engine.keyOf(task.pseudonym).then(skipIfTakenOver, ignore);
     return offer.ended.promise;
@@ -109,6 +109,8 @@ export class Leases {
   }
 
   confirm(lease: Lease): void {
+    // The other turns of an outage need not wait for the end of their backoff.
+    if (this.#isOutage) this.#queue.reset();
     this.#failing.clear();
     this.#report(lease, "ok");
     this.#end(lease, () => this.#finish(lease.group.tasks, DONE));
@@ -122,22 +124,29 @@ export class Leases {
       this.#end(lease, () => AGAIN);
       return;
     }
-    if (this.#failing.size < OUTAGE_PEOPLE) this.#failing.add(offer.task.lane);
-    const isSetAside = (attempts.failures += 1) >= terms.attempts && this.#failing.size < OUTAGE_PEOPLE;
+    if (!this.#isOutage) this.#failing.add(offer.task.lane);
+    attempts.failures += 1;
+    const isSetAside = !this.#isOutage && (attempts.counted += 1) >= terms.attempts;
     this.#lastFailure = { problem: fault.problem, atMs: performance.now() };
     this.#report(lease, isSetAside ? "failed" : "retry");
     this.#end(lease, async () => {
       if (!isSetAside) return { result: "retry", cause: "conversation", detail: fault.problem };
-      await this.#hooks.setAside(group.tasks, group.first, fault);
+      // In a group, the detail may quote other members, whose erasure would not find it.
+      const { sender, address } = lease.source;
+      const detail = (sender ?? address) === address ? fault.detail : undefined;
+      await this.#hooks.setAside(group.tasks, group.first, { ...fault, detail });
       return this.#finish(group.tasks, SKIPPED);
     });
   }
 
   /** Ends the turn of a person whom a human has taken over, unless that turn has asked for the takeover. */
   takeOver(lane: string, by: string | undefined): void {
+    if (!this.#hooks.hasTurns()) return;
+    // A turn that waits for its retry would hold up the messages that come after the hand-back.
+    for (const { order } of this.#queue.tasksOf(lane).reverse()) this.#queue.cancel(lane, order);
     const offer = this.offers.all.get(lane);
     const lease = offer && this.#byOffer.get(offer);
-    if (offer === undefined || !this.#hooks.hasTurns() || (lease !== undefined && lease.id === by)) return;
+    if (offer === undefined || (lease !== undefined && lease.id === by)) return;
     if (lease === undefined) this.withdraw(offer, SKIPPED);
     else this.#end(lease, () => this.#finish(lease.group.tasks, SKIPPED));
   }
@@ -150,6 +159,10 @@ export class Leases {
       this.offers.remove(offer);
       offer.ended.resolve(outcome);
     }
+  }
+
+  get #isOutage(): boolean {
+    return this.#failing.size >= OUTAGE_PEOPLE;
   }
 
   get #queue(): Queue {
@@ -173,7 +186,7 @@ export class Leases {
       this.offers.schedule(offer);
       return undefined;
     }
-    const attempts = this.#attempts.get(task) ?? { first: group.first, last: group.last, failures: 0 };
+    const attempts = this.#attempts.get(task) ?? { first: group.first, last: group.last, failures: 0, counted: 0 };
     this.#attempts.set(task, attempts);
     const partition = this.#context.engine.hubs.partitionOf(task.pseudonym);
     const attempt = attempts.failures + 1;
@@ -201,12 +214,12 @@ export class Leases {
   }
 
   async #groupOf(person: Person, task: Task): Promise<Group> {
-    if (person.key?.id !== task.personId || person.key.profile.handledBy === "human")
+    if (person.key?.id !== task.personId || isLeftToHuman(person.key.profile, task))
       return { first: task.order, last: task.order, tasks: [task], messages: [] };
     // A message that is durable belongs to this turn, even if it has not become a task yet.
     await this.#context.backlogs.of(task.pseudonym).feed.caughtUp();
     const later = this.#queue.tasksOf(task.lane).filter(({ order }) => order > task.order);
-    return groupOf(person, this.#name, [task, ...later], this.#attempts.get(task));
+    return groupOf(this.#context, person, this.#name, [task, ...later], this.#attempts.get(task));
   }
 
   /** Finishes the tasks of a turn after its first one, which the queue finishes when it gets the outcome. */

@@ -1,6 +1,7 @@
 import {
   type Engine,
   entryOf,
+  findRow,
   isNotFound,
   isPersonsOwn,
   type Message,
@@ -8,9 +9,10 @@ import {
   newestRows,
   type Person,
 } from "../../history/internal.ts";
-import { rowFor } from "../context.ts";
+import { type Context, rowFor } from "../context.ts";
 import { TURN_LIMITS } from "../turn-limits.ts";
 import type { TurnContext } from "../turn-schema.ts";
+import { isPrivate } from "./grouping.ts";
 import { type Lease, lostLease } from "./lease.ts";
 import { covers, type Span, spanIn } from "./reply-ids.ts";
 
@@ -34,7 +36,12 @@ export interface Selected {
  * Selects the messages of a context, newest first. The turn's own come last in time, even if the answer to an earlier
  * turn was stored after them. What belongs to this turn's attempts or to later turns is left out.
  */
-export async function selectMessages(person: Person, lease: Lease, limit: number): Promise<Selected[]> {
+export async function selectMessages(
+  context: Context,
+  person: Person,
+  lease: Lease,
+  limit: number,
+): Promise<Selected[]> {
   const { offer, group, source, attempt } = lease;
   if (person.key?.id !== offer.task.personId) throw lostLease();
   const selected: Selected[] = [];
@@ -42,6 +49,7 @@ export async function selectMessages(person: Person, lease: Lease, limit: number
     const row = await rowFor(person, task);
     if (row !== undefined) selected.push({ message: messageOf(row), showsPictures: true });
   }
+  const confidant = selected.some(({ message }) => isPrivate(context, message)) ? source.sender : undefined;
   const own = new Set(group.tasks.map(({ position }) => position));
   const answered: Span[] = [];
   let [searched, characters, startsWithPerson] = [0, 0, true];
@@ -57,11 +65,26 @@ export async function selectMessages(person: Person, lease: Lease, limit: number
     const showsPictures = isPersons && attempt === 1 && answered.some((each) => covers(each, row.position));
     // A person's token with `write` can choose any role, but must not write the model's instructions.
     const message = isPersons ? { ...messageOf(row), role: "user" } : messageOf(row);
+    if (source.sender !== undefined && (await isConfidential(context, person, message, confidant))) continue;
     selected.push({ message, showsPictures });
     characters += row.json.length;
     startsWithPerson = isPersons || message.role === "user";
   }
   return selected;
+}
+
+/** Returns whether a message of a group belongs to a private exchange with another member than `confidant`. */
+async function isConfidential(
+  context: Context,
+  person: Person,
+  message: Message,
+  confidant: string | undefined,
+): Promise<boolean> {
+  // An answer is private if its question is, even before the channel has confirmed that.
+  const row = message.direction === "out" && message.replyTo !== undefined && (await findRow(person, message.replyTo));
+  const question = row === false || row === undefined ? undefined : messageOf(row);
+  const secret = [question, message].find((each) => each !== undefined && isPrivate(context, each));
+  return secret !== undefined && (confidant === undefined || secret.sender !== confidant);
 }
 
 /** Adds the texts and pictures, which any hub can load. If the pictures do not all fit, the newest are kept. */

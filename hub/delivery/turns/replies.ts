@@ -15,7 +15,7 @@ import type { Context } from "../context.ts";
 import { acceptFor, type SendOptions } from "../send/outbox.ts";
 import type { ReplyRequest } from "../turn-schema.ts";
 import { type Lease, lostLease } from "./lease.ts";
-import { replyPrefix } from "./reply-ids.ts";
+import { replyId } from "./reply-ids.ts";
 
 // Stores the replies of a turn, each of them once.
 
@@ -35,8 +35,8 @@ export async function storeReply(
   options: SendOptions,
 ): Promise<Message> {
   if (person.key?.id !== lease.offer.task.personId) throw lostLease();
-  const id = replyPrefix(person.key, lease.endpoint, lease.group) + String(index);
-  const substitute = `${id}b`;
+  const id = replyId(person.key, lease.endpoint, lease.group, String(index));
+  const substitute = replyId(person.key, lease.endpoint, lease.group, `${index}b`);
   const rows = await findRows(person, [id, substitute]);
   const row = rows.get(substitute) ?? rows.get(id);
   if (lease.hasEnded) throw lostLease();
@@ -48,7 +48,10 @@ export async function storeReply(
     if (Object.keys(fields).length > 0) throw invalidArgument("reply has a delta and other content, expected one");
     if (row === undefined || !lease.streams.has(row.id)) throw notStarted();
     const isLast = status === "complete";
-    const message = commitPatch(person, row, present({ delta, offset, status: isLast ? status : undefined }));
+    // The history interrupts a stream that is idle for long, as during a slow tool call.
+    if (row.status !== "open") await takeOver(person, lease, row, { text: messageOf(row).text ?? "", status: "open" });
+    const current = (await rowAt(person, row.position)) as Row;
+    const message = commitPatch(person, current, present({ delta, offset, status: isLast ? status : undefined }));
     if (isLast) lease.streams.delete(row.id);
     return message;
   }

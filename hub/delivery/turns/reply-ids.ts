@@ -9,16 +9,22 @@ export interface Span {
   readonly last: number;
 }
 
-const REPLY_ID = /^re_(\d+)_(\d+)_\w+-/;
+const REPLY_ID = /^re_(\d+)_(\d+)_(\w+?)_/;
 
-/** Returns what the ids of a turn's replies start with. The digest keeps a person's token from taking one of them. */
-export const replyPrefix = (key: PersonKey, endpoint: string, { first, last }: Span): string =>
-  `re_${first}_${last}_${key.hash(`reply ${endpoint} ${first} ${last}`).replaceAll("-", "_")}-`;
+/**
+ * Returns the id of a reply. The digest tells the endpoints apart, and keeps a person's token from taking the id.
+ *
+ * @param slot - tells the replies of one turn apart
+ */
+export function replyId(key: PersonKey, endpoint: string, { first, last }: Span, slot: string): string {
+  const start = `re_${first}_${last}_${slot}_`;
+  return start + key.hash(`${start} ${endpoint}`);
+}
 
 /** Returns the span in the id of a reply, whichever endpoint has written it. */
-export function spanIn(id: string): Span | undefined {
-  const [, first, last] = REPLY_ID.exec(id) ?? [];
-  return first === undefined ? undefined : { first: Number(first), last: Number(last) };
+export function spanIn(id: string): (Span & { readonly slot: string }) | undefined {
+  const [, first, last, slot] = REPLY_ID.exec(id) ?? [];
+  return slot === undefined ? undefined : { first: Number(first), last: Number(last), slot };
 }
 
 export const covers = ({ first, last }: Span, change: number): boolean => first <= change && change <= last;

@@ -16,7 +16,8 @@ import type { Task } from "../queue/backlog.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import type { SendOptions } from "../send/outbox.ts";
 import { storableText } from "../storable.ts";
-import { NEXT_DEFAULTS } from "../turn-limits.ts";
+import { DELIVERIES } from "../telemetry.ts";
+import { NEXT_DEFAULTS, TURN_LIMITS } from "../turn-limits.ts";
 import * as schema from "../turn-schema.ts";
 import type { Endpoint, Endpoints } from "../webhooks/endpoints.ts";
 import type { PulledStep, Webhooks } from "../webhooks/webhooks.ts";
@@ -71,7 +72,7 @@ export class Turns implements PulledStep {
     this.#reply = hubs.atOwner("reply", (job) => this.#replyHere(job.name, job.request, job.options), routing);
     const select = async ({ name, lease: id, limit = 50 }: Named<schema.ContextRequest>): Promise<Selected[]> => {
       const lease = this.#lease(name, id);
-      return runner.read(lease.offer.task.pseudonym, (person) => selectMessages(person, lease, limit));
+      return runner.read(lease.offer.task.pseudonym, (person) => selectMessages(context, person, lease, limit));
     };
     this.#select = hubs.atOwner("turnContext", select, routing);
   }
@@ -125,7 +126,7 @@ export class Turns implements PulledStep {
     const { message } = change;
     const isNew = message.changed === message.position && startsTurn(message, change);
     this.#leases.get(name)?.offers.noteChange(personId, isNew);
-    return isNew;
+    return isNew && (message.account !== undefined || this.#admitsVisitor(name, personId));
   }
 
   run(name: string, task: Task): Promise<Outcome> {
@@ -167,6 +168,18 @@ export class Turns implements PulledStep {
     this.#isStopped = true;
     for (const { waiters } of this.#waiters.values()) waiters.release();
     this.withdraw(() => true);
+  }
+
+  /** Anybody can write in a web chat, and must not be able to fill the queue until the endpoint is disabled. */
+  #admitsVisitor(name: string, lane: string): boolean {
+    const queue = this.#context.queues.get(`webhook/${name}`);
+    const hasRoom =
+      queue.sizeOf(lane) < TURN_LIMITS.visitorMessages &&
+      queue.tasksOf(lane).reduce((sum, { bytes }) => sum + bytes, 0) < TURN_LIMITS.visitorBytes &&
+      !this.#webhooks.isHalfFull(queue);
+    if (!hasRoom)
+      DELIVERIES.publish({ step: "webhook", target: name, result: "failed", reason: "flood", durationMs: 0 });
+    return hasRoom;
   }
 
   #settleHere({ name, action, leases: ids }: Batch): string[] {

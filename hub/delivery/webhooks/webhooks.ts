@@ -23,7 +23,7 @@ import { decodeTask, encodeTask, type Task, taskFor, tasksBetween, waitedMsOf } 
 import { type Context, newestFirst, OTHER_HUBS_MS, pointerTo, retryAfter } from "../context.ts";
 import { type Endpoint, type Endpoints, GONE } from "./endpoints.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
-import { type Attempt, DONE, type Outcome, SKIPPED } from "../queue/queue.ts";
+import { type Attempt, DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { bytesOf } from "../queue/capacity.ts";
 import { type FailedEvent, RetryRequest, type RetryReport } from "../schema.ts";
 import { DELIVERIES } from "../telemetry.ts";
@@ -43,6 +43,8 @@ interface Failed {
   readonly problem?: string;
   /** A worker's description of its failure. It may quote content, so it is stored encrypted with the person's key. */
   readonly detail?: string | undefined;
+  /** The messages of the turn, if there is a detail. */
+  readonly positions?: readonly number[] | undefined;
   /** The first change of the turn that the event belongs to. */
   readonly turn?: number;
 }
@@ -126,6 +128,12 @@ export class Webhooks {
     for (const name of [...this.#givenUp]) await this.#endpoints.disable(name);
   }
 
+  /** Returns whether a queue has half of the events at which its endpoint would be disabled. */
+  isHalfFull(queue: Queue): boolean {
+    const { engine, capacity } = this.#context;
+    return 2 * queue.bytes > engine.hubs.shareOf(this.#waitingBytesMax) || capacity.isHalfFull(queue);
+  }
+
   #isActive(name: string): boolean {
     return this.#endpoints.find(name)?.isDisabled === false && !this.#givenUp.has(name);
   }
@@ -165,7 +173,7 @@ export class Webhooks {
   async failed(
     name: string,
     options: PageOptions = {},
-    mayRead = (_person: string) => true,
+    mayRead?: (person: string) => boolean,
   ): Promise<Page<FailedEvent>> {
     this.#endpoints.require(name);
     const page = await pageOfRows(this.#context, this.#failedPrefix(name), options);
@@ -175,7 +183,7 @@ export class Webhooks {
       // The list must not show content that has been deleted since.
       const isDeleted = await this.#isDeleted(task);
       const data = isDeleted ? deletedMessage(event.data, event.data.changed) : event.data;
-      const detail = !isDeleted && mayRead(data.person) ? await this.#detailOf(task) : undefined;
+      const detail = !isDeleted && mayRead?.(data.person) === true ? await this.#detailOf(task) : undefined;
       const problem = [task.problem ?? "", ...(detail === undefined ? [] : [detail])].join(": ");
       return [{ id: idOf(task), ...event, data, problem }];
     });
@@ -189,14 +197,18 @@ export class Webhooks {
       const backlog = backlogs.of(task.pseudonym);
       const [payload, key] = [await backlog.payloadOf(task), await engine.keyOf(task.pseudonym)];
       if (payload === undefined || key?.id !== task.personId || backlog.isDropped(task)) continue;
-      const encrypted = detail && encrypt(key.cipher, DETAIL_PURPOSE, detail).toString("base64");
-      const row: FailedTask = { ...task, ...failed, detail: encrypted };
+      const encrypted = detail && task === tasks.at(-1) ? encrypt(key.cipher, DETAIL_PURPOSE, detail) : undefined;
+      const positions = encrypted && tasks.map(({ position }) => position);
+      const row: FailedTask = { ...task, ...failed, detail: encrypted?.toString("base64"), positions };
       await store.put(this.#failedKey(name, task), encodeTask(row, payload));
     }
   }
 
-  async #detailOf({ pseudonym, detail = "" }: FailedTask): Promise<string | undefined> {
+  /** Returns undefined if a message that the detail may quote has been deleted. */
+  async #detailOf(task: FailedTask): Promise<string | undefined> {
+    const { pseudonym, detail = "", positions = [] } = task;
     const key = detail === "" ? undefined : await this.#context.engine.keyOf(pseudonym);
+    for (const position of positions) if (await this.#isDeleted({ ...task, position })) return undefined;
     return key && decrypt(key.cipher, DETAIL_PURPOSE, Buffer.from(detail, "base64"));
   }
 

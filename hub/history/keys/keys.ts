@@ -24,6 +24,8 @@ export interface Marks {
 /** What applications have set about a person. It is stored with their keys, so it goes with their erasure. */
 export interface Profile {
   readonly handledBy?: "bot" | "human";
+  /** The number of the last change before `handledBy` was set. Earlier messages start no turn. */
+  readonly handedBackAt?: number;
 }
 
 /** The keys of one history. Deleting them makes every copy of its data unreadable. */

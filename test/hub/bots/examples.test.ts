@@ -25,7 +25,12 @@ test.for([["TypeScript"], ["Python", "--python"]])(
       stdio: ["ignore", "pipe", "inherit"],
     });
     const closed = once(child, "close");
-    await using _ = { [Symbol.asyncDispose]: async () => void (child.kill(), await closed) };
+    await using _ = {
+      [Symbol.asyncDispose]: async () => {
+        child.kill();
+        await closed;
+      },
+    };
     let output = "";
     child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
     await until(() => output).toContain(`Web chat: http://127.0.0.1:${port}`);

@@ -155,7 +155,7 @@ test("a handler that throws for one person blocks nobody, and its turn is listed
   expect(bot.errors).toHaveLength(3);
   expect(await shop.hub.getEndpoint("bot")).toMatchObject({ failed: 2, problem: "A worker has failed a turn" });
   const { items } = await shop.hub.listFailed("bot");
-  expect(items[0]?.problem).toBe("A worker has failed a turn: Cannot parse poison\npill");
+  expect(items.map(({ problem }) => problem)).toContain("A worker has failed a turn: Cannot parse poison\npill");
 
   isFixed = true;
   await shop.hub.retry("bot");

@@ -1,6 +1,6 @@
 import { onTestFinished } from "vitest";
 import { connect, type Hub, type Message, type ReceiveOptions, type Turn } from "../../../hub/client/index.ts";
-import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { startTestHub, type TestHub, type TestHubOptions } from "../../support/hub/hub.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { started, until } from "../delivery/rig.ts";
 
@@ -31,8 +31,9 @@ export class Shop {
     this.hub = hub;
   }
 
-  static async open(): Promise<Shop> {
-    const server = await startTestHub({ delivery: { testing: { retryMs: 2, retryMaxMs: 10, checkpointMs: 20 } } });
+  static async open({ engine = {}, delivery }: TestHubOptions = {}): Promise<Shop> {
+    const testing = { retryMs: 2, retryMaxMs: 10, checkpointMs: 20, ...delivery?.testing };
+    const server = await startTestHub({ engine, delivery: { testing } });
     onTestFinished(() => server[Symbol.asyncDispose]());
     const hub = await connect({ url: server.url, token: server.token });
     onTestFinished(() => hub.close());

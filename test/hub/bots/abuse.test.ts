@@ -1,0 +1,169 @@
+import { describe, expect, test } from "vitest";
+import { connect } from "../../../hub/client/index.ts";
+import { DeliveryRig, NEVER_MS, until } from "../delivery/rig.ts";
+import { Shop } from "./shop.ts";
+
+// Turns against other people's secrets, greedy visitors and long failures.
+
+const GROUP = "-1077";
+const EPHEMERAL = { message_id: 0, ephemeral_message_id: 5, text: "/balance secret" };
+const BOB = { id: 8002, is_bot: false, first_name: "Bob" };
+
+describe("in a group", () => {
+  test("a private and a public message of one member are not one turn with a public answer", async () => {
+    const shop = await Shop.open();
+    const telegram = await shop.telegram();
+    telegram.say(GROUP, EPHEMERAL);
+    telegram.say(GROUP, "Hello all");
+    await until(async () => (await shop.hub.getEndpoint("bot")).waiting).toBe(2);
+    await shop.bot((turn) => turn.reply(`Re: ${turn.text}`));
+    await until(() =>
+      telegram.calls("sendMessage").map(({ fields }) => [fields["text"], fields["receiver_user_id"]]),
+    ).toEqual([
+      ["Re: /balance secret", 7001],
+      ["Re: Hello all", undefined],
+    ]);
+  });
+
+  test("the model sees a private exchange only in private turns of the same member", async () => {
+    const shop = await Shop.open();
+    const telegram = await shop.telegram();
+    const secrets: number[] = [];
+    await shop.bot(async (turn) => {
+      const earlier = (await turn.modelMessages()).slice(0, -1);
+      secrets.push(earlier.filter((each) => JSON.stringify(each).includes("secret")).length);
+      await turn.reply(turn.text.includes("balance") ? "Your secret balance is 5" : "Hi");
+    });
+    const again = (id: number) => ({ ...EPHEMERAL, ephemeral_message_id: id, text: "Again" });
+    for (const [at, message] of [
+      EPHEMERAL,
+      { from: BOB, text: "What?" },
+      "Hello all",
+      { ...again(6), from: BOB },
+      again(7),
+    ].entries()) {
+      telegram.say(GROUP, message);
+      await until(() => shop.answers(`telegram:${GROUP}`)).toHaveLength(at + 1);
+    }
+    expect(secrets).toEqual([0, 0, 0, 0, 2]);
+  });
+
+  test("a worker's error does not keep the words of an erased member", async () => {
+    const shop = await Shop.open();
+    const telegram = await shop.telegram();
+    await shop.bot(
+      async (turn) => {
+        if (turn.text === "Fail") throw new Error(`Invalid prompt: ${JSON.stringify(await turn.modelMessages())}`);
+      },
+      { attempts: 1 },
+    );
+    telegram.say(GROUP, "Ann's secret");
+    telegram.say(GROUP, { from: BOB, text: "Fail" });
+    await until(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(1);
+    await shop.hub.erase("telegram:7001");
+    expect(JSON.stringify(await shop.hub.listFailed("bot"))).not.toContain("secret");
+  });
+});
+
+test("a worker's error does not keep a deleted message of its turn", async () => {
+  const shop = await Shop.open();
+  await shop.say("ann", "secret", "two");
+  await shop.bot((turn) => Promise.reject(new Error(`Cannot handle ${turn.text}`)), { attempts: 1 });
+  await until(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(2);
+  await shop.hub.delete("sandbox:ann", (await shop.history("sandbox:ann"))[0]!.id);
+  expect(JSON.stringify(await shop.hub.listFailed("bot"))).not.toContain("secret");
+});
+
+describe("a visitor of a web chat", () => {
+  async function visit(shop: Shop, person: string) {
+    const { token } = await shop.hub.createToken(person, { verbs: ["read", "post"] });
+    return connect({ url: shop.server.url, token });
+  }
+
+  test("cannot fill the queue, alone or with others", async () => {
+    const shop = await Shop.open({ delivery: { testing: { waitingBytesForEndpoint: 4e6 } } });
+    const waiting = async () => (await shop.hub.getEndpoint("bot")).waiting;
+    const counts = [];
+    for (const person of ["web:1", "web:2", "web:3"]) {
+      await using page = await visit(shop, person);
+      await page.append(
+        person,
+        Array.from({ length: 10 }, () => ({ text: "x".repeat(240_000) })),
+      );
+      counts.push(await waiting());
+    }
+    await shop.say("ann", "A question");
+    await shop.server.delivery.webhooks.sweep();
+    expect([counts, await shop.hub.getEndpoint("bot")]).toMatchObject([[5, 9, 9], { state: "active", waiting: 10 }]);
+  });
+
+  test("cannot take the id of the turn's next reply", async () => {
+    const shop = await Shop.open();
+    await using page = await visit(shop, "web:1");
+    await page.append("web:1", { text: "Hi" });
+    const { lease } = (await shop.hub.next("bot", { quietMs: 0 })).items[0]!;
+    const { id } = await shop.hub.reply("bot", { lease, text: "First" });
+    await page.append("web:1", { id: id.replace("_0_", "_1_"), text: "Mine" });
+    expect(await shop.hub.reply("bot", { lease, index: 1, text: "Second" })).toMatchObject({ text: "Second" });
+  });
+});
+
+describe("while turns wait for their retry", () => {
+  async function open() {
+    const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS, checkpointMs: NEVER_MS });
+    await rig.delivery.endpoints.put("bot", { pull: true });
+    const say = (from: string, text: string) => rig.receive(rig.channel.hook({ messages: [{ from, text }] }));
+    const next = async () => (await rig.delivery.turns.next("bot", { quietMs: 0 })).items[0]!;
+    const failNext = async () => rig.delivery.turns.fail("bot", { lease: (await next()).lease, problem: "No model" });
+    return { rig, say, next, failNext };
+  }
+
+  test.each([false, true])(
+    "what a human has handled is not answered after the hand-back (crash: %s)",
+    async (crashes) => {
+      const { rig, say, next, failNext } = await open();
+      await say("ann", "one");
+      await failNext();
+      await rig.delivery.handlers.update("shop:ann", { handledBy: "human" });
+      await say("ann", "to the human");
+      await rig.delivery.handlers.update("shop:ann", { handledBy: "bot" });
+      await say("ann", "to the bot");
+      if (crashes) await rig.crash();
+      expect((await next()).text).toBe("to the bot");
+    },
+  );
+
+  test("the first success after an outage ends their pause", async () => {
+    const { rig, say, next, failNext } = await open();
+    for (let at = 0; at < 12; at++) await say(`p${at}`, "early").then(failNext);
+    await say("ann", "late");
+    await rig.delivery.turns.settle("bot", "confirm", { leases: [(await next()).lease] });
+    expect((await next()).text).toBe("early");
+  });
+});
+
+test("a stream goes on after the history has interrupted it for being idle", async () => {
+  const shop = await Shop.open({ engine: { interruptAfterMs: 1000 } });
+  await shop.say("ann", "Hi");
+  const { lease } = (await shop.hub.next("bot", { quietMs: 0 })).items[0]!;
+  await shop.hub.reply("bot", { lease, status: "open", text: "Let me check. " });
+  await until(async () => (await shop.history("sandbox:ann"))[1]?.status).toBe("interrupted");
+  await shop.hub.reply("bot", { lease, delta: "Done", offset: 14, status: "complete" });
+  await until(async () => (await shop.history("sandbox:ann"))[1]).toMatchObject({
+    status: "read",
+    text: "Let me check. Done",
+  });
+});
+
+test("a handler may throw anything", async () => {
+  const shop = await Shop.open();
+  const errors: unknown[] = [new Error(), Object.create(null), "\0\ud800", undefined];
+  await Promise.all(errors.map((_, at) => shop.say(`p${at}`, String(at))));
+  await shop.bot(
+    (turn) => {
+      throw errors[Number(turn.text)];
+    },
+    { attempts: 1 },
+  );
+  await until(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(errors.length);
+});
