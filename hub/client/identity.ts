@@ -15,7 +15,9 @@ export async function identified(connection: RemoteConnection, transcripts?: Tra
     return new Hub(remote, identity, transcripts);
   } catch (error) {
     connection.close();
-    throw error;
+    if (!ConcordError.is(error) || error.code !== "CONCORD_CREDENTIALS_MISSING") throw error;
+    const { code, details } = error;
+    throw new ConcordError(code, "The hub requires a token, but none was given. Pass token to connect", { details });
   }
 }
 

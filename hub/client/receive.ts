@@ -30,6 +30,7 @@ interface Runtime {
   process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => TurnStorage } };
 }
 
+const OPTIONS = ["signal", "concurrency", "quietMs", "timeoutMs", "attempts", "leaseMs", "conversations", "onError"];
 const CONCURRENCY = 100;
 const GRACE_MS = 5000;
 /** A lease survives the loss of this many extensions, less one. */
@@ -68,14 +69,17 @@ class Worker {
   #wake = ignore;
 
   constructor(hub: Hub, name: string, handler: TurnHandler, options: ReceiveOptions) {
-    const { signal: _, onError: __, conversations: ___, concurrency = CONCURRENCY, ...terms } = options;
+    const { concurrency = CONCURRENCY, quietMs, timeoutMs, attempts, leaseMs } = options;
+    const unknown = Object.keys(options).find((option) => !OPTIONS.includes(option));
+    if (unknown !== undefined)
+      throw invalidArgument(`receive does not accept "${unknown}". Expected ${OPTIONS.join(", ")}`);
     if (!Number.isInteger(concurrency) || concurrency < 1)
       throw invalidArgument(`concurrency is ${String(concurrency)}, expected a positive integer`);
     this.#hub = hub;
     this.#name = name;
     this.#handler = handler;
     this.#options = options;
-    this.#terms = terms;
+    this.#terms = { quietMs, timeoutMs, attempts, leaseMs } as NextRequest;
     this.#concurrency = concurrency;
   }
 

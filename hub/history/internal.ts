@@ -17,6 +17,7 @@ export {
   checkSize,
   MEDIA_TYPE,
 } from "./model/input.ts";
+export { Lanes } from "./model/lanes.ts";
 export { deletedMessage, type MessageInput, newMessage, patchedMessage, withoutContent } from "./model/messages.ts";
 export { unknownMessage } from "./model/missing.ts";
 export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row, withRole } from "./model/row.ts";

@@ -19,13 +19,15 @@ export interface Group extends Span {
   readonly tasks: readonly Task[];
   /** It is empty if all of them have been deleted. */
   readonly messages: readonly Message[];
+  /** The size of the messages. */
+  readonly bytes: number;
 }
 
 /** A task that was set aside and then retried has the `first` of its turn. */
 type TurnTask = Task & { readonly turn?: number };
 
 /** A turn takes no further message once it has this many bytes. */
-const TURN_BYTES = 512 * 1024;
+export const TURN_BYTES = 512 * 1024;
 
 /** The tasks for which a search of the history has found no reply. */
 const unanswered = new WeakSet<Task>();
@@ -50,14 +52,14 @@ export async function groupOf(
   attempted: Span | undefined,
 ): Promise<Group> {
   const [head] = waiting;
-  const opening = await messageFor(person, head);
+  const { message: opening, bytes: openingBytes = 0 } = await messageFor(person, head);
   const known = attempted ?? (opening && (await answeredSpan(person, endpoint, waiting)));
   const [tasks, messages] = [[head], opening === undefined ? [] : [opening]];
-  let bytes = head.bytes;
+  let bytes = openingBytes;
   for (const task of waiting.slice(1, TURN_LIMITS.messages)) {
     const isOpen = opening !== undefined && bytes < TURN_BYTES && task.turn === head.turn && unanswered.has(task);
     if (known === undefined ? !isOpen : !covers(known, task.order)) break;
-    const message = await messageFor(person, task);
+    const { message, bytes: added = 0 } = await messageFor(person, task);
     if (
       known === undefined &&
       message !== undefined &&
@@ -66,9 +68,15 @@ export async function groupOf(
       break;
     tasks.push(task);
     if (message !== undefined) messages.push(message);
-    bytes += task.bytes;
+    bytes += added;
   }
-  return { first: known?.first ?? head.order, last: known?.last ?? (tasks.at(-1) as Task).order, tasks, messages };
+  return {
+    first: known?.first ?? head.order,
+    last: known?.last ?? (tasks.at(-1) as Task).order,
+    tasks,
+    messages,
+    bytes,
+  };
 }
 
 /** One reply can answer only messages of one author in one place. */
@@ -85,11 +93,13 @@ export const isPrivate = ({ accounts }: Context, message: Message): boolean =>
 export const isLeftToHuman = ({ handledBy, handedBackAt = 0 }: PersonKey["profile"], task: TurnTask): boolean =>
   handledBy === "human" || (task.order <= handedBackAt && task.turn === undefined);
 
-async function messageFor(person: Person, task: Task): Promise<Message | undefined> {
+async function messageFor(person: Person, task: Task): Promise<{ message?: Message; bytes?: number }> {
   // An endpoint that had a URL or `types` before can still have the tasks of other events.
   const row = task.order === task.position ? await rowFor(person, task) : undefined;
   const message = row && messageOf(row);
-  return row !== undefined && message !== undefined && startsTurn(message, row) ? message : undefined;
+  return row !== undefined && message !== undefined && startsTurn(message, row)
+    ? { message, bytes: row.json.length }
+    : {};
 }
 
 /**

@@ -36,7 +36,7 @@ export class Lease {
   readonly offer: Offer;
   readonly group: Omit<Group, "messages">;
   /** The turn's last message, without its content. */
-  readonly source: Pick<Message, "id" | "conversation" | "account" | "address" | "thread" | "sender">;
+  readonly source: Pick<Message, "id" | "conversation" | "account" | "address" | "thread" | "sender" | "status">;
   readonly attempt: number;
   readonly terms: Terms;
   readonly startedMs = performance.now();
@@ -52,14 +52,14 @@ export class Lease {
     { messages, ...group }: Group,
     events: LeaseEvents,
   ) {
-    const { id, conversation, account, address, thread, sender } = messages.at(-1) as Message;
+    const { id, conversation, status, account, address, thread, sender } = messages.at(-1) as Message;
     this.id = `${place.partition}.${randomUUID()}`;
     this.endpoint = place.endpoint;
     this.offer = place.offer;
     this.attempt = place.attempt;
     this.terms = place.terms;
     this.group = group;
-    this.source = { id, conversation, ...present({ account, address, thread, sender }) };
+    this.source = { id, conversation, status, ...present({ account, address, thread, sender }) };
     this.#events = events;
     this.extend();
   }

@@ -13,13 +13,13 @@ import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import { DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import type { LeasedTurn } from "../turn-schema.ts";
-import { type Group, groupOf, isLeftToHuman } from "./grouping.ts";
+import { type Group, groupOf, isLeftToHuman, TURN_BYTES } from "./grouping.ts";
 import { Lease, type Terms } from "./lease.ts";
 import { FILES_WAIT_MS, Offer, Offers } from "./offers.ts";
 import type { Span } from "./reply-ids.ts";
 
-/** A response takes no further turn once the first messages of its turns have this many bytes. */
-const RESPONSE_BYTES = 1024 * 1024;
+/** A response takes no further turn once it has this many bytes. */
+const RESPONSE_BYTES = 2 * 1024 * 1024;
 /** If the turns of this many people fail and none succeeds, the bot or its model is down, and none is set aside. */
 const OUTAGE_PEOPLE = 10;
 /** How long the endpoint's `problem` shows a failure, and how long turns may wait for a worker before it shows that. */
@@ -58,7 +58,7 @@ export class Leases {
   readonly #attempts = new WeakMap<Task, Span & { failures: number; counted: number }>();
   /** The lanes that have failed since the last success. */
   readonly #failing = new Set<string>();
-  #lastFailure: { readonly problem: string; readonly atMs: number } | undefined;
+  #lastFailure: { readonly problem: string; readonly task: Task; readonly atMs: number } | undefined;
 
   constructor(context: Context, name: string, hooks: LeaseHooks) {
     this.#context = context;
@@ -88,13 +88,19 @@ export class Leases {
 
   /** Leases the turns that are ready. */
   async take(terms: Terms): Promise<LeasedTurn[]> {
-    let [count, bytes] = [0, 0];
-    const offers = this.offers.take(
-      ({ task }) => count++ < terms.limit && (bytes += task.bytes) - task.bytes < RESPONSE_BYTES,
-    );
+    let [count, expected] = [0, 0];
+    const offers = this.offers.take(({ task }) => {
+      if (count++ === terms.limit || expected >= RESPONSE_BYTES) return false;
+      expected += Math.min(
+        TURN_BYTES,
+        this.#queue.tasksOf(task.lane).reduce((sum, { bytes }) => sum + bytes, 0),
+      );
+      return true;
+    });
+    const response = { bytes: 0 };
     const turns = await Promise.all(
       offers.map((offer) =>
-        this.#lease(offer, terms).catch((error: unknown) => {
+        this.#lease(offer, terms, response).catch((error: unknown) => {
           this.offers.remove(offer);
           offer.ended.reject(error);
           return undefined;
@@ -112,6 +118,7 @@ export class Leases {
     // The other turns of an outage need not wait for the end of their backoff.
     if (this.#isOutage) this.#queue.reset();
     this.#failing.clear();
+    if (this.#lastFailure?.task === lease.offer.task) this.#lastFailure = undefined;
     this.#report(lease, "ok");
     this.#end(lease, () => this.#finish(lease.group.tasks, DONE));
   }
@@ -127,7 +134,7 @@ export class Leases {
     if (!this.#isOutage) this.#failing.add(offer.task.lane);
     attempts.failures += 1;
     const isSetAside = !this.#isOutage && (attempts.counted += 1) >= terms.attempts;
-    this.#lastFailure = { problem: fault.problem, atMs: performance.now() };
+    this.#lastFailure = { problem: `${fault.problem}. Check the bot's log`, task: offer.task, atMs: performance.now() };
     this.#report(lease, isSetAside ? "failed" : "retry");
     this.#end(lease, async () => {
       if (!isSetAside) return { result: "retry", cause: "conversation", detail: fault.problem };
@@ -169,23 +176,34 @@ export class Leases {
     return this.#context.queues.get(`webhook/${this.#name}`);
   }
 
-  async #lease(offer: Offer, terms: Terms): Promise<LeasedTurn | undefined> {
+  /** @param response - counts the size of the turns that have been leased for the same response */
+  async #lease(offer: Offer, terms: Terms, response: { bytes: number }): Promise<LeasedTurn | undefined> {
     const { task, changes } = offer;
     const hasTurns = this.#hooks.hasTurns();
     const event = hasTurns ? undefined : await this.#hooks.eventOf(task);
     const group = hasTurns
       ? await this.#context.engine.runner.read(task.pseudonym, (person) => this.#groupOf(person, task))
-      : { first: task.order, last: task.order, tasks: [task], messages: event === undefined ? [] : [event.data] };
+      : {
+          first: task.order,
+          last: task.order,
+          tasks: [task],
+          messages: event === undefined ? [] : [event.data],
+          bytes: task.bytes,
+        };
     if (!this.offers.has(offer)) return undefined;
     if (group.messages.length === 0) {
       this.withdraw(offer, this.#finish(group.tasks, SKIPPED));
       return undefined;
     }
-    if (hasTurns && group.messages.some(hasPendingFile) && performance.now() < offer.firstMs + FILES_WAIT_MS) {
-      offer.awaitsFiles = offer.changes === changes;
+    const lacksFiles =
+      hasTurns && group.messages.some(hasPendingFile) && performance.now() < offer.firstMs + FILES_WAIT_MS;
+    // Edits can have made the messages larger than their tasks.
+    if (lacksFiles || response.bytes >= RESPONSE_BYTES) {
+      offer.awaitsFiles = lacksFiles && offer.changes === changes;
       this.offers.schedule(offer);
       return undefined;
     }
+    response.bytes += group.bytes;
     const attempts = this.#attempts.get(task) ?? { first: group.first, last: group.last, failures: 0, counted: 0 };
     this.#attempts.set(task, attempts);
     const partition = this.#context.engine.hubs.partitionOf(task.pseudonym);
@@ -215,7 +233,7 @@ export class Leases {
 
   async #groupOf(person: Person, task: Task): Promise<Group> {
     if (person.key?.id !== task.personId || isLeftToHuman(person.key.profile, task))
-      return { first: task.order, last: task.order, tasks: [task], messages: [] };
+      return { first: task.order, last: task.order, tasks: [task], messages: [], bytes: 0 };
     // A message that is durable belongs to this turn, even if it has not become a task yet.
     await this.#context.backlogs.of(task.pseudonym).feed.caughtUp();
     const later = this.#queue.tasksOf(task.lane).filter(({ order }) => order > task.order);

@@ -4,6 +4,7 @@ import {
   findRow,
   isNotFound,
   isPersonsOwn,
+  Lanes,
   type Message,
   messageOf,
   newestRows,
@@ -24,6 +25,8 @@ const CONTEXT_CHARACTERS = 2 * 2 ** 20;
 const SEARCHED_ROWS = 10_000;
 /** The formats that the common models accept. */
 const PICTURE_TYPE = /^image\/(jpeg|png|gif|webp)(?= ?;|$)/i;
+/** Bounds the pictures that all contexts of this process load at once. */
+const LOADING = new Lanes(2 * TURN_LIMITS.picturesBytes);
 /** The person has not seen these messages, or not completely. */
 const UNSEEN: readonly Message["status"][] = ["open", "interrupted", "failed"];
 
@@ -65,6 +68,8 @@ export async function selectMessages(
     const showsPictures = isPersons && attempt === 1 && answered.some((each) => covers(each, row.position));
     // A person's token with `write` can choose any role, but must not write the model's instructions.
     const message = isPersons ? { ...messageOf(row), role: "user" } : messageOf(row);
+    // An outgoing message without a topic may have taken that of the message which it quotes.
+    if (message.thread !== source.thread && (isPersons || message.thread !== undefined)) continue;
     if (source.sender !== undefined && (await isConfidential(context, person, message, confidant))) continue;
     selected.push({ message, showsPictures });
     characters += row.json.length;
@@ -89,6 +94,17 @@ async function isConfidential(
 
 /** Adds the texts and pictures, which any hub can load. If the pictures do not all fit, the newest are kept. */
 export async function contextOf(engine: Engine, selected: readonly Selected[]): Promise<TurnContext> {
+  const files = selected.flatMap(({ message, showsPictures }) => (showsPictures ? (message.files ?? []) : []));
+  const fileBytes = Math.min(
+    TURN_LIMITS.picturesBytes,
+    files.reduce((sum, { bytes = 0 }) => sum + bytes, 0),
+  );
+  if (fileBytes === 0) return loadContext(engine, selected);
+  await LOADING.enter("", fileBytes);
+  return loadContext(engine, selected).finally(() => LOADING.leave("", fileBytes));
+}
+
+async function loadContext(engine: Engine, selected: readonly Selected[]): Promise<TurnContext> {
   const items: TurnContext["items"] = [];
   let [freeBytes, characters]: [number, number] = [TURN_LIMITS.picturesBytes, 0];
   for (const { message, showsPictures } of selected) {
@@ -103,7 +119,10 @@ export async function contextOf(engine: Engine, selected: readonly Selected[]): 
       const data = await base64Of(engine, message.person, id);
       if (data !== undefined) pictures.push({ type, data });
     }
-    items.push({ role, text, ...(role === "user" && pictures.length > 0 && { pictures }) });
+    // In a group, the model must be able to tell the members apart.
+    const { sender, senderName = sender, address, direction } = message;
+    const author = direction === "in" && (sender ?? address) !== address ? `${senderName}: ` : "";
+    items.push({ role, text: author + text, ...(role === "user" && pictures.length > 0 && { pictures }) });
     characters += text.length;
   }
   return { items: items.reverse() };

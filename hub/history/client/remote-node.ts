@@ -24,6 +24,7 @@ export function nodeConnection(caller: string, options: ConnectOptions): RemoteC
     throw invalidArgument("tls is given, but url starts with http://. Use https://");
   if (token !== undefined && tokenFile !== undefined)
     throw invalidArgument("Both token and tokenFile are given, expected one");
+  if (token === "") throw invalidArgument("token is empty. Check the variable or the file that it comes from");
   const tokens = typeof token === "function" ? token : tokensOf(token, tokenFile);
   checkedInteger("timeoutMs", timeoutMs, 1);
   return new RemoteConnection(parsed, nodeTransport(parsed, tls), tokens, timeoutMs);

@@ -89,7 +89,9 @@ export function knownOf<T extends object>(what: string, given: T, names: Names<T
 }
 
 export function unknownName(what: string, name: string, value: unknown, names: object): ConcordError {
-  const message = `${what} does not accept "${name}" (${format(value)})${alternatives(name, names)}`;
+  // A text under a misspelled name can be a token or a password.
+  const shown = typeof value === "string" || isBytes(value) ? "" : ` (${format(value)})`;
+  const message = `${what} does not accept "${name}"${shown}${alternatives(name, names)}`;
   return new ConcordError("CONCORD_INVALID_ARGUMENT", message);
 }
 

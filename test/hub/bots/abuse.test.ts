@@ -48,6 +48,18 @@ describe("in a group", () => {
     expect(secrets).toEqual([0, 0, 0, 0, 2]);
   });
 
+  test("the model sees the authors, and only the turn's topic", async () => {
+    const shop = await Shop.open();
+    const telegram = await shop.telegram();
+    const inTopic = (message_thread_id: number) => ({ message_thread_id, is_topic_message: true });
+    const prompts: unknown[] = [];
+    await shop.bot(async (turn) => prompts.push((await turn.modelMessages()).map(({ content }) => content)));
+    telegram.say(GROUP, { ...inTopic(1), text: "one" });
+    telegram.say(GROUP, { ...inTopic(2), text: "elsewhere" });
+    telegram.say(GROUP, { ...inTopic(1), from: BOB, text: "two" });
+    await until(() => prompts).toEqual([["Ann: one"], ["Ann: elsewhere"], ["Ann: one", "Bob: two"]]);
+  });
+
   test("a worker's error does not keep the words of an erased member", async () => {
     const shop = await Shop.open();
     const telegram = await shop.telegram();
@@ -95,6 +107,17 @@ describe("a visitor of a web chat", () => {
     await shop.say("ann", "A question");
     await shop.server.delivery.webhooks.sweep();
     expect([counts, await shop.hub.getEndpoint("bot")]).toMatchObject([[5, 9, 9], { state: "active", waiting: 10 }]);
+  });
+
+  test("cannot make a turn or a response large by editing short messages", async () => {
+    const shop = await Shop.open();
+    for (const person of ["web:1", "web:2", "web:3", "web:4"]) {
+      await using page = await visit(shop, person);
+      for (const { id } of await page.append(person, [{ text: "a" }, { text: "b" }, { text: "c" }, { text: "d" }]))
+        await page.update(person, id, { text: "x".repeat(250_000) });
+    }
+    const { items } = await shop.hub.next("bot", { quietMs: 0, limit: 100 });
+    expect(items.map(({ messages }) => messages.length)).toEqual([3, 3, 3]);
   });
 
   test("cannot take the id of the turn's next reply", async () => {

@@ -163,8 +163,8 @@ export async function runBots({ seed, seconds, rate, directory, journal, progres
     );
   const isIdle = async () =>
     (await Promise.all(["endpoints/bot", "accounts/shop", "accounts/tg"].map(waitingIn))).every((count) => count === 0);
-  for (const deadlineMs = performance.now() + DRAIN_MS; performance.now() < deadlineMs; await delay(200))
-    if (customers.every(hasLastAnswer) && (await isIdle())) break;
+  const deadlineMs = performance.now() + DRAIN_MS;
+  while (performance.now() < deadlineMs && !(customers.every(hasLastAnswer) && (await isIdle()))) await delay(200);
 
   const totals = { questions: 0, answers: 0, repeats: 0, early: 0 };
   const violations: string[] = [];

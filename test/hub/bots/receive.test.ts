@@ -90,6 +90,7 @@ describe("a worker that dies", () => {
     await shop.idle();
     expect(second.turns[0]).toMatchObject({ id: first.turns[0]?.id, attempt: 2, text: "one\ntwo" });
     expect(await shop.answers("ann")).toEqual(["one\ntwo", "three"]);
+    expect(await shop.hub.getEndpoint("bot")).not.toHaveProperty("problem");
   });
 
   test.each([
@@ -153,7 +154,10 @@ test("a handler that throws for one person blocks nobody, and its turn is listed
   await shop.idle();
   expect([await shop.answers("ann"), await shop.answers("bob")]).toEqual([["Re: later"], ["Re: Hi"]]);
   expect(bot.errors).toHaveLength(3);
-  expect(await shop.hub.getEndpoint("bot")).toMatchObject({ failed: 2, problem: "A worker has failed a turn" });
+  expect(await shop.hub.getEndpoint("bot")).toMatchObject({
+    failed: 2,
+    problem: "A worker has failed a turn. Check the bot's log",
+  });
   const { items } = await shop.hub.listFailed("bot");
   expect(items.map(({ problem }) => problem)).toContain("A worker has failed a turn: Cannot parse poison\npill");
 
@@ -250,6 +254,7 @@ test("the permission on one endpoint is all that a bot needs, and all that it ge
   const hub = await connect({ url: server.url, token: await server.user("bot", "write hub/endpoint/bot") });
   const ignore = () => undefined;
   await expect(hub.receive("bot", ignore)).rejects.toThrow("concord hub endpoint add bot --pull");
+  await expect(hub.receive("bot", ignore, { concurency: 5 } as never)).rejects.toThrow("Expected signal, concurrency");
   await expect(hub.receive("other", ignore)).rejects.toThrow('lacks the permission to write "hub/endpoint/other"');
   await root.putEndpoint("bot", { url: "http://127.0.0.1:1/" });
   await expect(hub.receive("bot", ignore)).rejects.toThrow("sends its events to a URL");

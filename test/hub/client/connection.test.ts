@@ -37,7 +37,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     await attempt(hub.url, "cnc_wrong").toMatchObject({ code: "CONCORD_TOKEN_INVALID" });
     await attempt(hub.url, undefined).toMatchObject({ code: "CONCORD_CREDENTIALS_MISSING" });
     await attempt(hub.url, "two\nsecrets").toMatchObject(failure("CONCORD_INVALID_ARGUMENT", /^(?!.*secrets)/s));
-    await expect(connect({ url: hub.url, tokn: "a" } as never)).rejects.toThrow('does not accept "tokn"');
+    await expect(connect({ url: hub.url, tokn: "a" } as never)).rejects.toThrow(/does not accept "tokn"(?! \()/);
     expect((await root()).identity).toEqual({ user: "root" });
   });
 
