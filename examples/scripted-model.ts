@@ -17,7 +17,7 @@ function answerTo({ messages }: Completion): string {
   const { content = "" } = messages.at(-1) ?? {};
   const question = typeof content === "string" ? content : content.map(({ text = "[picture]" }) => text).join(" ");
   const earlier = messages.filter(({ role }) => role === "assistant").length;
-  return `You wrote: ${question}\n\nThis is **answer ${earlier + 1}** of a scripted model. Set MODEL_URL to use a real one.`;
+  return `You wrote: ${question}\n\nThis is answer ${earlier + 1} of a scripted model. Set MODEL_URL to use a real one.`;
 }
 
 async function respond(request: IncomingMessage, response: ServerResponse): Promise<void> {

@@ -15,11 +15,9 @@ const { values: options } = parseArgs({
     "data-dir": { type: "string", default: ".concord/example" },
   },
 });
-const [url, page, dataDir] = [
-  `http://127.0.0.1:${options["hub-port"]}`,
-  `http://127.0.0.1:${options.port}`,
-  options["data-dir"],
-];
+const url = `http://127.0.0.1:${options["hub-port"]}`;
+const origins = `http://127.0.0.1:${options.port},http://localhost:${options.port}`;
+const dataDir = options["data-dir"];
 const { MODEL_URL = await startScriptedModel(), MODEL = "scripted" } = process.env;
 const children: ChildProcess[] = [];
 const stop = (): void => children.forEach((child) => child.kill());
@@ -49,7 +47,12 @@ async function tryToConnect(): Promise<{ hub: Hub; token: string } | undefined> 
 }
 
 process.on("SIGINT", stop).on("SIGTERM", stop);
-const flags = [`--listen=${new URL(url).host}`, `--data-dir=${dataDir}`, `--allow-origins=${page}`, "--log-level=warn"];
+const flags = [
+  `--listen=${new URL(url).host}`,
+  `--data-dir=${dataDir}`,
+  `--allow-origins=${origins}`,
+  "--log-level=warn",
+];
 start(process.execPath, ["../node/cli/concord.js", "hub", ...flags]);
 let root;
 while (children[0]?.exitCode === null && !children[0].killed && (root = await tryToConnect()) === undefined)
@@ -63,5 +66,4 @@ if (root !== undefined) {
   if (options.python) start("python3", ["support_bot.py"], env);
   else start(process.execPath, ["support-bot.ts"], env);
   start(process.execPath, ["web-chat/server.ts"], env);
-  console.log(`Sandbox: concord hub say ann "Where is my parcel?" --url=${url} --data-dir=${dataDir}`);
 }

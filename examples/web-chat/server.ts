@@ -44,6 +44,10 @@ const server = createServer((request, response) => {
     response.writeHead(503).end();
   });
 });
+server.on("error", (error) => {
+  console.error(`The web chat cannot use the port ${PORT}: ${error.message}. Choose another`);
+  process.exit(1);
+});
 server.listen(Number(PORT), "127.0.0.1", () => {
   console.log(`Web chat: http://127.0.0.1:${(server.address() as AddressInfo).port}`);
 });

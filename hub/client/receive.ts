@@ -232,7 +232,7 @@ class Worker {
 
   #report(error: unknown, turn?: Turn): void {
     const { onError } = this.#options;
-    const subject = turn === undefined ? "Taking turns" : `Attempt ${turn.attempt} of a turn`;
+    const subject = turn === undefined ? "Taking turns" : `Attempt ${turn.attempt} at ${turn.id}`;
     const log = (failure: unknown): void => console.error(`${subject} of "${this.#name}" failed:`, failure);
     // An error of the callback must not end the other turns.
     Promise.resolve()
@@ -244,7 +244,7 @@ class Worker {
 const lostLease = (): ConcordError => new ConcordError("CONCORD_LEASE_NOT_FOUND", "The turn's lease has ended");
 
 function describe(error: unknown): string {
-  const { message } = Object(error) as { message?: unknown };
+  const { message, cause } = Object(error) as { message?: unknown; cause?: unknown };
   const text = typeof message === "string" ? message : Object(error) === error ? "An object was thrown" : String(error);
-  return text.slice(0, 1000).toWellFormed();
+  return (cause instanceof Error ? `${text} (${cause.message})` : text).slice(0, 1000).toWellFormed();
 }

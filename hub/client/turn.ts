@@ -98,6 +98,8 @@ export class Attempt {
 
   async #modelMessages(options: Omit<ContextRequest, "lease"> | undefined): Promise<ModelMessage[]> {
     const { lease, signal } = this.turn;
+    if (typeof (options ?? {}) !== "object")
+      throw invalidArgument("modelMessages takes options, such as { limit: 20 }");
     const { items } = await this.#checked(this.#hub.context(this.#endpoint, { ...options, lease }, { signal }));
     return items.flatMap(({ role, text, pictures }): ModelMessage[] => {
       // The AI SDK takes instructions only from the program, and rejects a system message in the conversation.
@@ -112,6 +114,7 @@ export class Attempt {
     const isText = typeof content === "string" || isStream(content);
     if (!isText && Object.prototype.toString.call(content) !== "[object Object]")
       throw invalidArgument("The reply is not a string, a send request or a stream. If it is a promise, await it");
+    if (!isText && "fullStream" in content) throw invalidArgument("The reply is a model's result. Pass its stream");
     const request: Exclude<Reply, string | ReplyStream> = { ...options, ...(isText ? { text: content } : content) };
     const { account = this.turn.account, to = this.turn.address, text, ...fields } = request;
     if (account !== this.turn.account || to !== this.turn.address)

@@ -45,7 +45,7 @@ test.for([["TypeScript"], ["Python", "--python"]])(
     const answer = {
       role: "assistant",
       format: "markdown",
-      text: expect.stringContaining("Hi\n\nThis is **answer 1**") as string,
+      text: expect.stringContaining("Hi\n\nThis is answer 1") as string,
     };
     await until(async () => (await root.list("sandbox:ann")).items).toMatchObject([{ ...answer, status: "read" }, {}]);
     await until(async () => (await root.list(visitor)).items).toMatchObject([{ ...answer, status: "complete" }, {}]);
