@@ -280,7 +280,7 @@ const INSTALLS = {
 for (const [name, command] of Object.entries(INSTALLS))
   row(`${name} on Node.js 20`, ALL, async (subject) => {
     const folder = createFolder(mkdtempSync(join(bare, "install-")), {
-      // Yarn looks up this optional package's binaries for all platforms, which a mirror may lack. Only systemd needs it.
+      // Yarn looks up this optional package's binaries for all platforms, which a mirror may lack.
       "package.json": JSON.stringify(name === "Yarn" ? { resolutions: { "node-unix-socket": "file:./empty" } } : {}),
       "empty/package.json": '{"name": "node-unix-socket", "version": "0.2.7"}',
       ".yarnrc": `registry "${await run(WORKSPACE, ["npm", "config", "get", "registry"])}"`,

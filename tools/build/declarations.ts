@@ -1,5 +1,5 @@
-// Copies the declarations that the clients need. They derive their types from typebox, whose declarations are hundreds of
-// small files. On disk these would be larger than all the rest, so they become the ambient modules of one file.
+// Copies the declarations that the clients need. They derive their types from typebox, whose declarations are hundreds
+// of small files. On disk these would be larger than all the rest, so they become the ambient modules of one file.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve, sep } from "node:path";
 import { ROOT } from "./bundle.ts";

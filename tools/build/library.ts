@@ -1,5 +1,5 @@
-// Builds the package's exports. Unlike the executable, they also run on other runtimes and inside applications' bundles:
-// see node/adr/0057. Their types come from `build:types`.
+// Builds the package's exports. Unlike the executable, they also run on other runtimes and inside applications'
+// bundles: see node/adr/0057. Their types come from `build:types`.
 import { isBuiltin } from "node:module";
 import { join } from "node:path";
 import { build, type Plugin } from "rolldown";

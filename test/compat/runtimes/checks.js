@@ -54,7 +54,7 @@ export async function checkHubClient({ connect, ConcordError }, { hubUrl, token 
   await hub.close();
 }
 
-/** A store on disk needs LevelDB's binary, and its listener reads the console and the API reference from the package. */
+/** A store on disk needs LevelDB's binary, and its listener reads the console and API reference from the package. */
 export async function checkEmbedded({ Concord }, client, { dataDir }) {
   const store = await Concord.open({ dataDir: `${dataDir}/${unique()}`, listenClientUrls: ["http://127.0.0.1:0"] });
   for (const path of ["/console/", "/api/docs/swagger-ui.css"]) {
