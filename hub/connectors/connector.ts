@@ -289,6 +289,8 @@ export interface Connector<Settings = Record<string, unknown>> {
   /** A JSON Schema of an object. `writeOnly: true` marks a secret. */
   readonly settings: TSchema;
   readonly limits: Limits;
+  /** How long the channel shows typing after one call. The hub renews it a second earlier. @default 5 seconds */
+  readonly typingMs?: number;
   /** Names people `<account>:<address>` instead of `<type>:<address>`, because accounts share no addresses. */
   readonly hasOwnAddresses?: boolean;
   /** The limits for a message that has stricter ones, such as one to a group. */

@@ -90,7 +90,9 @@ export function Bubble(props: { message: Message; original: Message | undefined;
       {message.choices && (
         <div class="row wrap">
           {message.choices.map((each) =>
-            onChoice ? (
+            each.url !== undefined ? (
+              <Link url={each.url}>{readable(each.text)}</Link>
+            ) : onChoice ? (
               <button onClick={() => onChoice(each)}>{readable(each.text)}</button>
             ) : (
               <Tag>{readable(each.text)}</Tag>

@@ -99,7 +99,9 @@ export class Delivery {
     this.accounts = context.accounts;
     this.endpoints = endpoints;
     this.webhooks = new Webhooks(context, endpoints, () => this.turns, waitingBytesForEndpoint);
-    this.turns = new Turns(context, endpoints, this.webhooks, (account, to) => this.typing({ account, to }));
+    this.turns = new Turns(context, endpoints, this.webhooks, (account, to) =>
+      this.#sender.hints.keepTyping(account, to, () => this.typing({ account, to })),
+    );
     this.handlers = new Handlers(context.engine, this.turns);
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);

@@ -7,6 +7,7 @@ import { ephemeralOf, isEphemeral } from "./ephemeral.ts";
 import { failureOf } from "./errors.ts";
 import { partsOf } from "./parts.ts";
 import { send } from "./send.ts";
+import { TEXT_LENGTH } from "./text.ts";
 import { messageIn } from "./updates.ts";
 
 // Drafts and edits are made from the requests of `send`, so they have the same formatting, parts and remedies.
@@ -68,6 +69,12 @@ export function* sendOverPreview(message: Outgoing, bot: Bot): Exchange<Sent | R
 
 const NO_PREVIEW: Rejected = { result: "rejected", reason: "content", detail: "This message has no preview" };
 
+/** A preview stays in the chat if its stream is never completed, so it must not look like a whole answer. */
+function unfinished(fields: Fields): Fields {
+  const text = `${textOf(fields["text"]) ?? ""} …`;
+  return text.length <= TEXT_LENGTH ? { ...fields, text } : fields;
+}
+
 /** Shows a draft in a private chat. Where Telegram rejects drafts, it sends one message and then edits it. */
 export function* preview(message: Outgoing, bot: Bot): Exchange<Shown | Retry | Rejected> {
   const { choices, files, location, ...rest } = message;
@@ -87,8 +94,8 @@ export function* preview(message: Outgoing, bot: Bot): Exchange<Shown | Retry | 
   const sent = yield* sendThrough({ ...rest, part: 0 }, bot, function* (fields) {
     // The message that is sent in the end follows a group to its new id, and tells the hub about that.
     if (fields["chat_id"] !== chatFieldsOf(message.address).chat_id) return refusal("The group has moved");
-    if (message.previewId !== undefined) return yield* editInstead(bot, message.previewId, fields);
-    return yield call(bot, "sendMessage", fields);
+    if (message.previewId !== undefined) return yield* editInstead(bot, message.previewId, unfinished(fields));
+    return yield call(bot, "sendMessage", unfinished(fields));
   });
   return sent.result === "sent" ? { result: "shown", previewId: sent.channelId, isFull: sent.more } : sent;
 }

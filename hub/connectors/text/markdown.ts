@@ -1,11 +1,16 @@
 import MarkdownIt, { type Token } from "markdown-it";
+import { References } from "./references.ts";
 import { isBlank, type Span, type Style, type Styled, styled, targetAfter, unstyled } from "./styled.ts";
 
 /** markdown-it drops what is nested too deeply, so from this level on, each line is only text. A list uses two. */
 const DEEPEST_LEVEL = 16;
+/** What can start a token: line breaks, markers and bullets. Each costs about as much as a hundred letters. */
+const MARK = /[\n*_`[<>&\\]|\r(?!\n)|~~|(?:[-+]|\d[.)])[ \t]/g;
+const MOST_MARKS = 10_000;
 
-// These two rules lose words: unused definitions, and cells beyond the header's. They can also multiply a text's size.
-const parser = new MarkdownIt({ html: false }).disable(["reference", "table"]);
+// The rule for tables loses the cells beyond the header's. It can also multiply a text's size.
+const parser = new MarkdownIt({ html: false }).disable("table");
+References.addTo(parser);
 // A target stays as it was written. The channel decides whether it becomes a link or text.
 parser.validateLink = () => true;
 parser.normalizeLink = parser.normalizeLinkText = (url) => url;
@@ -17,6 +22,8 @@ parser.block.ruler.before("code", "too_deep", (state, line) => {
   state.line = line + 1;
   return true;
 });
+// A line without `>` ends a quote. Otherwise each quote searches all later lines for its end, which takes quadratic time.
+parser.block.ruler.before("code", "end_of_quote", (_state, _line, _end, isSilent) => isSilent, { alt: ["blockquote"] });
 
 // A bare URL stays as it is, although a path such as `/__init__.py` looks like emphasis.
 const AFTER_SCHEME = /(?<=https?):\/\/[\w.~:/?#@!$&'()+,;=%-]*[a-z\d/=#%-]/iy;
@@ -51,6 +58,7 @@ export type LinkRule = (target: string) => string | undefined;
 /** Turns markdown-it's tokens into a text with spans. */
 class Writer {
   readonly #linkRule: LinkRule;
+  readonly #references: References;
   /** Slicing one growing string would copy it each time. */
   readonly #chunks: string[] = [];
   #length = 0;
@@ -62,7 +70,8 @@ class Writer {
   #gap = "";
   #isAfterBullet = false;
 
-  constructor(linkRule: LinkRule) {
+  constructor(linkRule: LinkRule, references: References) {
+    this.#references = references;
     this.#linkRule = linkRule;
   }
 
@@ -136,6 +145,7 @@ class Writer {
 
   #paragraph({ content, children }: Token): void {
     const lines = content.split("\n");
+    if (!this.#isAfterBullet && lines.every((line) => this.#references.isShown(line))) return;
     const first = children?.[0];
     if (this.#isAfterBullet && first?.type === "text")
       first.content = first.content.replace(/^\[([ xX])\] /, (_, mark) => (mark === " " ? "☐ " : "☑ "));
@@ -151,7 +161,8 @@ class Writer {
       const row = line.trim().replace(/^\||(?<!\\)\|$/g, "");
       if (at > 0) this.#gap = "\n";
       if (isHeader) this.#toggle("bold", 1);
-      this.#inline(parser.parseInline(row.replaceAll("\\|", "|").trim().replace(/ +/g, " "), {})[0]?.children);
+      const cells = row.replaceAll("\\|", "|").trim().replace(/ +/g, " ");
+      this.#inline(parser.parseInline(cells, this.#references)[0]?.children);
       if (isHeader) this.#toggle("bold", -1);
     }
   }
@@ -189,15 +200,22 @@ class Writer {
     if (isBlank(label)) this.#write(target);
     else if (url === undefined) this.#write(targetAfter(label, target));
     if (isOuter) this.#spans.push({ style: "link", start, end: this.#length, url });
+    this.#references.noteShown(token);
     const title = attribute(token, "title");
     if (title !== "") this.#write(` (${title})`);
   }
 }
 
-/** Parses any text as Markdown. HTML stays text, and so does a source that would show nothing, such as `[]()`. */
+/**
+ * Parses any text as Markdown. HTML stays text. So does a source that would show nothing, such as `[]()`, and one with
+ * so much markup that parsing it would block the hub.
+ */
 export function parseMarkdown(source: string, linkRule: LinkRule = () => undefined): Styled {
-  const writer = new Writer(linkRule);
-  for (const token of parser.parse(source, {})) writer.block(token);
+  const marks = source.split(MARK, MOST_MARKS + 2).length - 1;
+  if (marks > MOST_MARKS) return unstyled(source);
+  const references = new References();
+  const writer = new Writer(linkRule, references);
+  for (const token of parser.parse(source, references)) writer.block(token);
   const result = writer.result();
   return isBlank(result.text) ? unstyled(source) : result;
 }

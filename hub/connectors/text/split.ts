@@ -1,3 +1,4 @@
+import { invalidArgument } from "../../../common/errors.ts";
 import { isBlank, type Range, slice, type Span, type Styled } from "./styled.ts";
 
 /** What fits into one message of a channel. */
@@ -6,6 +7,12 @@ export interface Room {
   /** The size of a piece as the channel gets it. It is never less than the length of the piece's text. */
   size(piece: Styled): number;
 }
+
+/**
+ * The history records the whole message again for each part. Two neighboring pieces never fit into one, so this is
+ * enough for 50,000 characters of four bytes on Instagram.
+ */
+const MOST_PIECES = 400;
 
 const PARAGRAPH = /\n[ \t\r]*\n/g;
 /** The other places at which a piece may end, best first: lines, sentences and words. */
@@ -115,13 +122,16 @@ function* piecesOf({ text, spans }: Styled, room: Room): Generator<Styled & { re
 
 /**
  * Divides a text into pieces that fit. The same arguments always give the same pieces, because a message resumes by the
- * number of its part. A span that is cut continues in the next piece.
+ * number of its part. A span that is cut continues in the next piece. Throws if the pieces are too many.
  *
  * @param lastLimit - a smaller limit for the last piece, which has the buttons. If the text ends with a longer link, the
  *   last piece is an ellipsis.
  */
 export function split(whole: Styled, room: Room, lastLimit = room.limit): Styled[] {
-  const pieces: Styled[] = [...piecesOf(whole, room)];
+  const pieces: Styled[] = [];
+  for (const piece of piecesOf(whole, room))
+    if (pieces.push(piece) > MOST_PIECES)
+      throw invalidArgument(`The text needs more than ${MOST_PIECES} parts. Shorten it, or send it as a file`);
   const last = pieces.at(-1);
   if (last === undefined || room.size(last) <= lastLimit) return pieces;
   const tail = [...piecesOf(last, { ...room, limit: lastLimit })].at(-1);

@@ -23,6 +23,7 @@ import { isAddress } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { callChannel, failureOf, limitsOf, outgoingOf, persistently } from "./calls.ts";
 import { Changes, isChange, noteLateId } from "./changes.ts";
+import { Hints } from "./hints.ts";
 import { STREAM_HOLD, Streams } from "./streams.ts";
 
 /** This is enough for 1,000 messages per second to a channel that responds within half a second. */
@@ -41,6 +42,7 @@ type News = Pointer & { readonly progress: Progress };
 /** Hands accepted messages to their channels, and records each result before the conversation's next message. */
 export class Sender {
   readonly changes: Changes;
+  readonly hints: Hints;
   readonly #context: Context;
   readonly #streams: Streams;
   readonly #calls = new Map<string, InFlight<Call, true>>();
@@ -53,7 +55,8 @@ export class Sender {
     this.#addStranded = addStranded;
     this.#context = context;
     this.changes = new Changes(context);
-    this.#streams = new Streams(context);
+    this.hints = new Hints(context);
+    this.#streams = new Streams(context, this.hints);
     this.#progress = context.engine.runner.defineWrite("progress", recordProgress, { isRepeatable: true });
     context.queues.register("send", {
       parallel: PARALLEL_CALLS,
@@ -146,6 +149,7 @@ export class Sender {
       return { result: "done", isRejected: true, limits };
     }
     DELIVERIES.publish({ ...report, result: "ok" });
+    this.hints.noteSent(account, message.address);
     const { channelId, more = false, holdMs } = response;
     const progress = {
       status: more ? "accepted" : (response.status ?? "sent"),

@@ -8,6 +8,7 @@ import type { Task } from "../queue/backlog.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { callChannel, limitsOf, persistently } from "./calls.ts";
 import { noteLateId } from "./changes.ts";
+import type { Hints } from "./hints.ts";
 import { callTyping, lastReceived } from "./typing.ts";
 
 /** Names the hold with which the task of an open message waits for more text. */
@@ -15,16 +16,11 @@ export const STREAM_HOLD = "stream";
 
 // These times are multiples of `Times.retryMs`, which is a second.
 const LOOK_AGAIN = 0.5;
-/** Telegram shows typing for 5 seconds. */
-const TYPE_AGAIN = 4;
 /** After this long without a change, a message lets later ones pass. */
 const IDLE = 5;
 /** After this long, its task ends. Completing the message creates another. */
 const ABANDONED = 60;
 
-/** Previews and typing use at most this part of an account's send rate, so that they delay no other conversation. */
-const ACCOUNT_SHARE = 1 / 2;
-const BURST_MS = 1000;
 /** Channels punish a bot that edits at their exact limit for minutes. */
 const CONVERSATION_SHARE = 2 / 3;
 /** Each preview formats the whole text, so a longer one gets typing instead. */
@@ -35,7 +31,6 @@ interface Screen {
   text: string;
   /** The channel shows no more of this text. */
   isStopped: boolean;
-  calledMs: number;
 }
 
 type Preview = Pointer & { readonly previewId: string };
@@ -46,13 +41,13 @@ type Preview = Pointer & { readonly previewId: string };
  */
 export class Streams {
   readonly #context: Context;
+  readonly #hints: Hints;
   readonly #screens = new WeakMap<Task, Screen>();
-  /** The time up to which each account's share of its send rate is used. */
-  readonly #usedUntilMs = new WeakMap<ActiveAccount, number>();
   readonly #record: ForPerson<Preview, void>;
 
-  constructor(context: Context) {
+  constructor(context: Context, hints: Hints) {
     this.#context = context;
+    this.#hints = hints;
     this.#record = context.engine.runner.defineWrite("preview", recordPreview, { isRepeatable: true });
   }
 
@@ -61,20 +56,18 @@ export class Streams {
     const { times, queues, engine } = this.#context;
     const isIdle = idleMs >= IDLE * times.retryMs;
     if (idleMs >= ABANDONED * times.retryMs || (isIdle && queues.get(task.queue).sizeOf(task.lane) > 1)) return SKIPPED;
-    const screen = this.#screens.get(task) ?? { text: "", isStopped: false, calledMs: -Infinity };
+    const screen = this.#screens.get(task) ?? { text: "", isStopped: false };
     this.#screens.set(task, screen);
     const { text = "" } = message;
     // A takeover has started the text again.
     if (!text.startsWith(screen.text)) screen.isStopped = false;
     const hasNews = text !== screen.text && text.trim() !== "" && text.length <= PREVIEW_CHARACTERS;
     if (hasNews && !screen.isStopped && account.connector.preview !== undefined)
-      return this.#takeSlot(account) ? this.#preview(account, task, message, screen) : this.#later();
-    const isDue = performance.now() - screen.calledMs >= TYPE_AGAIN * times.retryMs;
-    if (isDue && account.connector.typing !== undefined && this.#takeSlot(account)) {
-      screen.calledMs = performance.now();
+      return this.#hints.takePreview(account, text) ? this.#preview(account, task, message, screen) : this.#later();
+    await this.#hints.keepTyping(account.name, message.address, async () => {
       const last = await engine.runner.read(task.pseudonym, (person) => lastReceived(person, account.name));
       await callTyping(this.#context, account, message.address, last);
-    }
+    });
     return this.#later();
   }
 
@@ -87,7 +80,7 @@ export class Streams {
     // A backoff for previews that keep failing would delay the answer itself.
     screen.isStopped = response.result !== "shown" || response.isFull === true;
     if (response.result !== "shown") return this.#later();
-    screen.calledMs = performance.now();
+    this.#hints.noteShown(account, message.address);
     const { previewId } = response;
     if (previewId !== undefined && previewId !== message.previewId)
       await persistently(context, () => this.#record(task.pseudonym, { ...pointerTo(task), previewId }));
@@ -98,15 +91,6 @@ export class Streams {
 
   #later(): Outcome {
     return { result: "skipped", more: true, hold: { id: STREAM_HOLD, ms: LOOK_AGAIN * this.#context.times.retryMs } };
-  }
-
-  #takeSlot(account: ActiveAccount): boolean {
-    const nowMs = performance.now();
-    const startMs = Math.max(nowMs, this.#usedUntilMs.get(account) ?? 0);
-    if (startMs > nowMs + BURST_MS) return false;
-    const perMinute = this.#context.engine.hubs.shareOf(60 * account.limits.perSecond * ACCOUNT_SHARE);
-    this.#usedUntilMs.set(account, startMs + 60_000 / perMinute);
-    return true;
   }
 }
 

@@ -6,10 +6,8 @@ import type { NextRequest } from "../turn-schema.ts";
 import type { Group } from "./grouping.ts";
 import type { Offer } from "./offers.ts";
 
-/** A quick answer needs no sign of typing. */
-const FIRST_TYPING_MS = 500;
-/** Telegram shows typing for 5 seconds, which is the shortest time of any channel. */
-const TYPING_MS = 4500;
+/** A quick answer needs no sign of typing. A slow one asks for it at this interval, and `Hints` decides. */
+const TYPING_MS = 500;
 
 export type Terms = Required<NextRequest>;
 
@@ -75,15 +73,12 @@ export class Lease {
     this.#expiry = setTimeout(() => this.#events.expired(problem), Math.max(0, Math.min(leaseMs, leftMs)));
   }
 
-  startTyping(afterMs = FIRST_TYPING_MS): void {
-    this.#typing = setTimeout(() => {
-      this.startTyping(TYPING_MS);
-      this.#events.typing();
-    }, afterMs);
+  startTyping(): void {
+    this.#typing = setInterval(() => this.#events.typing(), TYPING_MS);
   }
 
   stopTyping(): void {
-    clearTimeout(this.#typing);
+    clearInterval(this.#typing);
   }
 
   end(): void {

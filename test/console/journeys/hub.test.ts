@@ -103,7 +103,11 @@ test("hub: renders untrusted text as text, only downloads files, and loads nothi
   await hub.say(from, { senderName: html, text: `${html} a\u202Egnp.exe \0 👩‍👩‍👧 ${"W".repeat(5000)}`, [html]: html });
   const files = [{ url: "javascript:alert(1)" }, { url: `${hub.serviceUrl}/a.png`, type: "image/png" }];
   await hub.say(from, { text: "javascript:alert(1) (https://example.org/a)", files });
-  await hub.send(from, { files: [await upload.json()], choices: [{ id: html, text: "W".repeat(200) }] });
+  const choices = [
+    { id: html, text: "W".repeat(200) },
+    { text: "Track", url: "https://example.org/b" },
+  ];
+  await hub.send(from, { files: [await upload.json()], choices });
   const page = await signedIn(hub, "#/conversations");
   const hosts = new Set<string>();
   page.on("request", (request) => hosts.add(new URL(request.url()).origin));
@@ -112,7 +116,7 @@ test("hub: renders untrusted text as text, only downloads files, and loads nothi
   await page.getByText("Native content").click();
   await sees(log(page), `"${html}": "${html}"`);
   const links = await log(page).getByRole("link").allInnerTexts();
-  expect(links).toEqual(["https://example.org/a", `${hub.serviceUrl}/a.png`]);
+  expect(links).toEqual(["https://example.org/a", `${hub.serviceUrl}/a.png`, "Track"]);
   const [file] = await Promise.all([page.waitForEvent("download"), button(page, "Download a.svg").click()]);
   expect(await readFile(await file.path(), "utf8")).toBe(svg);
   await field(page, "Reply through sandbox").fill("Received");

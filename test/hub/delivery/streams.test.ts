@@ -22,7 +22,7 @@ async function setUp(settings?: object) {
   /** Adds text, and waits until the chat has it and the hub knows the message that shows it. */
   const grow = async (message: Message, delta: string) => {
     const { text } = await patch(message, { delta });
-    await until(() => shown(message.address!)).toEqual([text]);
+    await until(() => shown(message.address!)).toEqual([`${text} …`]);
     await until(async () => (await rig.engine.get(message.person, message.id))?.previewId).toBeDefined();
   };
   const finish = async (message: Message, delta = "") => {
@@ -66,7 +66,7 @@ describe("a stream on Telegram", () => {
     const message = await open(chat, { choices: [{ id: "ok", text: "Thanks" }] });
     await grow(message, "In");
     await grow(message, " Norway");
-    expect(telegram.screen(chat)).toEqual([{ text: "In Norway" }]);
+    expect(telegram.screen(chat)).toEqual([{ text: "In Norway …" }]);
     const sent = await finish(message, ".");
     expect([sent.channelId, sent.previewId]).toEqual([telegram.seen(chat)[0]?.channelId, undefined]);
     expect(telegram.screen(chat)).toMatchObject([{ text: "In Norway.", reply_markup: {} }]);
@@ -74,16 +74,16 @@ describe("a stream on Telegram", () => {
     expect(await rig.delivery.accounts.get("tg")).toMatchObject({ state: "active" });
   });
 
-  test("a last edit that changes nothing is a success, and keeps the formatting", async () => {
+  test("the last edit removes the ellipsis, and keeps the formatting", async () => {
     const { telegram, patch, open, shown, finish } = await setUp();
     const message = await open(GROUP, { format: "markdown" });
     await patch(message, { delta: "It is **bold**" });
     await until(() => shown(GROUP)).toHaveLength(1);
-    const before = telegram.screen(GROUP);
-    expect(JSON.stringify(before)).toMatch(/"bold"|<b>/);
+    const entities = [{ type: "bold", offset: 6, length: 4 }];
+    expect(telegram.screen(GROUP)).toEqual([{ text: "It is bold …", entities }]);
     await finish(message);
     expect(telegram.calls("editMessageText")).toHaveLength(1);
-    expect(telegram.screen(GROUP)).toEqual(before);
+    expect(telegram.screen(GROUP)).toEqual([{ text: "It is bold", entities }]);
     expect(telegram.seen(GROUP)).toHaveLength(1);
   });
 
@@ -108,6 +108,7 @@ describe("a stream on Telegram", () => {
     await grow(message, "A first attempt");
     await patch(message, { status: "interrupted" });
     await rig.drained("tg");
+    expect(shown(GROUP)).toEqual(["A first attempt …"]);
     expect(await open(GROUP, { id: "answer" })).toMatchObject({ status: "interrupted" });
     expect(await patch(message, { status: "open" })).not.toHaveProperty("text");
     await grow(message, "Another");
@@ -123,19 +124,19 @@ describe("a stream on Telegram", () => {
     const { rig, telegram, open, shown, finish } = await setUp();
     telegram.hold();
     const message = await open(GROUP, { text: "Half" });
-    await until(() => shown(GROUP)).toEqual(["Half"]);
+    await until(() => shown(GROUP)).toEqual(["Half …"]);
     await rig.crash();
     await until(() => rig.engine.get(message.person, message.id)).toHaveProperty("previewId");
     await rig.crash();
     await finish(message, " and the rest");
-    expect(shown(GROUP)).toEqual(["Half", "Half and the rest"]);
+    expect(shown(GROUP)).toEqual(["Half …", "Half and the rest"]);
   });
 
   test("a message that is completed during its first preview is not sent twice", async () => {
     const { rig, telegram, patch, open, shown } = await setUp();
     const release = telegram.hold();
     const message = await open(GROUP, { text: "Half" });
-    await until(() => shown(GROUP)).toEqual(["Half"]);
+    await until(() => shown(GROUP)).toEqual(["Half …"]);
     await patch(message, { delta: " and the rest", status: "complete" });
     release();
     await rig.reached("sent", message);
@@ -215,6 +216,17 @@ describe("a stream on any channel", () => {
     await until(() => whatsapp.requests.some(({ fields }) => "typing_indicator" in fields)).toBe(true);
     await finish(message, " two");
     expect(whatsapp.texts("4915123456789")).toEqual(["One two"]);
+  });
+
+  test("leaves the queue when its writer has gone, and is still sent if it is completed", async () => {
+    const rig = await DeliveryRig.open({ retryMs: 10 });
+    const telegram = await rig.addAccount("tg", new MockTelegram());
+    const message = await rig.send(ANN, "", { account: "tg", status: "open" });
+    await until(() => telegram.calls("sendChatAction")).toHaveLength(1);
+    await rig.drained("tg");
+    await rig.engine.update(message.person, message.id, { delta: "Late", status: "complete" });
+    await rig.reached("sent", message);
+    expect(telegram.texts(ANN)).toEqual(["Late"]);
   });
 
   test("works in the sandbox", async () => {

@@ -28,6 +28,7 @@ export class RandomMarkdown {
   readonly words: string[] = [];
   readonly targets: string[] = [];
   readonly #random: Prng;
+  readonly #definitions: string[] = [];
 
   constructor(random: Prng) {
     this.#random = random;
@@ -36,7 +37,7 @@ export class RandomMarkdown {
   document(length: number): string {
     let text = this.#block(0);
     while (text.length < length) text += this.#random.pick(["\n\n", "\n\n", "\n"]) + this.#block(0);
-    return text;
+    return [text, ...this.#definitions].join("\n\n");
   }
 
   #several(most: number, make: (at: number) => string, separator: string): string {
@@ -69,6 +70,7 @@ export class RandomMarkdown {
       () => `\`${this.#word()} ${random.pick(["*", "<a>", ""])}\``,
       () => `${random.pick(["", "!"])}[${random.chance(0.1) ? "" : inner()}](${this.#target()})`,
       () => `[${this.#word()}](${this.#target()} "${this.#word()}")`,
+      () => `[${this.#word()}][${this.#definitions.push(`[${this.#definitions.length + 1}]: ${this.#target(true)}`)}]`,
       () => `<${this.#target(true)}>`,
       () => `${this.#target(true)} `,
       () => `<div title="${this.#word()}">${inner()}</div>`,

@@ -61,6 +61,9 @@ describe("Markdown", () => {
     ["1. a\n1. b\n7. c", "1. a\n2. b\n7. c"],
     ["[a](javascript:alert(1)) ![b](c.png)", "a (javascript:alert(1)) b (c.png)"],
     ["[a][1]\n\n[1]: /x", "[a][1]\n\n[1]: /x"],
+    ["It is 5[1][2]\n\n[1]: https://a.example", "It is 5[1][2]\n\n[1]: https://a.example"],
+    ["[Note]\n\n[Note]: important", "[Note]\n\n[Note]: important"],
+    ["`[a]`\n\n[a]: https://a.example", "[a]\n\n[a]: https://a.example"],
     ["https://a.example/__init__.py", "https://a.example/__init__.py"],
     ["```Careful\nx\n```", "Careful\nx"],
     ["---", "———"],
@@ -68,6 +71,37 @@ describe("Markdown", () => {
     ["&#x200b;", "&#x200b;"],
   ])("keeps the words of %j", (text, expected) => {
     for (const channel of [TELEGRAM, INSTAGRAM]) expect(texts(channel, markdown(text))).toEqual([expected]);
+  });
+
+  test.each([
+    [
+      '[a][1], [B] and [b][]\n\n[1]: <http://a.io> "Title"\n[b]: http://b.io',
+      "a (http://a.io) (Title), B (http://b.io) and b (http://b.io)",
+    ],
+    [
+      "[a][1]\n\n[1]: http://a.io\n\n[1]: http://b.io\n[c]: http://c.io",
+      "a (http://a.io)\n\n[1]: http://b.io\n[c]: http://c.io",
+    ],
+    ["[a]\n\nSources:\n[a]: http://a.io", "a (http://a.io)\n\nSources:\n[a]: http://a.io"],
+    ["| a |\n|-|\n| ![b][1] |\n\n[1]: http://a.io", "a\nb (http://a.io)"],
+  ])("resolves reference links, and drops only the definitions that they have shown: %j", (text, expected) => {
+    expect(texts(INSTAGRAM, markdown(text))).toEqual([expected]);
+  });
+
+  test.each(["[a] ", "[a]\n|-\n"])("a long target does not multiply the size of %j", (unit) => {
+    const text = `${unit.repeat(2000)}\n\n[a]: https://a.example/${"x".repeat(900)}`;
+    expect(texts(WHATSAPP, { ...markdown(text), split: true }).join("").length).toBeLessThan(text.length + 102_000);
+  });
+
+  test.each(["[", "![", "*a", "- ", "1. ", "> ", "a\r"])("stays plain with over 10,000 marks such as %j", (unit) => {
+    const start = (count: number) =>
+      texts(TELEGRAM, { ...markdown(`**Hi**\n\n${unit.repeat(count)}`), split: true })[0];
+    expect(start(9994)).toMatch(/^Hi/);
+    expect(start(9995)).toMatch(/^\*\*Hi\*\*/);
+  });
+
+  test("ends a quote at the first line without its marker", () => {
+    expect(texts(INSTAGRAM, markdown("> a\n> b\nc"))).toEqual(["> a\n> b\n\nc"]);
   });
 
   test("keeps every link when Telegram's limit on entities is reached", () => {
@@ -136,9 +170,15 @@ describe("split", () => {
     expect(() => deliver(TELEGRAM, content)).toThrow("at most 4096");
   });
 
+  test("has at most 400 parts, which is enough for 50,000 characters of any script", () => {
+    const paragraphs = (count: number) => ({ text: `${"𞤀".repeat(125)}\n\n`.repeat(count), split: true });
+    expect(texts(INSTAGRAM, paragraphs(Math.ceil(50_000 / 127)))).toHaveLength(394);
+    expect(() => texts(INSTAGRAM, paragraphs(401))).toThrow("The text needs more than 400 parts");
+  });
+
   // Parsing again for each part, or any quadratic step, would take minutes.
-  test.each(["word ", "[a](", "> ", "|a|b|\n|-|\n", "http://"])("divides the largest message of %j", (unit) => {
-    const text = `${unit.repeat(250_000 / unit.length)} end`;
+  test.each(["word ", "[a](", "> ", "|a|b|\n|-|\n", "http://"])("divides a huge message of %j", (unit) => {
+    const text = `${unit.repeat(199_000 / unit.length)} end`;
     expect(texts(INSTAGRAM, { ...markdown(text), split: true }).at(-1)).toMatch(/end$/);
   });
 });

@@ -93,6 +93,7 @@ function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (sett
   return {
     name: platform.toLowerCase(),
     limits: { perSecond: 300, perSecondInConversation: 300, burstInConversation: 300 },
+    typingMs: 20_000,
     ...graphMethods,
     limitsFor: ({ files = [] }) =>
       files.some((file) => /^(audio|video)$/.test(describeFile(file).kind)) ? { perSecond: 10 } : {},

@@ -33,6 +33,7 @@ export const whatsapp: Connector<Settings> = {
     CLOSED,
   ),
   limits: { perSecond: 80, perSecondInConversation: 1 / 6, burstInConversation: 45 },
+  typingMs: 25_000,
   ...graphMethods,
   idOf: ({ phoneNumberId }) => phoneNumberId,
   address: whatsappAddress,
