@@ -88,16 +88,20 @@ export async function streamMessage(
   // Appending to an abandoned message would mix two responses, so it starts again.
   if (added === 0 && message.changed !== message.position)
     await backend.update(person, id, { status: "open", ...(start.text !== undefined && { text: start.text }) });
+  // Closing repeats the last delta. That adds nothing, but fails if another call has taken the message over.
+  let last = {};
   try {
-    const write = (delta: string, offset: number): Promise<Message> =>
-      backend.update(person, id, { delta, offset }, { isMinimal: true });
+    const write = async (delta: string, offset: number): Promise<void> => {
+      await backend.update(person, id, { delta, offset }, { isMinimal: true });
+      last = { delta, offset };
+    };
     await pumpChunks(chunks, write, { before: start.text ?? "" });
-    return await backend.update(person, id, { status: "complete" });
+    return await backend.update(person, id, { ...last, status: "complete" });
   } catch (error) {
     // After a failed condition, the message belongs to the call that has taken it over.
     if (ConcordError.is(error) && error.code === "CONCORD_CONDITION_FAILED") throw error;
     // If this fails too, the message is interrupted when it has been idle long enough.
-    await backend.update(person, id, { status: "interrupted" }).catch(ignore);
+    await backend.update(person, id, { ...last, status: "interrupted" }).catch(ignore);
     throw error;
   }
 }
