@@ -113,14 +113,18 @@ test("a final edit that Telegram calls unchanged counts as sent (lettabot#254)",
   await shop.bot(
     botWith(async function* () {
       yield* says("An **answer**").slice(0, 2);
-      await until(() => telegram.texts("7")).toEqual(["An answer"]);
+      await until(() => telegram.texts("7")).toEqual(["An answer …"]);
+      telegram.fault(
+        { respond: telegramError(400, "Bad Request: message is not modified") },
+        { when: ({ path }) => path.endsWith("/editMessageText"), times: Infinity },
+      );
       yield* says().slice(1);
     }),
   );
   telegram.say("7", "Hi");
   await until(async () => (await shop.history("telegram:7"))[1]?.status).toBe("sent");
   expect(telegram.seen("7")).toMatchObject([
-    { text: "An answer", request: { fields: { entities: [{ type: "bold" }] } } },
+    { text: "An answer …", request: { fields: { entities: [{ type: "bold" }] } } },
   ]);
 });
 
