@@ -79,6 +79,8 @@ function compare(type: Type, schemas: readonly Schema[], isRequest: boolean, fou
         const nested = variants.map((variant) => variant.items ?? variant);
         return compare(field.resolvedType as Type, nested, isRequest, found);
       }
+      // Version 0.2.0 required these, and presence would change their types in generated code. Neither can be empty.
+      if (["Choice.id", "PutEndpointRequest.url"].includes(place)) return [];
       // Without presence, a caller could not distinguish 0, false or an empty string from an absent field.
       const isPlain = !field.repeated && !field.map && field.resolvedType === null && field.partOf === null;
       return isPlain && (actual !== "string" || required?.includes(name) !== true) ? [`${place} must be optional`] : [];
