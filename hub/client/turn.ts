@@ -1,3 +1,4 @@
+import { ignore } from "../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
 import type { ContextRequest, LeasedTurn, ReplyRequest } from "../delivery/turn-schema.ts";
 import { pumpChunks } from "../history/client/stream.ts";
@@ -65,8 +66,8 @@ export class Attempt {
   readonly #controller = new AbortController();
   /** The number of replies that have been stored. A reply that fails leaves its number to the next. */
   #index = 0;
-  /** The replies that have not settled. They run in the order of their calls. */
-  readonly #replies: Promise<unknown>[] = [];
+  /** The newest reply. Replies run in the order of their calls. */
+  #last: Promise<unknown> | undefined;
 
   constructor(hub: Hub, endpoint: string, leased: LeasedTurn) {
     this.#hub = hub;
@@ -83,16 +84,15 @@ export class Attempt {
     this.#controller.abort(reason);
   }
 
-  /** Waits for the replies that the handler has not waited for. */
+  /** Rejects if the last reply fails, so that a handler which ignores the error cannot leave the person unanswered. */
   async replied(): Promise<void> {
-    await Promise.all(this.#replies);
+    await this.#last;
   }
 
   #enqueue<Result>(work: () => Promise<Result>): Promise<Result> {
-    const reply = this.#replies.at(-1)?.then(work, work) ?? work();
-    const settled = (): void => void this.#replies.shift();
-    this.#replies.push(reply);
-    reply.then(settled, settled);
+    const reply = this.#last?.then(work, work) ?? work();
+    reply.catch(ignore);
+    this.#last = reply;
     return reply;
   }
 

@@ -204,6 +204,16 @@ test("replies are numbered, an empty one sends nothing, and one that is not awai
   expect([await shop.answers("ann"), bot.errors.length]).toEqual([["First of 1", "Second 😀 of 2"], 1]);
 });
 
+test("a reply whose failure the handler ignores fails the turn, unless another reply follows", async () => {
+  const shop = await Shop.open();
+  await shop.say("ann", "Hi");
+  const bot = await shop.bot(async ({ reply, attempt }) => {
+    await reply({ text: "Hi", replyTo: "unknown" }).catch(() => attempt === 2 && reply("Sorry"));
+  });
+  await shop.idle();
+  expect([await shop.answers("ann"), bot.errors]).toMatchObject([["Sorry"], [{ code: "CONCORD_NOT_FOUND" }]]);
+});
+
 test("stopping lets a running turn finish", async () => {
   const shop = await Shop.open();
   const done = gate();
