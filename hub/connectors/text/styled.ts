@@ -94,7 +94,8 @@ export function marked({ text, spans }: Styled, markersOf: (span: Span) => Marke
     if (markers === undefined) continue;
     closeUpTo(span.start);
     write(span.start, markers[0]);
-    open.push({ end: span.end, after: markers[1] });
+    // After `byLine`, a span can start within a link of several lines, and end after it.
+    open.splice(open.findLastIndex(({ end }) => end >= span.end) + 1, 0, { end: span.end, after: markers[1] });
   }
   closeUpTo(text.length);
   return result + text.slice(at);

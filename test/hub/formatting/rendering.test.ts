@@ -104,6 +104,11 @@ describe("Markdown", () => {
     expect(texts(INSTAGRAM, markdown("> a\n> b\nc"))).toEqual(["> a\n> b\n\nc"]);
   });
 
+  test("repeats no word when a link of two lines in a quote is spelled out", () => {
+    const [plain] = deliver(TELEGRAM, markdown("> [a\n> b](https://a.example) c"), true);
+    expect(plain?.text).toBe("> a\n> b (https://a.example) c");
+  });
+
   test("keeps every link when Telegram's limit on entities is reached", () => {
     const [bold] = deliver(TELEGRAM, markdown(`${"**a** ".repeat(150)}[b](https://a.example)`));
     expect(bold?.entities).toHaveLength(100);
