@@ -17,6 +17,10 @@ export interface Times extends Timing {
   /** How long an endpoint may take to respond. */
   readonly webhookMs: number;
   readonly setAsideMs: number;
+  /** After this long without a change, an open message lets later ones pass. */
+  readonly streamIdleMs: number;
+  /** After this long, its task ends. Completing the message creates another. */
+  readonly streamAbandonedMs: number;
   /** How long a shutdown waits for running calls. */
   readonly graceMs: number;
 }
@@ -27,6 +31,8 @@ export const TIMES: Times = {
   checkpointMs: 1000,
   webhookMs: 15_000,
   setAsideMs: 3_600_000,
+  streamIdleMs: 5000,
+  streamAbandonedMs: 60_000,
   graceMs: 10_000,
 };
 

@@ -83,7 +83,9 @@ export function* preview(message: Outgoing, bot: Bot): Exchange<Shown | Retry | 
   if (message.previewId === undefined && !isGroup(message.address) && ownerOf(message.address) === undefined) {
     const drafted = yield* sendThrough({ ...rest, part: partsOf(rest).length - 1 }, bot, function* (fields) {
       const draft_id = (message.position % (2 ** 31 - 1)) + 1;
-      const response = yield call(bot, "sendMessageDraft", { ...only(DRAFT_FIELDS, fields), draft_id });
+      // Unlike the other methods, this one takes the chat only as a number.
+      const chat_id = Number(fields["chat_id"]);
+      const response = yield call(bot, "sendMessageDraft", { ...only(DRAFT_FIELDS, fields), chat_id, draft_id });
       // A server from before Bot API 9.3 does not know the method.
       return response.status === 404 ? refusal("The server has no drafts") : response;
     });

@@ -14,13 +14,8 @@ import { callTyping, lastReceived } from "./typing.ts";
 /** Names the hold with which the task of an open message waits for more text. */
 export const STREAM_HOLD = "stream";
 
-// These times are multiples of `Times.retryMs`, which is a second.
+/** The task looks for more text this often, as a part of `Times.retryMs`. */
 const LOOK_AGAIN = 0.5;
-/** After this long without a change, a message lets later ones pass. */
-const IDLE = 5;
-/** After this long, its task ends. Completing the message creates another. */
-const ABANDONED = 60;
-
 /** Channels punish a bot that edits at their exact limit for minutes. */
 const CONVERSATION_SHARE = 2 / 3;
 /** Each preview formats the whole text, so a longer one gets typing instead. */
@@ -54,8 +49,8 @@ export class Streams {
   /** @param idleMs - the time since the message last changed */
   async show(account: ActiveAccount, task: Task, message: Outgoing, idleMs: number): Promise<Outcome> {
     const { times, queues, engine } = this.#context;
-    const isIdle = idleMs >= IDLE * times.retryMs;
-    if (idleMs >= ABANDONED * times.retryMs || (isIdle && queues.get(task.queue).sizeOf(task.lane) > 1)) return SKIPPED;
+    const isIdle = idleMs >= times.streamIdleMs;
+    if (idleMs >= times.streamAbandonedMs || (isIdle && queues.get(task.queue).sizeOf(task.lane) > 1)) return SKIPPED;
     const screen = this.#screens.get(task) ?? { text: "", isStopped: false };
     this.#screens.set(task, screen);
     const { text = "" } = message;

@@ -208,7 +208,7 @@ test("a reply whose failure the handler ignores fails the turn, unless another r
   const shop = await Shop.open();
   await shop.say("ann", "Hi");
   const bot = await shop.bot(async ({ reply, attempt }) => {
-    await reply({ text: "Hi", replyTo: "unknown" }).catch(() => attempt === 2 && reply("Sorry"));
+    await reply({ text: "Hi", replyTo: "unknown" }).catch(() => (attempt === 2 ? reply("Sorry") : undefined));
   });
   await shop.idle();
   expect([await shop.answers("ann"), bot.errors]).toMatchObject([["Sorry"], [{ code: "CONCORD_NOT_FOUND" }]]);

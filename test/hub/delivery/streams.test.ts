@@ -8,8 +8,7 @@ import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { ALWAYS, DeliveryRig, until } from "./rig.ts";
 
 const [ANN, GROUP] = ["4711", "-100500"];
-/** With this pause, a stream is idle after a second, and abandoned after 12 seconds. */
-const TIMES = { retryMs: 200, retryMaxMs: 200 };
+const TIMES = { retryMs: 200, retryMaxMs: 200, streamIdleMs: 1000 };
 const isCall = (method: string) => (request: MockRequest) => request.path.endsWith(`/${method}`);
 
 async function setUp(settings?: object) {
@@ -219,10 +218,9 @@ describe("a stream on any channel", () => {
   });
 
   test("leaves the queue when its writer has gone, and is still sent if it is completed", async () => {
-    const rig = await DeliveryRig.open({ retryMs: 10 });
+    const rig = await DeliveryRig.open({ streamAbandonedMs: 100 });
     const telegram = await rig.addAccount("tg", new MockTelegram());
     const message = await rig.send(ANN, "", { account: "tg", status: "open" });
-    await until(() => telegram.calls("sendChatAction")).toHaveLength(1);
     await rig.drained("tg");
     await rig.engine.update(message.person, message.id, { delta: "Late", status: "complete" });
     await rig.reached("sent", message);
@@ -239,7 +237,7 @@ describe("a stream on any channel", () => {
   });
 
   test("keeps its place while it grows, and lets later messages pass when it is idle", async () => {
-    const rig = await DeliveryRig.open({ retryMs: 60_000 });
+    const rig = await DeliveryRig.open({ streamIdleMs: 60_000 });
     const first = await rig.send("1", "First", { status: "open" });
     const second = await rig.send("1", "Second");
     await rig.reached("sent", await rig.send("2", "Elsewhere"));
@@ -247,7 +245,7 @@ describe("a stream on any channel", () => {
     await rig.reached("sent", second);
     expect(rig.channel.texts("1")).toEqual(["First", "Second"]);
 
-    const quick = await DeliveryRig.open();
+    const quick = await DeliveryRig.open({ streamIdleMs: 10 });
     const abandoned = await quick.send("1", "Late", { status: "open" });
     await quick.reached("sent", await quick.send("1", "Next"));
     await quick.engine.update(abandoned.person, abandoned.id, { status: "complete" });

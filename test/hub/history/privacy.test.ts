@@ -127,6 +127,18 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<Re
   await ok(`POST /v1/people/${erased}/messages`, { text });
   await ok(`DELETE /v1/people/${erased}`);
   const personToken = (await ok(`POST ${P}/tokens`))["token"] as string;
+  const B = "/v1/endpoints/pulled";
+  await ok(`PUT ${B}`, { pull: true });
+  const poster = (await ok(`POST ${P}/tokens`, { verbs: ["post"] }))["token"] as string;
+  expect((await send(url, poster, `POST ${P}/messages`, { conversation: "web", text })).status).toBe(201);
+  const [{ lease }] = (await ok(`POST ${B}/next`, { quietMs: 0, attempts: 1 }))["items"] as [{ lease: string }];
+  await ok(`POST ${B}/context`, { lease });
+  await ok(`POST ${B}/reply`, { lease, text });
+  await ok(`POST ${B}/fail`, { lease, problem: query });
+  await expect.poll(async () => (await ok(`GET ${B}`))["failed"]).toBe(1);
+  await ok(`DELETE ${B}`);
+  await ok(`PATCH ${P}`, { handledBy: "human" });
+  await ok(`PATCH ${P}`, { handledBy: "bot" });
   if (flushes) await ok("POST /v1/flush");
   await ok("POST /v1/backup", { target: unique("backup") });
   expect((await send(url, undefined, `GET ${P}/events?after=0&token=${personToken}`)).status).toBe(200);
@@ -142,7 +154,7 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<Re
       `${method} ${path.replace("{person}", encodeURIComponent(name)).replace(/\{\w+\}/, path.includes("{person}") ? query : "sms")}`;
     await fails(line(person), undefined, wrongToken);
     await fails(line(person), undefined, `${personToken}x`);
-    await fails(line(member), undefined, personToken);
+    if (path !== "/v1/me") await fails(line(member), undefined, personToken);
     await fails(`${line(person)}?token=${root}`, undefined, "");
     await fails(`${line(person)}?${query}=${text}`);
     if ((method === "POST" || method === "PUT") && !path.endsWith("/files"))

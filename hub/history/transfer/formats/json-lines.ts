@@ -73,8 +73,10 @@ function offChannel({ known, extra }: ReturnType<typeof split>): ReturnType<type
   const isReceived = (file: Fields): boolean => Object.keys(file).some((name) => !(name in FileReference.properties));
   if (!CHANNEL_STATUSES.includes(status) && !("account" in extra && all.some(isReceived))) return { known, extra };
   const references = referencesOf(all);
+  // The copy has no direction from which readers could derive its role.
+  const role = extra["direction"] === "in" ? "user" : extra["direction"] === "out" ? "assistant" : undefined;
   return {
-    known: { ...rest, status: "complete", ...(references.length > 0 && { files: references }) },
+    known: { ...present({ role }), ...rest, status: "complete", ...(references.length > 0 && { files: references }) },
     extra: { ...present({ status, edited, files: all.some(isReceived) ? files : undefined }), ...extra },
   };
 }
