@@ -146,6 +146,7 @@ ingress:
     - /v1/hooks
     - /v1/messages
     - /v1/typing
+    - /v1/me
     - /v1/people
     - /v1/events
     - /v1/accounts

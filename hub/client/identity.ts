@@ -28,7 +28,8 @@ async function identityAt(remote: RemoteBackend): Promise<Identity | undefined> 
   try {
     return await get("/v1/me");
   } catch (error) {
-    if (!isUnknownRoute(error)) throw error;
+    // A proxy that lists the routes of version 0.2.0 responds in the hub's place.
+    if (!ConcordError.is(error) || error.details["status"] !== 404) throw error;
   }
   // Every version has this route. Only a valid token can lack the permission for it.
   await get("/v1/people?limit=1").catch((error: unknown) => {
