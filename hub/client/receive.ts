@@ -32,6 +32,8 @@ interface Runtime {
 
 const OPTIONS = ["signal", "concurrency", "quietMs", "timeoutMs", "attempts", "leaseMs", "conversations", "onError"];
 const CONCURRENCY = 100;
+/** How long confirmations are gathered. It delays only a next turn of the same person. */
+const CONFIRM_MS = 25;
 const GRACE_MS = 5000;
 /** A lease survives the loss of this many extensions, less one. */
 const EXTENSIONS_IN_LEASE = 4;
@@ -172,7 +174,7 @@ class Worker {
     );
   }
 
-  /** The turns that finish in one iteration of the event loop share a request. */
+  /** Confirms a turn together with those that finish shortly after it. */
   #confirm(lease: string): void {
     if (this.#finished.length === TURN_LIMITS.batch) this.#finished = [];
     const leases = this.#finished;
@@ -181,7 +183,7 @@ class Worker {
       if (this.#finished === leases) this.#finished = [];
       return this.#hub.confirm(this.#name, { leases });
     };
-    this.#track(pause(0).then(send));
+    this.#track(pause(CONFIRM_MS).then(send));
   }
 
   async #extend(): Promise<void> {

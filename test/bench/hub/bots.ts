@@ -17,7 +17,7 @@ export const BOT_TIME = "CPU time of the bot per turn (µs)";
 export const HUB_TURN_TIME = "CPU time of the hub per turn (µs)";
 
 const STEADY_PER_SECOND = 200;
-const PEOPLE_PER_SECOND = 1000;
+const PEOPLE_PER_SECOND = 500;
 
 export async function bots(
   dataDir: string,
@@ -53,8 +53,8 @@ export async function bots(
     await toggleBot();
     return { "turns/s": (1000 * people) / ms, [BOT_TIME]: ofBot!, [HUB_TURN_TIME]: ofHub! };
   };
-  // The first round creates the people, and lets the compiler optimize.
-  await round();
+  // The first rounds create the people, and let the compiler optimize.
+  await round().then(round);
   const saturated = await round();
 
   await toggleBot();
@@ -67,10 +67,12 @@ export async function bots(
   await delay(1000 * steadySeconds);
   const idleMs = 1000 * (cpuSecondsOf(bot.pid!) - idleFrom);
   const starts = await toggleBot();
-  const untilTurn = steady.map(({ dueMs }, at) => starts.get(first + at)! - offsetMs - dueMs);
+  const untilTurn = (from: "dueMs" | "endMs") =>
+    steady.map((hook, at) => Math.max(0, starts.get(first + at)! - offsetMs - hook[from]));
   return {
     ...saturated,
-    ...percentiles(`at ${STEADY_PER_SECOND}/s, from the channel's hook to the turn`, untilTurn, 50, 99),
+    ...percentiles(`at ${STEADY_PER_SECOND}/s, from the hook's response to the turn`, untilTurn("endMs"), 50, 99),
+    ...percentiles(`at ${STEADY_PER_SECOND}/s, from its request to the turn`, untilTurn("dueMs"), 50, 99),
     [`CPU time of the idle bot in ${steadySeconds} s (ms)`]: idleMs,
   };
 }
