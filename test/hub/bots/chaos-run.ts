@@ -11,7 +11,7 @@ import { MockService } from "../channels/webhook-mock.ts";
 import { HubProcess } from "../delivery/hub-process.ts";
 import { Deployment } from "../scale/deployment.ts";
 
-// Kills three bots at random while people ask questions, and in the second half the hubs too.
+// Kills three bots at random while people ask questions, and after a third of the time the hubs too.
 
 export interface BotRunOptions {
   readonly seed: number;
@@ -134,17 +134,20 @@ export async function runBots({ seed, seconds, rate, directory, journal, progres
   const killBots = async (): Promise<void> => {
     while (await delay(random.float() * 3000).then(isRunning)) if (pick(bots).kill("SIGKILL")) botKills += 1;
   };
+  const answersSeen = () => customers.reduce((sum, { channel, address }) => sum + channel.seen(address).length, 0);
   const hubKillsMs: number[] = [];
   const killHubs = async (): Promise<void> => {
-    await delay(500 * seconds);
+    await delay((1000 * seconds) / 3);
     do {
       const hub = pick(hubs);
       progress?.(`kill -9 of the hub at ${hub.url}`);
       hubKillsMs.push(performance.now());
       await hub.stop("SIGKILL");
       await hub.start();
-      // The partitions of a hub in a cluster move when its lease has expired.
-    } while (await delay((journal ? 10_000 : 2000) + random.float() * 3000).then(isRunning));
+      // The next kill must hit running turns. In a cluster, they resume when the hub's lease has expired.
+      const [before, leaseEndsMs] = [answersSeen(), hubKillsMs.at(-1)! + (journal ? 10_000 : 0)];
+      while (isRunning() && (answersSeen() < before + rate || performance.now() < leaseEndsMs)) await delay(50);
+    } while (await delay(random.float() * 2000).then(isRunning));
   };
   await Promise.all([...customers.map(ask), killBots(), killHubs()]);
 

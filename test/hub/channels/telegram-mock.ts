@@ -304,7 +304,8 @@ function problemOf(method: string, { fields, files }: MockRequest): MockResponse
   const problem = entityProblemOf(text, fields["entities"]) ?? entityProblemOf(caption, fields["caption_entities"]);
   if (problem !== undefined) return bad(problem);
   const buttons = buttonsOf(parsed(fields["reply_markup"]));
-  if (buttons.some(({ callback_data = "" }) => Buffer.byteLength(callback_data) > 64)) return bad("BUTTON_DATA_INVALID");
+  if (buttons.some(({ callback_data = "" }) => Buffer.byteLength(callback_data) > 64))
+    return bad("BUTTON_DATA_INVALID");
   if (buttons.some(({ url }) => url !== undefined && !isTelegramUrl(url))) return bad("BUTTON_URL_INVALID");
   if (method === "sendVenue" && !(fields["title"] && fields["address"])) return bad("VENUE_ADDRESS_INVALID");
   for (const { content } of Object.values(files)) {
