@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
+import type { TurnPage } from "../../../hub/delivery/turn-schema.ts";
 import { securedHub } from "../../hub/secured-hub.ts";
 import { findings } from "../support/axe.ts";
 import { tourHub } from "../support/hub-tour.ts";
@@ -208,6 +209,24 @@ test("hub: an account is added, repaired and removed, and an endpoint's failed e
   await expect.poll(invoices).toHaveLength(2);
   await remove("app");
   await sees(main(page), "No endpoints yet");
+});
+
+test("hub: a bot's failed turn is shown with its error, and an agent takes the person over", async () => {
+  await using hub = await securedHub();
+  const call = async (line: string, body?: object) => (await hub.call(hub.root, line, body)).json;
+  await call("PUT /v1/endpoints/bot", { pull: true });
+  await call("POST /v1/hooks/sandbox", { messages: [{ from: "ann", text: "Hello" }] });
+  const { items } = (await call("POST /v1/endpoints/bot/next", { quietMs: 0, attempts: 1 })) as TurnPage;
+  await call("POST /v1/endpoints/bot/fail", { lease: items[0]?.lease, problem: "The model is down" });
+  await expect.poll(() => call("GET /v1/endpoints/bot")).toMatchObject({ failed: 1 });
+  const page = await signedIn({ url: hub.url, token: hub.root }, "#/endpoints?failed=bot");
+  await sees(main(page), /Pulled by workers.*sandbox:ann.*The model is down/s);
+
+  await page.getByRole("link", { name: "sandbox:ann" }).click();
+  for (const [label, handledBy] of Object.entries({ "Take over": "human", "Hand back": "bot" })) {
+    await button(page, label).click();
+    await expect.poll(() => call("GET /v1/people/sandbox:ann")).toMatchObject({ handledBy });
+  }
 });
 
 test("hub: axe finds nothing on any page, in both themes, at 390 and 1440 px", async () => {
