@@ -249,7 +249,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     priority: "read",
     summary: "Describes a person",
     response: json(PersonInfo),
-    handle: ({ delivery, names }) => delivery.handlers.get(names.person),
+    handle: ({ delivery, names }) => delivery.takeovers.get(names.person),
   }),
   route({
     id: "updatePerson",
@@ -264,7 +264,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
       access.audited(
         admission,
         async () => {
-          if (admission.caller.person === undefined) return delivery.handlers.update(names.person, body);
+          if (admission.caller.person === undefined) return delivery.takeovers.update(names.person, body);
           throw new ConcordError(
             "CONCORD_PERMISSION_DENIED",
             "A person's token cannot set handledBy. Use a user's token",

@@ -8,7 +8,7 @@ import { ChatMessages } from "./chat-messages.ts";
 import type { Hub } from "./hub.ts";
 
 export interface ChatOptions {
-  /** Whose conversation it is. The default is the person of the hub's token. */
+  /** The owner of the conversation. The default is the person of the hub's token. */
   readonly person?: string | undefined;
   /** The number of messages that are loaded at a time. @default 50 */
   readonly limit?: number | undefined;

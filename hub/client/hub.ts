@@ -31,7 +31,7 @@ export interface ExportOptions {
 
 export type Probe = "livez" | "readyz" | "writez";
 
-/** What people have written to a `sandbox` account. `docs/hub/channels/webhook.md` lists the other fields. */
+/** Incoming messages for a `sandbox` account. `docs/hub/channels/webhook.md` lists the other fields. */
 export interface SandboxHook {
   readonly messages?: readonly { readonly from: string | number; readonly [field: string]: unknown }[];
   readonly receipts?: readonly object[];

@@ -37,7 +37,7 @@ export type ModelMessage =
       content: string | ({ type: "text"; text: string } | { type: "file"; mediaType: string; data: string })[];
     };
 
-/** What a person has written since their last turn, and the means to answer it. */
+/** A person's messages since their last turn, with the methods that answer them. */
 export interface Turn extends Readonly<LeasedTurn> {
   /** Aborts when the turn has run out of time, a human has taken over, or another worker has got it. */
   readonly signal: AbortSignal;

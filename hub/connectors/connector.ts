@@ -109,7 +109,7 @@ export interface Shown {
   readonly result: "shown";
   /** The channel's id of the message that shows it. The hub stores it, and passes it on as `previewId`. */
   readonly previewId?: string | undefined;
-  /** The preview has no room for more text. The hub shows typing from now on. */
+  /** The preview has reached the channel's limit. The hub shows typing from now on. */
   readonly isFull?: boolean | undefined;
 }
 

@@ -41,7 +41,7 @@ import { Sender } from "./send/sender.ts";
 import { SharedHistories } from "./sweep/shared-histories.ts";
 import { Survey } from "./sweep/survey.ts";
 import { Traces } from "./sweep/traces.ts";
-import { Handlers } from "./turns/handlers.ts";
+import { Takeovers } from "./turns/takeovers.ts";
 import { Turns } from "./turns/turns.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
 
@@ -71,7 +71,7 @@ export class Delivery {
   readonly endpoints: Endpoints;
   readonly webhooks: Webhooks;
   readonly turns: Turns;
-  readonly handlers: Handlers;
+  readonly takeovers: Takeovers;
   readonly names: Names;
   readonly diagnoses: Diagnoses;
   readonly changes: Changes;
@@ -102,7 +102,7 @@ export class Delivery {
     this.turns = new Turns(context, endpoints, this.webhooks, (account, to) =>
       this.#sender.hints.keepTyping(account, to, () => this.typing({ account, to })),
     );
-    this.handlers = new Handlers(context.engine, this.turns);
+    this.takeovers = new Takeovers(context.engine, this.turns);
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);
     this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));

@@ -15,7 +15,7 @@ export const TURN_LIMITS = {
   messages: 100,
   /** The replies in one turn. */
   replies: 100,
-  /** What one person of a web chat can have waiting. */
+  /** The limits on the waiting messages of one person in a web chat. */
   visitorMessages: 500,
   visitorBytes: 2 ** 20,
   pictureBytes: 5 * 2 ** 20,

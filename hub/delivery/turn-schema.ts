@@ -42,7 +42,7 @@ export const LeasedTurn = Type.Object({
   account: optional(name("The account that received the messages. It is absent in a web chat.")),
   address: optional(name("The person's address on the channel.")),
   text: text("The texts of the messages, joined by line breaks."),
-  messages: Type.Array(Message, { description: "What the person wrote since the last turn, oldest first." }),
+  messages: Type.Array(Message, { description: "The person's messages since the last turn, oldest first." }),
 });
 export type LeasedTurn = Static<typeof LeasedTurn>;
 

@@ -26,7 +26,7 @@ const TYPES: Readonly<Record<Style, string>> = {
 export interface Text {
   readonly text: string;
   readonly entities?: readonly Fields[] | undefined;
-  /** What to send if Telegram rejects the entities. */
+  /** The plain text to send if Telegram rejects the entities. */
   readonly plain: string;
 }
 

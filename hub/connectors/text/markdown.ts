@@ -4,7 +4,7 @@ import { isBlank, type Span, type Style, type Styled, styled, targetAfter, unsty
 
 /** markdown-it drops what is nested too deeply, so from this level on, each line is only text. A list uses two. */
 const DEEPEST_LEVEL = 16;
-/** What can start a token: line breaks, markers and bullets. Each costs about as much as a hundred letters. */
+/** The characters that can start a token: line breaks, markers and bullets. Each costs about as much as a hundred letters. */
 const MARK = /[\n*_`[<>&\\]|\r(?!\n)|~~|(?:[-+]|\d[.)])[ \t]/g;
 const MOST_MARKS = 10_000;
 

@@ -1,7 +1,7 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import { isBlank, type Range, slice, type Span, type Styled } from "./styled.ts";
 
-/** What fits into one message of a channel. */
+/** The limits of one message on a channel. */
 export interface Room {
   readonly limit: number;
   /** The size of a piece as the channel gets it. It is never less than the length of the piece's text. */

@@ -18,7 +18,7 @@ import type { Task } from "../queue/backlog.ts";
 import { referenceTo } from "../reference.ts";
 import { storableText } from "../storable.ts";
 
-// What sends, previews, edits and deletions share when they call a channel.
+// The steps that sends, previews, edits and deletions share when they call a channel.
 
 /** Completes a stored message for its connector. It changes the given object. */
 export async function outgoingOf(person: Person, message: Message): Promise<Outgoing> {

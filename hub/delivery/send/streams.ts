@@ -21,7 +21,7 @@ const CONVERSATION_SHARE = 2 / 3;
 /** Each preview formats the whole text, so a longer one gets typing instead. */
 const PREVIEW_CHARACTERS = 32_768;
 
-/** What the person sees of an open message. Losing it repeats one call. */
+/** The part of an open message that the person sees. Losing it repeats one call. */
 interface Screen {
   text: string;
   /** The channel shows no more of this text. */

@@ -90,8 +90,8 @@ export const isPrivate = ({ accounts }: Context, message: Message): boolean =>
   accounts.find(message.conversation)?.connector.isPrivate?.(message) === true;
 
 /** Returns whether a task is from a time in which a human handled the person. A manual retry overrides a hand-back. */
-export const isLeftToHuman = ({ handledBy, handedBackAt = 0 }: PersonKey["profile"], task: TurnTask): boolean =>
-  handledBy === "human" || (task.order <= handedBackAt && task.turn === undefined);
+export const isLeftToHuman = ({ handledBy, handledSince = 0 }: PersonKey["profile"], task: TurnTask): boolean =>
+  handledBy === "human" || (task.order <= handledSince && task.turn === undefined);
 
 async function messageFor(person: Person, task: Task): Promise<{ message?: Message; bytes?: number }> {
   // An endpoint that had a URL or `types` before can still have the tasks of other events.

@@ -38,7 +38,7 @@ const DETAIL_PURPOSE = "failure";
 /** Holds the whole queue until it is reset, which happens when the endpoint changes. */
 const SUSPENDED: Retry = { result: "retry", cause: "account", code: "410", afterMs: Infinity, detail: GONE };
 
-/** What is recorded about a failed event that is kept for a manual retry. */
+/** The additional fields of a failed event that is kept for a manual retry. */
 interface Failed {
   readonly problem?: string;
   /** A worker's description of its failure. It may quote content, so it is stored encrypted with the person's key. */

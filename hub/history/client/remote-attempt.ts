@@ -2,7 +2,7 @@ import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { StallTolerantTimeout } from "../../../common/stall-tolerant-timeout.ts";
 import { TIMER_MS_MAX } from "../../../common/timing.ts";
 
-// What the retry loop and a transport know of each other.
+// The interface between the retry loop and a transport.
 
 /** The content of an upload. A transport that cannot stream a request uses `whole` if it is there. */
 export interface Content extends AsyncIterable<Uint8Array> {

@@ -50,7 +50,7 @@ export interface RemoteResponse extends Pick<TransportResponse, "header"> {
   discard(): void;
 }
 
-/** What the hub has said about a rejected attempt. */
+/** The hub's response to a rejected attempt. */
 interface Rejection {
   /** The token was rejected, but there is another one by now. */
   hasNewToken: boolean;

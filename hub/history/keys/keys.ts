@@ -21,11 +21,11 @@ export interface Marks {
   readonly gaps: readonly (readonly [number, number])[];
 }
 
-/** What applications have set about a person. It is stored with their keys, so it goes with their erasure. */
+/** The settings of a person. They are stored with the person's keys, so an erasure removes them. */
 export interface Profile {
   readonly handledBy?: "bot" | "human";
   /** The number of the last change before `handledBy` was set. Earlier messages start no turn. */
-  readonly handedBackAt?: number;
+  readonly handledSince?: number;
 }
 
 /** The keys of one history. Deleting them makes every copy of its data unreadable. */

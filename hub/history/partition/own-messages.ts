@@ -9,7 +9,7 @@ import { personTurn } from "../model/turns.ts";
 import type { Person } from "./person.ts";
 import { consistently, findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
 
-// What a person's token may add and change. The caller of a change holds `person.writing`.
+// The rules for additions and changes by a person's token. The caller of a change holds `person.writing`.
 
 /** The fields that `post` permits. `content` is not one, because sessions and models read roles and tool calls in it. */
 const POSTED_FIELDS = ["id", "conversation", "text", "files", "replyTo", "metadata", "role", "status"];
@@ -102,7 +102,7 @@ export function checkNoOverflow(files: readonly FileReference[] = []): void {
   if (files.some(({ type }) => type === OVERFLOW_TYPE)) throw postDenial(`attach a file of the type ${OVERFLOW_TYPE}`);
 }
 
-/** What a limited token asks for by its id. */
+/** An item that a limited token requests by its id. */
 export interface Reach {
   readonly use: "deleteMessage" | "readFile" | "deleteFile";
   readonly id: string;

@@ -6,7 +6,7 @@ import { telegramError } from "../channels/telegram-mock.ts";
 import { until } from "../delivery/rig.ts";
 import { gate, Shop } from "./shop.ts";
 
-// What went wrong in similar products, with the real AI SDK and a mock of Telegram. The trap of ten browser tabs is
+// The faults of similar products, with the real AI SDK and a mock of Telegram. The trap of ten browser tabs is
 // in the web chat's journey.
 
 type Part = Awaited<ReturnType<MockLanguageModelV4["doStream"]>>["stream"] extends ReadableStream<infer P> ? P : never;

@@ -9,23 +9,25 @@ import {
 } from "../../history/internal.ts";
 import type { Turns } from "./turns.ts";
 
+type Takeover = PersonPatch & Required<Pick<PersonPatch, "handledBy">>;
+
 /** Records whether the bot or a human handles each person. */
-export class Handlers {
+export class Takeovers {
   readonly #engine: Engine;
   readonly #get: ForPerson<undefined, PersonInfo>;
-  readonly #update: ForPerson<PersonPatch, PersonInfo>;
+  readonly #update: ForPerson<Takeover, PersonInfo>;
 
   constructor(engine: Engine, turns: Turns) {
     this.#engine = engine;
     this.#get = engine.runner.defineRead("getPerson", infoOf);
-    const update = async (person: Person, { handledBy, lease }: PersonPatch): Promise<PersonInfo> => {
+    const update = async (person: Person, { handledBy, lease }: Takeover): Promise<PersonInfo> => {
       const old = infoOf(person);
       const { id, profile } = person.existingKey;
-      if (handledBy !== undefined && handledBy !== old.handledBy)
+      if (handledBy !== old.handledBy)
         await person.partition.marking.saveProfile(person, {
           ...profile,
           handledBy,
-          handedBackAt: person.tail.changed,
+          handledSince: person.tail.changed,
         });
       // A reply needs the lock that this holds, so none is stored after a takeover.
       if (handledBy === "human") turns.takeOver(id, lease);
@@ -42,7 +44,7 @@ export class Handlers {
     const patch = checked("patch", PersonPatch, given);
     if (patch.handledBy === undefined) throw invalidArgument("patch is empty, expected handledBy");
     this.#engine.hubs.requireUpgraded("handledBy");
-    return this.#update(this.#engine.pseudonymOf(name), patch);
+    return this.#update(this.#engine.pseudonymOf(name), patch as Takeover);
   }
 }
 
