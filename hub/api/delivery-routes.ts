@@ -1,8 +1,7 @@
-import { ConcordError } from "../../common/errors.ts";
 import * as schema from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import { checkedName } from "../history/model/input.ts";
-import { Diagnosis, Message, pageOf, PageOptions, PersonInfo, PersonPatch } from "../history/model/schema.ts";
+import { Diagnosis, Message, pageOf, PageOptions } from "../history/model/schema.ts";
 import { accountKey, personKey } from "./access/caller.ts";
 import { addMessages, addsMessages, namesIn } from "./batches.ts";
 import { json, type Route, route } from "./route.ts";
@@ -240,39 +239,6 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     body: turns.ContextRequest,
     response: json(turns.TurnContext),
     handle: ({ delivery, names, body }) => delivery.turns.context(names.name, body),
-  }),
-  route({
-    id: "getPerson",
-    method: "GET",
-    path: "/v1/people/{person}",
-    permission: "read",
-    priority: "read",
-    summary: "Describes a person",
-    response: json(PersonInfo),
-    handle: ({ delivery, names }) => delivery.takeovers.get(names.person),
-  }),
-  route({
-    id: "updatePerson",
-    method: "PATCH",
-    path: "/v1/people/{person}",
-    permission: "write",
-    priority: "write",
-    summary: "Hands a person to a human, or back to the bots",
-    body: PersonPatch,
-    response: json(PersonInfo),
-    handle: ({ delivery, access, admission, names, body }) =>
-      access.audited(
-        admission,
-        async () => {
-          if (admission.caller.person === undefined) return delivery.takeovers.update(names.person, body);
-          throw new ConcordError(
-            "CONCORD_PERMISSION_DENIED",
-            "A person's token cannot set handledBy. Use a user's token",
-          );
-        },
-        undefined,
-        ({ handledBy }) => ({ handledBy }),
-      ),
   }),
 ];
 

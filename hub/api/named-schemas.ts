@@ -1,4 +1,5 @@
 import type { TSchema } from "typebox";
+import * as campaigns from "../delivery/campaign-schema.ts";
 import * as delivery from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
@@ -15,6 +16,7 @@ export const NAMED_SCHEMAS = Object.entries({
   ...history,
   ...delivery,
   ...turns,
+  ...campaigns,
   Identity,
   PersonToken,
   TokenRequest,

@@ -14,14 +14,17 @@ import { HOOK_ROUTES } from "./hook-routes.ts";
 import { Status } from "./observability/status.ts";
 import { openApiDocument } from "./openapi.ts";
 import { readInteger } from "./parameters.ts";
+import { CAMPAIGN_ROUTES } from "./outgoing/campaign-routes.ts";
+import { CANCEL_ROUTES } from "./outgoing/cancel-routes.ts";
+import { TEMPLATE_ROUTES } from "./outgoing/template-routes.ts";
+import { DIRECTORY_ROUTES } from "./people/directory-routes.ts";
+import { SQL_ROUTES } from "./people/sql-routes.ts";
 import { PROBE_ROUTES, publicRoute } from "./probe-routes.ts";
 import { BYTES, BYTES_TYPE, type CommonExchange, json, JSON_TYPE, type Route, route, warn } from "./route.ts";
-import { callerKey } from "./shares/caller-key.ts";
 
 // The routes of the history and of monitoring, and the table that joins them with those of delivery.
 
 const P = "/v1/people/{person}";
-const ARROW_TYPE = "application/vnd.apache.arrow.stream";
 const FOUND_HEADER = { "Concord-Found": "`false` if there is no such person, or if the address fits several." };
 const HISTORY_ONLY_HEADER = { Warning: "Present if a sent message has changed only in the history." };
 /** The OpenAPI document is built when it is first requested. */
@@ -30,7 +33,12 @@ let description: Buffer | undefined;
 /** Every operation of the HTTP API. The router and the OpenAPI document are both derived from this table. */
 export const ROUTES: readonly Route[] = [
   ...DELIVERY_ROUTES,
+  ...CANCEL_ROUTES,
+  ...CAMPAIGN_ROUTES,
+  ...TEMPLATE_ROUTES,
   ...HOOK_ROUTES,
+  ...DIRECTORY_ROUTES,
+  ...SQL_ROUTES,
   route({
     id: "append",
     method: "POST",
@@ -173,27 +181,6 @@ export const ROUTES: readonly Route[] = [
     handle: ({ engine }) => engine.followAll(),
   }),
   route({
-    id: "sql",
-    method: "POST",
-    path: `${P}/sql`,
-    permission: "read",
-    priority: "query",
-    summary: "Runs one SELECT over the person's messages. Accept chooses between JSON and Arrow",
-    body: schema.SqlQuery,
-    response: { ...json(schema.SqlResult), [ARROW_TYPE]: BYTES },
-    async handle({ engine, admission, exchange, names, body }) {
-      const format = exchange.accepts(JSON_TYPE, ARROW_TYPE) === ARROW_TYPE ? "arrow" : "json";
-      const result = await engine.sql(
-        names.person,
-        body as schema.SqlQuery,
-        format,
-        exchange.signal,
-        callerKey(admission.caller),
-      );
-      exchange.send(result, format === "arrow" ? ARROW_TYPE : JSON_TYPE);
-    },
-  }),
-  route({
     id: "upload",
     method: "POST",
     path: `${P}/files`,
@@ -322,17 +309,6 @@ export const ROUTES: readonly Route[] = [
     response: json(Type.Object({ pseudonym: Type.String() })),
     handle: ({ access, admission, names }) =>
       access.audited(admission, () => Promise.resolve({ pseudonym: access.audit.pseudonym(names.person) })),
-  }),
-  route({
-    id: "people",
-    method: "GET",
-    path: "/v1/people",
-    permission: "admin",
-    priority: "read",
-    summary: "Lists the people who have a history",
-    query: schema.PageOptions,
-    response: json(schema.pageOf(schema.PersonInfo)),
-    handle: ({ engine, query }) => engine.people(query),
   }),
   route({
     id: "status",

@@ -41,6 +41,10 @@ export const SendRequest = Type.Object(
     status: optional(
       Type.Enum(["open"], { description: "Starts a message that deltas extend. It is sent when it is complete." }),
     ),
+    sendAt: optional(
+      text("When to send, in RFC 3339 format with a time zone, up to a year ahead. The default is now."),
+    ),
+    campaign: optional(name("Adds the message to a campaign, which can be paused and cancelled. It implies `bulk`.")),
     ttlSeconds: optional(
       Type.Integer({
         minimum: 1,
@@ -58,6 +62,9 @@ export type TypingRequest = Static<typeof TypingRequest>;
 
 const rate = (description: string) => optional(Type.Number({ exclusiveMinimum: 0, description }));
 
+const words = (description: string) =>
+  optional(Type.Array(name("A word or a phrase."), { maxItems: 100, description }));
+
 /** The settings of every account. Its connector adds more. */
 export const AccountRequest = Type.Object(
   {
@@ -70,6 +77,8 @@ export const AccountRequest = Type.Object(
     ),
     perSecond: rate("Overrides the channel's send rate for the account."),
     perSecondInConversation: rate("Overrides the channel's send rate for one conversation."),
+    optOutWords: words("A message with one of these as its whole text opts its sender out. The default is none."),
+    optInWords: words("A message with one of these as its whole text ends its sender's opt-out."),
   },
   { additionalProperties: true },
 );

@@ -86,6 +86,7 @@ const REASONS: Readonly<Record<(typeof FAILURE_REASONS)[number], string>> = {
   channel: "The channel reported any other error. `code` and `detail` are the channel's.",
   expired: "The message waited for its `ttlSeconds`. `detail` has the account's problem, if it has one.",
   account_removed: "The account was removed while the message waited.",
+  cancelled: "The message or its campaign was cancelled before the channel got it.",
 };
 
 /** Lists the error codes of the hub, by group. */

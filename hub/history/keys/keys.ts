@@ -26,6 +26,12 @@ export interface Profile {
   readonly handledBy?: "bot" | "human";
   /** The number of the last change before `handledBy` was set. Earlier messages start no turn. */
   readonly handledSince?: number;
+  readonly displayName?: string | undefined;
+  readonly attributes?: Readonly<Record<string, unknown>> | undefined;
+  /** The names of the histories that are linked to this one. */
+  readonly links?: readonly string[] | undefined;
+  /** Who has opted the person out: the channel's notice, one of the account's `optOutWords`, or a request. */
+  readonly optedOut?: "channel" | "word" | "request" | undefined;
 }
 
 /** The keys of one history. Deleting them makes every copy of its data unreadable. */

@@ -62,6 +62,18 @@ export const Template = Type.Object(
   CLOSED,
 );
 
+/** A template as its channel describes it. */
+export const TemplateInfo = Type.Object({
+  name: name("The name of the template."),
+  language: name("Its language code, such as `en_US`."),
+  status: text("The result of the channel's review, such as `approved`, `pending` or `rejected`."),
+  category: optional(text("The channel's category, such as `marketing` or `utility`.")),
+  text: optional(text("The body, with placeholders such as `{{1}}` or `{{name}}`.")),
+  placeholders: Type.Array(Type.String(), { description: "The names or numbers of the body's placeholders." }),
+  header: optional(Type.Enum(["text", "file", "location"], { description: "The header that a message must fill." })),
+});
+export type TemplateInfo = Static<typeof TemplateInfo>;
+
 /** What a channel repeats of the message that a reply quotes. */
 export const Quote = Type.Object({
   text: optional(text("The quoted text or caption.")),
@@ -107,6 +119,7 @@ export const FAILURE_REASONS = [
   "channel",
   "expired",
   "account_removed",
+  "cancelled",
 ] as const;
 
 export const Failure = Type.Object({

@@ -126,6 +126,8 @@ export const Message = Type.Object({
   choice: optional(text("The id of the choice that the person picked.")),
   album: optional(text("An identifier shared by files that were sent together as separate messages.")),
   ...channelFields,
+  sendAt: optional(text("When a scheduled message is due, in UTC.")),
+  campaign: optional(name("The campaign that the message belongs to.")),
   expires: optional(text("When the hub stops trying to send the message.")),
   sent: optional(text("When the message was handed to the channel.")),
   error: optional(Failure),
@@ -160,6 +162,8 @@ export const MessagePatch = Type.Object(
 );
 export type MessagePatch = Static<typeof MessagePatch>;
 
+export const LINKED = Type.Boolean({ description: "Also covers the linked histories that the caller may read." });
+
 const pageFields = {
   limit: optional(
     Type.Integer({ minimum: 1, maximum: LIMITS.pageItems, description: "The size of a page. The default is 50." }),
@@ -179,6 +183,7 @@ export const ListOptions = Type.Object(
           "Extends the page until its oldest message has the role `user`, so that no tool result lacks its call.",
       }),
     ),
+    linked: optional(LINKED),
     ...pageFields,
   },
   CLOSED,
@@ -207,21 +212,69 @@ export type Conversation = Static<typeof Conversation>;
 
 const HandledBy = Type.Enum(["bot", "human"], { description: "While a human handles the person, bots get no turns." });
 
+const Attributes = Type.Record(Type.String(), Type.Unknown(), { description: "Your own fields. They are encrypted." });
+const OptedOut = Type.Boolean({ description: "The person gets no messages of campaigns." });
+
 export const PersonInfo = Type.Object({
   name: name("The name of the person."),
   changed: count("The number of the person's last change."),
+  displayName: optional(text("The name that you have set, or else the name on the channel.")),
+  username: optional(text("The username on the channel, without `@`.")),
+  language: optional(text("The language of the person's app, as an IETF tag such as `pt-br`.")),
+  addresses: optional(Type.Array(Type.String(), { description: "The addresses that lead to this history." })),
+  linked: optional(Type.Array(Type.String(), { description: "The other histories of the same human." })),
+  attributes: optional(Attributes),
+  optedOut: optional(OptedOut),
   handledBy: optional(HandledBy),
+  lastActive: optional(text("The time of the newest message. Bulk and scheduled messages do not count.")),
+  waitingSince: optional(text("The time of the oldest received message that has no reply.")),
+  last: optional(Message),
 });
 export type PersonInfo = Static<typeof PersonInfo>;
 
+export const PeopleOptions = Type.Object(
+  {
+    search: optional(text("The beginnings of words of a name, or a phone number in any usual spelling.")),
+    waiting: optional(Type.Boolean({ description: "Lists only the people who wait for a reply." })),
+    optedOut: optional(Type.Boolean({ description: "Lists only the people who have opted out." })),
+    sort: optional(Type.Enum(["active"], { description: "Lists the most recently active people first." })),
+    last: optional(Type.Boolean({ description: "Adds the message that has set `lastActive` to each person." })),
+    ...pageFields,
+  },
+  CLOSED,
+);
+export type PeopleOptions = Optional<Static<typeof PeopleOptions>>;
+
 export const PersonPatch = Type.Object(
   {
+    displayName: optional(
+      Type.Union([Type.String(), Type.Null()], { description: "Replaces the name. Null restores the channel's." }),
+    ),
+    attributes: optional(
+      Type.Union([Attributes, Type.Null()], { description: "Replaces the attributes. Null removes them." }),
+    ),
+    optedOut: optional(OptedOut),
     handledBy: optional(HandledBy),
     lease: optional(name("The lease of the turn that makes this change. That turn can still reply.")),
   },
   CLOSED,
 );
 export type PersonPatch = Static<typeof PersonPatch>;
+
+export const LinkRequest = Type.Object({ person: name("Another history of the same human.") }, CLOSED);
+export type LinkRequest = Static<typeof LinkRequest>;
+
+export const EraseOptions = Type.Object(
+  {
+    keepOptOut: optional(
+      Type.Boolean({
+        description: "False also removes the record that the person has opted out. The default is true.",
+      }),
+    ),
+  },
+  CLOSED,
+);
+export type EraseOptions = Optional<Static<typeof EraseOptions>>;
 
 const eventOf = <Name extends TSchema, Data extends TSchema>(type: Name, data: Data) =>
   Type.Object({ type, timestamp: text("When the event was produced, in UTC."), data });
@@ -275,6 +328,17 @@ export const SqlQuery = Type.Object(
   CLOSED,
 );
 export type SqlQuery = Static<typeof SqlQuery>;
+
+export const SqlAllQuery = Type.Object(
+  {
+    ...SqlQuery.properties,
+    sql: name("One SELECT statement over the tables `people` and `messages`."),
+    since: optional(text("`messages` has only those from this time on: RFC 3339 with a time zone, or a date in UTC.")),
+    until: optional(text("`messages` has only those before this time.")),
+  },
+  CLOSED,
+);
+export type SqlAllQuery = Static<typeof SqlAllQuery>;
 
 export const SqlResult = Type.Object({
   columns: Type.Array(Type.Object({ name: Type.String(), type: text("The DuckDB type.") })),

@@ -37,7 +37,7 @@ const HISTORY: readonly Module[] = [
     folder: "hub/history/partition/",
     purpose: "The people of a partition in memory, with their reads and writes.",
     imports: [...HISTORY_BASE, "hub/cluster/", "hub/journal/", ...history("model/", "keys/", "parquet/")],
-    types: history("follow/", "files/"),
+    types: history("follow/", "files/", "people/"),
     packages: [ANY],
   },
   {
@@ -53,9 +53,25 @@ const HISTORY: readonly Module[] = [
     packages: [ANY],
   },
   {
+    folder: "hub/history/people/",
+    purpose: "The directory of people with its search, and the links between histories.",
+    imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/", "partition/")],
+    packages: [ANY],
+  },
+  {
     folder: "hub/history/sql/",
     purpose: "Queries, which DuckDB runs in confined processes.",
     imports: [...HUB_BASE, ...history("model/", "parquet/")],
+    packages: [ANY],
+  },
+  {
+    folder: "hub/history/across/",
+    purpose: "Reads the messages of all people, for SQL and for the export of everything.",
+    imports: [
+      ...HISTORY_BASE,
+      "hub/cluster/",
+      ...history("model/", "keys/", "parquet/", "partition/", "people/", "sql/"),
+    ],
     packages: [ANY],
   },
   {
@@ -97,6 +113,12 @@ const DELIVERY: readonly Module[] = [
     packages: ["typebox"],
   },
   {
+    folder: "hub/delivery/campaign-schema.ts",
+    purpose: "The JSON of campaigns.",
+    imports: history("model/schema.ts"),
+    packages: ["typebox"],
+  },
+  {
     folder: "hub/delivery/http/",
     purpose: "The HTTP client for channels and endpoints, and the check of their addresses.",
     imports: DELIVERY_BASE,
@@ -124,6 +146,12 @@ const DELIVERY: readonly Module[] = [
     folder: "hub/delivery/send/",
     purpose: "Accepts outgoing messages, and sends them to their channels.",
     imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "accounts/")],
+    packages: [ANY],
+  },
+  {
+    folder: "hub/delivery/campaigns/",
+    purpose: "The state and the counts of campaigns.",
+    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "accounts/", "send/")],
     packages: [ANY],
   },
   {
@@ -190,7 +218,7 @@ export const HUB: readonly Module[] = [
     folder: "hub/client/",
     purpose: "`concord-kv/hub`: the typed client, `receive` for bots, and `chat` for browsers.",
     imports: [...HUB_BASE, ...history("client/", "model/"), ...delivery("turn-limits.ts")],
-    types: [...delivery("schema.ts", "turn-schema.ts"), "hub/api/observability/status-schema.ts"],
+    types: [...delivery("schema.ts", "turn-schema.ts", "campaign-schema.ts"), "hub/api/observability/status-schema.ts"],
     packages: [ANY],
   },
   {
@@ -220,7 +248,7 @@ export const HUB: readonly Module[] = [
     folder: "hub/console/",
     purpose: "The web console, which runs in browsers and uses only the public API.",
     imports: ["common/console/", "hub/client/chat-messages.ts"],
-    types: ["hub/history/model/schema.ts", "hub/delivery/schema.ts"],
+    types: ["hub/history/model/schema.ts", ...delivery("schema.ts", "campaign-schema.ts")],
     packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
   {
@@ -266,7 +294,7 @@ export const HUB: readonly Module[] = [
       "node/main.ts",
       "node/storage/root-token-file.ts",
     ],
-    packages: ["node:", "commander", "js-yaml", "mime"],
+    packages: ["node:", "commander", "js-yaml", "mime", "csv-parse", "libphonenumber-js"],
   },
   {
     folder: "hub/",

@@ -1,0 +1,31 @@
+import { type Static, Type } from "typebox";
+import { CLOSED, count, name, optional, text } from "../history/model/schema.ts";
+
+// The JSON of campaigns. The types, the validation and the OpenAPI document are derived from it.
+
+export const CampaignCounts = Type.Object({
+  accepted: count("The messages that have not been sent yet."),
+  sent: count("The messages that the channel has taken, and of which it has reported no failure."),
+  failed: count("The messages that have failed, including those that were cancelled."),
+});
+export type CampaignCounts = Static<typeof CampaignCounts>;
+
+export const CampaignInfo = Type.Object({
+  name: name("The name of the campaign."),
+  state: Type.Enum(["active", "paused", "cancelled"]),
+  created: text("When its first message was accepted, in UTC."),
+  accounts: Type.Array(Type.String(), { description: "The accounts that send its messages." }),
+  counts: CampaignCounts,
+  reasons: Type.Record(Type.String(), Type.Integer(), { description: "The number of failures for each reason." }),
+});
+export type CampaignInfo = Static<typeof CampaignInfo>;
+
+export const CampaignRetry = Type.Object(
+  {
+    reasons: optional(
+      Type.Array(Type.String(), { description: "The default is all except `cancelled` and `opted_out`." }),
+    ),
+  },
+  CLOSED,
+);
+export type CampaignRetry = Static<typeof CampaignRetry>;
