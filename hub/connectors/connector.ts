@@ -1,5 +1,7 @@
 import type { TSchema } from "typebox";
-import type { Failure, Finding, Message, MessageFile, Quote } from "../history/model/schema.ts";
+import type { Failure, Finding, Message, MessageFile, Quote, TemplateInfo } from "../history/model/schema.ts";
+
+export type { TemplateInfo };
 
 // A connector translates between the hub's messages and one channel. It does no I/O: its generators yield HTTP
 // requests and receive the responses. The hub adds timeouts, pacing, retries and storage.
@@ -338,4 +340,6 @@ export interface Connector<Settings = Record<string, unknown>> {
   check?(account: Account<Settings>): Exchange<Checked<Settings> | Retry>;
   /** Asks the channel about the setup of the account, for `concord hub account test`. It must change nothing. */
   diagnose?(account: Account<Settings>): Exchange<Finding[]>;
+  /** Returns all templates of the account, or throws an error with the cause and the next step. */
+  templates?(account: Account<Settings>): Exchange<TemplateInfo[]>;
 }

@@ -9,6 +9,7 @@ import { type Managed, Registry, type Scope } from "../registry/registry.ts";
 import { type AccountInfo, AccountRequest } from "../schema.ts";
 import * as rules from "../registry/settings.ts";
 import type { StorageOptions } from "../registry/table.ts";
+import { Templates } from "./templates.ts";
 import { type Condition, Upkeep, type UpkeepOptions } from "./upkeep.ts";
 
 type Settings = rules.Settings;
@@ -57,6 +58,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
   readonly #options: AccountsOptions;
   readonly #types: ReadonlyMap<string, { readonly connector: Connector; readonly schema: TSchema }>;
   readonly upkeep: Upkeep;
+  readonly templates: Templates;
   readonly #healthAtEach: (name: string) => Promise<Health>[];
 
   private constructor(options: AccountsOptions) {
@@ -64,6 +66,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     this.#options = options;
     this.#types = new Map(options.connectors.map((one) => [one.name, { connector: one, schema: schemaOf(one) }]));
     this.upkeep = new Upkeep(options, (account, settings) => this.#renew(account, settings));
+    this.templates = new Templates(options.http);
     this.#healthAtEach = options.hubs.atEach("accountHealth", (name) => this.#health(name));
   }
 

@@ -4,6 +4,15 @@ import type { MockFile, MockRequest, MockResponse } from "./mock.ts";
 
 const seconds = () => String(Math.floor(Date.now() / 1000));
 
+export const mockTemplate = (name: string, text: string, fields: object = {}) => ({
+  name,
+  language: "en_US",
+  status: "APPROVED",
+  category: "UTILITY",
+  components: [{ type: "BODY", text }],
+  ...fields,
+});
+
 /** WhatsApp's Cloud API for one phone number. */
 export class MockWhatsApp extends MockGraph {
   readonly id: string;
@@ -15,6 +24,15 @@ export class MockWhatsApp extends MockGraph {
   countryCode = "";
   /** How many of the next download links have already expired. */
   expiredLinks = 0;
+  /** The `businessAccountId` under which the templates are listed. `account` leaves it out. */
+  readonly businessAccountId = "100000000000002";
+  /** The templates, in Meta's format. */
+  templates: object[] = [
+    mockTemplate("hello_world", "Welcome!"),
+    mockTemplate("order_update", "Hi {{1}}, your order {{2}} is on its way."),
+    mockTemplate("spring_sale", "Hi {{name}}, our sale has begun.", { category: "MARKETING" }),
+    mockTemplate("winter_sale", "It is cold.", { category: "MARKETING", status: "REJECTED" }),
+  ];
 
   constructor(id = "100000000000001") {
     super();
@@ -48,6 +66,7 @@ export class MockWhatsApp extends MockGraph {
 
   protected route(request: MockRequest, path: string): MockResponse | undefined {
     if (path === `${this.id}/messages`) return this.#send(request);
+    if (path === `${this.businessAccountId}/message_templates`) return this.#listTemplates(request);
     if (path === `${this.id}/media` && request.files["file"] && request.fields["messaging_product"] === "whatsapp") {
       const id = this.newId("5000");
       this.media.set(id, request.files["file"]);
@@ -74,6 +93,14 @@ export class MockWhatsApp extends MockGraph {
 
   protected override listed(id: string): unknown {
     return { whatsapp_business_api_data: { id } };
+  }
+
+  /** Like Meta, it may return fewer than the limit, and gives the last page a cursor too. */
+  #listTemplates({ query }: MockRequest): MockResponse {
+    const start = Number(atob(query.get("after") ?? ""));
+    const end = start + Math.min(Number(query.get("limit") ?? 25), 100);
+    const next = end < this.templates.length ? `${this.url}/next` : undefined;
+    return { json: { data: this.templates.slice(start, end), paging: { cursors: { after: btoa(`${end}`) }, next } } };
   }
 
   #send(request: MockRequest): MockResponse {

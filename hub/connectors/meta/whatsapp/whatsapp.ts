@@ -18,6 +18,7 @@ import { readWhatsappEntry } from "./events.ts";
 import { locateMedia } from "./media.ts";
 import { whatsappParts } from "./parts.ts";
 import { send } from "./send.ts";
+import { listTemplates } from "./template-list.ts";
 
 type Settings = GraphSettings & Readonly<{ phoneNumberId: string; businessAccountId?: string }>;
 
@@ -27,7 +28,7 @@ export const whatsapp: Connector<Settings> = {
   settings: Type.Object(
     {
       phoneNumberId: graphId("The id of the phone number, which is not the number itself."),
-      businessAccountId: Type.Optional(graphId("Lets the hub renew the webhook subscription of the business account.")),
+      businessAccountId: Type.Optional(graphId("Lets the hub list templates and renew the webhook subscription.")),
       ...graphSettings("graph.facebook.com"),
     },
     CLOSED,
@@ -51,6 +52,7 @@ export const whatsapp: Connector<Settings> = {
   },
 
   download: (channelId, { settings }) => locateMedia(channelId, settings),
+  templates: ({ settings }) => listTemplates(settings),
 
   diagnose(account) {
     const { phoneNumberId: id, businessAccountId: subscriptionId } = account.settings;
