@@ -25,6 +25,7 @@ interface ProblemFields {
   readonly title?: unknown;
   readonly detail?: unknown;
   readonly compactRevision?: unknown;
+  readonly errors?: object;
 }
 
 /**
@@ -39,11 +40,11 @@ export function problemError(status: number, body: string, url: string): Concord
   } catch {
     return undefined;
   }
-  const { type, title, detail, compactRevision } = problem;
+  const { type, title, detail, compactRevision, errors } = problem;
   // The type ends with the exact code: see `generalCode`.
   const code = [typeof type === "string" ? type.split(":").at(-1) : undefined, problem.code].find(isErrorCode);
   if (code === undefined) return undefined;
-  const details = { status, ...(compactRevision === undefined ? {} : { compactRevision }) };
+  const details = { status, ...(compactRevision === undefined ? {} : { compactRevision }), ...(errors && { errors }) };
   const sentence = typeof detail === "string" ? detail : undefined;
   const message = title === REJECTED_CONNECTION ? `${url} rejected the connection: ${sentence ?? code}` : sentence;
   return new ConcordError(code, message, { details });

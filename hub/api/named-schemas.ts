@@ -29,6 +29,8 @@ export const NAMED_SCHEMAS = Object.entries({
   SendBatch: batchSchemaOf(delivery.SendRequest),
   ConversationPage: pageOf(history.Conversation),
   PersonPage: pageOf(history.PersonInfo),
+  CampaignPage: pageOf(campaigns.CampaignInfo),
+  TemplatePage: pageOf(history.TemplateInfo),
   AccountPage: pageOf(delivery.AccountInfo),
   EndpointPage: pageOf(delivery.EndpointInfo),
   FailedMessagePage: pageOf(Message),

@@ -7,6 +7,16 @@ import { ConcordError, type ErrorCode } from "../../common/errors.ts";
 export const Problem = Type.Object({
   ...Type.Omit(StoreProblem, ["next", "compactRevision"]).properties,
   requestId: Type.String({ description: "Identifies the request in the hub's log." }),
+  errors: Type.Optional(
+    Type.Array(
+      Type.Object({
+        index: Type.Optional(Type.Integer({ description: "The place of the entry in `messages`, if it is known." })),
+        code: Type.String(),
+        detail: Type.String(),
+      }),
+      { description: "The invalid entries of a rejected batch of messages to send." },
+    ),
+  ),
 });
 export type Problem = Static<typeof Problem>;
 
@@ -20,7 +30,9 @@ const TITLES: Partial<Record<ErrorCode, string>> = {
 export function problemOf(error: unknown, requestId: string): Problem {
   const { type, title, status, code, detail, retryable, outcome } = storeProblemOf(error);
   const exact = ConcordError.is(error) ? error.code : code;
-  return { type, title: TITLES[exact] ?? title, status, code: exact, detail, retryable, outcome, requestId };
+  const errors = ConcordError.is(error) ? (error.details["errors"] as Problem["errors"]) : undefined;
+  const problem = { type, title: TITLES[exact] ?? title, status, code: exact, detail, retryable, outcome, requestId };
+  return errors === undefined ? problem : { ...problem, errors };
 }
 
 export function problemHeaders(error: unknown): Record<string, string> {

@@ -1,4 +1,5 @@
 import type { Status } from "../api/observability/status-schema.ts";
+import type { CampaignInfo, CampaignRetry } from "../delivery/campaign-schema.ts";
 import type * as delivery from "../delivery/schema.ts";
 import type * as turns from "../delivery/turn-schema.ts";
 import { HistoryMethods } from "../history/client/methods.ts";
@@ -42,6 +43,7 @@ type AfterHub<Delegate> = Delegate extends (hub: never, ...rest: infer Rest) => 
 
 const PERSON = "/v1/people/{person}";
 const ACCOUNT = "/v1/accounts/{name}";
+const CAMPAIGN = "/v1/campaigns/{name}";
 const ENDPOINT = "/v1/endpoints/{name}";
 /** The longest `waitMs` that a hub accepts. */
 const NEXT_WAIT_MS_MAX = 50_000;
@@ -87,6 +89,46 @@ export class Hub extends HistoryMethods {
   /** Marks the person's last message as read and shows that the account is typing, if the channel supports it. */
   typing(request: delivery.TypingRequest, options?: CallOptions): Promise<void> {
     return this.#call("POST", "/v1/typing", {}, request, "read", options);
+  }
+
+  /** Cancels a message that waits. It rejects if the channel may have got the message already. */
+  cancel(person: string, id: string): Promise<schema.Message> {
+    return this.#call("POST", `${PERSON}/messages/{id}/cancel`, { person, id }, undefined, "repeatable");
+  }
+
+  /** Returns a page of campaigns. */
+  listCampaigns(options?: schema.PageOptions): Promise<schema.Page<CampaignInfo>> {
+    return this.#get("/v1/campaigns", {}, options);
+  }
+
+  /** Returns a campaign's state and counts. */
+  getCampaign(name: string): Promise<CampaignInfo> {
+    return this.#get(CAMPAIGN, { name });
+  }
+
+  /** Holds a campaign's waiting messages. They do not expire meanwhile. */
+  pauseCampaign(name: string): Promise<CampaignInfo> {
+    return this.#call("POST", `${CAMPAIGN}/pause`, { name }, undefined, "repeatable");
+  }
+
+  /** Continues a paused campaign. */
+  resumeCampaign(name: string): Promise<CampaignInfo> {
+    return this.#call("POST", `${CAMPAIGN}/resume`, { name }, undefined, "repeatable");
+  }
+
+  /** Cancels a campaign's waiting messages. */
+  cancelCampaign(name: string): Promise<CampaignInfo> {
+    return this.#call("POST", `${CAMPAIGN}/cancel`, { name }, undefined, "repeatable");
+  }
+
+  /** Returns a page of a campaign's failed messages. */
+  listCampaignFailures(name: string, options?: schema.PageOptions): Promise<schema.Page<schema.Message>> {
+    return this.#get(`${CAMPAIGN}/failed`, { name }, options);
+  }
+
+  /** Sends a campaign's failed messages again. */
+  retryCampaign(name: string, request: CampaignRetry = {}): Promise<delivery.RetryReport> {
+    return this.#call("POST", `${CAMPAIGN}/retry`, { name }, request, "repeatable", { waitMs: Infinity });
   }
 
   /** Deletes a message, and its attachments unless another message has them. */
@@ -162,6 +204,11 @@ export class Hub extends HistoryMethods {
   /** Returns a page of an account's failed messages, newest first. */
   listFailedMessages(account: string, options?: schema.PageOptions): Promise<schema.Page<schema.Message>> {
     return this.#get(`${ACCOUNT}/failed`, { name: account }, options);
+  }
+
+  /** Returns a page of the templates that an account has at its channel. */
+  listTemplates(account: string, options?: schema.PageOptions): Promise<schema.Page<schema.TemplateInfo>> {
+    return this.#get(`${ACCOUNT}/templates`, { name: account }, options);
   }
 
   /** Removes an account. Its queued messages fail. */

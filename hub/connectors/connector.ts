@@ -242,6 +242,8 @@ export interface Notice extends Loose<Addressed> {
   readonly problem?: string | undefined;
   /** Drops the notice unless the person has a history. */
   readonly needsHistory?: boolean | undefined;
+  /** The person has turned marketing messages off, or on again. */
+  readonly optedOut?: boolean | undefined;
 }
 
 export type ChannelEvent = MessageReceived | MessageEdited | MessageDeleted | Receipt | Moved | Notice;

@@ -6,7 +6,7 @@ export type { Engine } from "./engine.ts";
 export { isNotFound, newAttachmentId } from "./files/attachments.ts";
 export { changeIn, type Feed, type FeedItem } from "./follow/feed.ts";
 export { decrypt, encrypt } from "./keys/cipher.ts";
-export type { PersonKey } from "./keys/keys.ts";
+export type { PersonKey, Profile } from "./keys/keys.ts";
 export type { Appended, Download, UploadOptions } from "./model/backend.ts";
 export {
   checked,

@@ -25,6 +25,9 @@ import { CANCELLED, type Stream } from "./stream.ts";
 /** The routes whose id differs from the name of their gRPC method. */
 const ROUTE_IDS: Readonly<Record<string, string>> = {
   Query: "sql",
+  QueryAll: "sqlAll",
+  LinkPerson: "link",
+  UnlinkPerson: "unlink",
   ListConversations: "conversations",
   ListPeople: "people",
 };
@@ -225,9 +228,11 @@ function split(route: ProtectedRoute, request: Json): { names: Record<string, st
   for (const [name, value] of Object.entries(request)) {
     if (inPath.includes(name)) names[name] = value as string;
     else if (Object.hasOwn(route.query?.properties ?? {}, name)) query[name] = value;
-    // Only `Follow` without a person can have a field that its route lacks.
-    else if (route.body === undefined) throw invalidArgument(`${name} needs a person. Set person, or remove ${name}`);
-    else body.push([name, value]);
+    else if (route.id === "followAll") throw invalidArgument(`${name} needs a person. Set person, or remove ${name}`);
+    // Several methods share a request message, so it can have a field that this route lacks.
+    else if (route.body === undefined) throw invalidArgument(`${name} is not a field of this method. Remove it`);
+    // The body of a link calls the other history `person`, which is also the name of the path's parameter.
+    else body.push([route.id === "link" && name === "other" ? "person" : name, value]);
   }
   return { names, query, body: Object.fromEntries(body) };
 }

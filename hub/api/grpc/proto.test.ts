@@ -26,7 +26,13 @@ const METHODS = ROOT.lookupService("concord.hub.v1.Hub").methodsArray;
 const STRING = { type: "string" };
 /** The fields that REST has in another form. */
 const ONLY_IN_GRPC = [
-  ...["Account.settings", "PutAccountRequest.settings", "UpdateRequest.remove", "QueryResult.arrow"],
+  ...[
+    "Account.settings",
+    "PutAccountRequest.settings",
+    "UpdateRequest.remove",
+    "UpdatePersonRequest.remove",
+    "QueryResult.arrow",
+  ],
   ...["UploadRequest.bytes", "UploadRequest.data", "FileChunk.data"],
 ];
 

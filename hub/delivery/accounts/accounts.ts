@@ -11,6 +11,7 @@ import * as rules from "../registry/settings.ts";
 import type { StorageOptions } from "../registry/table.ts";
 import { Templates } from "./templates.ts";
 import { type Condition, Upkeep, type UpkeepOptions } from "./upkeep.ts";
+import { checkWords, plainWords } from "./words.ts";
 
 type Settings = rules.Settings;
 
@@ -24,6 +25,9 @@ export interface ActiveAccount extends Account<Record<string, unknown>> {
   readonly origin: string | undefined;
   /** The names are in lower case. */
   readonly headers: Readonly<Record<string, string>>;
+  /** Both are in the form of `plainWords`. */
+  readonly optOutWords: ReadonlySet<string>;
+  readonly optInWords: ReadonlySet<string>;
   /** Removes the account's secrets from a text that came from its channel. */
   redact(text: string): string;
 }
@@ -112,13 +116,15 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
         "apiUrl has a query or fragment, but paths are appended to it. Remove that part, or use headers",
       );
     checkHeaders(given.headers ?? {});
+    checkWords(given);
+    if (given.optOutWords !== undefined) this.#options.hubs.requireUpgraded("optOutWords");
     const { renewed } = before ?? {};
     const isSame = (field: string): boolean => isDeepStrictEqual(given[field], before?.given[field]);
     return { given, ...(renewed && Object.keys(renewed).every(isSame) && { renewed }) };
   }
 
   protected entryOf(name: string, { given, renewed = {} }: Row): ActiveAccount {
-    const { type, headers = {}, perSecond, perSecondInConversation, ...own } = given;
+    const { type, headers = {}, perSecond, perSecondInConversation, optOutWords, optInWords, ...own } = given;
     const { connector = standIn(type), schema = AccountRequest } = this.#types.get(type) ?? {};
     const { publicUrl, secrets } = this.#options;
     const settings = rules.withDefaults(schema, { ...own, ...renewed });
@@ -130,6 +136,8 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
       settings,
       hookSecret,
       overrides,
+      optOutWords: new Set(optOutWords?.map(plainWords)),
+      optInWords: new Set(optInWords?.map(plainWords)),
       hookUrl: publicUrl === undefined ? undefined : `${publicUrl.replace(/\/$/, "")}/v1/hooks/${name}`,
       limits: { ...connector.limits, ...overrides },
       origin: rules.originOf(settings),

@@ -1,4 +1,5 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
+import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import {
   type Appended,
@@ -23,6 +24,7 @@ import { personAt } from "../accounts/directory.ts";
 import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
 import { noteAccepted, wasInternational } from "./international.ts";
+import { isInvalid, type Rejection, rejectionsIn, throwIfRejected } from "./rejections.ts";
 import { callTyping, lastReceived } from "./typing.ts";
 
 /** The lane in which batches wait for their turns on the event loop. */
@@ -43,6 +45,8 @@ interface Recipient {
 interface Checked extends Recipient {
   /** Names the request in errors. */
   readonly what: string;
+  /** Its place in the batch. */
+  readonly at: number;
   readonly input: MessageInput;
   readonly ttlSeconds: number;
   /** The address is a number that was given with its country code. */
@@ -85,29 +89,35 @@ export class Outbox {
     this.#lastReceived = runner.defineRead("lastReceived", lastReceived);
   }
 
-  /** Accepts all of the messages, or none if one is rejected. */
+  /** Accepts all of the messages, or none if one is rejected. The error lists every invalid entry of a batch. */
   async accept(given: readonly unknown[], options: SendOptions): Promise<Appended> {
     const context = this.#context;
     const requests: Checked[] = [];
-    for (const { what, request } of checkedBatch(given, (what, request) => ({ what, request }))) {
-      if (requests.length > 0) await personTurn(BATCHES);
-      requests.push(checkedRequest(context, what, request));
+    const rejections: Rejection[] = [];
+    for (const [at, { what, request }] of checkedBatch(given, (what, request) => ({ what, request })).entries()) {
+      if (at > 0) await personTurn(BATCHES);
+      try {
+        requests.push(checkedRequest(context, what, request, at));
+      } catch (error) {
+        if (given.length === 1) throw error;
+        rejections.push(...rejectionsIn(error, at));
+      }
     }
     if (options.idempotencyKey !== undefined) checkedName("idempotencyKey", options.idempotencyKey);
     const names = requests.map(({ account, address }) => personAt(account, address));
     const only = names[0];
-    if (only !== undefined && names.every((name) => name === only)) {
+    if (only !== undefined && rejections.length === 0 && names.every((name) => name === only)) {
       const submission = submissionOf(only, requests, options, false);
       const appended = await this.#submitUnlessAlias(context.engine.pseudonymOf(only), submission);
       if (appended !== undefined) return appended;
     }
     const counts = new Map<string, number>();
     const resolved = await Promise.all(
-      requests.map(async (request, at) => {
+      requests.map(async (request) => {
         const name = personAt(request.account, request.address);
         const index = counts.get(name) ?? 0;
         counts.set(name, index + 1);
-        return { ...request, at, ...(await this.#destinationOf(request, index, options)) };
+        return { ...request, ...(await this.#destinationOf(request, index, options)) };
       }),
     );
     const groups = [...Map.groupBy(resolved, ({ person }) => person)];
@@ -122,8 +132,14 @@ export class Outbox {
       }
       return settled;
     };
-    for (const check of groups.length > 1 ? await appendAll(true) : [])
-      if (check.status === "rejected") throw check.reason;
+    const checks = groups.length > 1 || rejections.length > 0 ? await appendAll(true) : [];
+    for (const [number, check] of checks.entries()) {
+      const [entry, another] = groups[number]?.[1] ?? [];
+      // An invalid entry is reported even if another one would have to wait.
+      if (check.status === "rejected" && (rejections.length === 0 || isInvalid(check.reason)))
+        rejections.push(...rejectionsIn(check.reason, another === undefined ? entry?.at : undefined));
+    }
+    throwIfRejected(rejections);
     const outcomes = await appendAll(false);
     const messages = new Array<Message>(requests.length);
     let added = 0;
@@ -185,14 +201,15 @@ export async function acceptFor(
   request: unknown,
   options: SendOptions,
 ): Promise<Message> {
-  const requests = [checkedRequest(context, "message", request)];
+  const requests = [checkedRequest(context, "message", request, 0)];
   const { messages } = await submit(context, person, submissionOf(person.existingKey.name, requests, options, false));
   return messages[0] as Message;
 }
 
 function submissionOf(name: string, group: readonly Checked[], options: SendOptions, isDryRun: boolean): Submission {
-  const requests = group.map(({ account, what, address, input, ttlSeconds, isInternational }) => ({
+  const requests = group.map(({ account, what, at, address, input, ttlSeconds, isInternational }) => ({
     what,
+    at,
     address,
     input,
     ttlSeconds,
@@ -217,10 +234,10 @@ function recipientOf({ accounts }: Context, what: string, request: TypingRequest
   return { account, address };
 }
 
-function checkedRequest(context: Context, what: string, given: unknown): Checked {
+function checkedRequest(context: Context, what: string, given: unknown, at: number): Checked {
   const request = checkedFields(what, SendRequest, given);
   const { account, to, ttlSeconds = DELIVERY_LIMITS.ttlSeconds, bulk, choices: buttons, ...fields } = request;
-  const choices = buttons?.map((choice, at) => withId(`${what}.choices[${at}]`, choice));
+  const choices = buttons?.map((choice, index) => withId(`${what}.choices[${index}]`, choice));
   const { text = "", files, location, template, reaction, replyTo, native } = fields;
   const isOpen = request.status === "open";
   const feature = newFeatureIn(request);
@@ -243,7 +260,7 @@ function checkedRequest(context: Context, what: string, given: unknown): Checked
   if (bulk === true) input.bulk = bulk;
   const recipient = recipientOf(context, what, { account, to });
   const isInternational = recipient.account.connector.isInternational?.(String(to)) === true;
-  return { what, input, ttlSeconds, isInternational, account: recipient.account, address: recipient.address };
+  return { what, at, input, ttlSeconds, isInternational, account: recipient.account, address: recipient.address };
 }
 
 /** Names a field that a hub of 0.2.0 would ignore when it sends the message. */
@@ -305,11 +322,25 @@ async function submit(context: Context, person: Person, submission: Submission):
     for (const message of appended.messages) noteAccepted(person, message);
     return appended;
   } catch (error) {
-    if (!isNotFound(error)) throw error;
-    // The caller gave an address, and may not know whose history it leads to.
-    throw new ConcordError("CONCORD_NOT_FOUND", `${(error as Error).message}. The person is ${JSON.stringify(name)}`);
+    if (requests.length > 1 && isInvalid(error)) {
+      const rejections: Rejection[] = [];
+      const accept: typeof complete = (input, at, earlier) =>
+        complete(input, at, earlier).catch((cause: unknown) => {
+          if (isInvalid(cause)) rejections.push(...rejectionsIn(naming(name, cause), requests[at]?.at));
+          return input;
+        });
+      await appendMessages(person, name, inputs, { idempotencyKey, accept, isDryRun: true }).catch(ignore);
+      throwIfRejected(rejections);
+    }
+    throw naming(name, error);
   }
 }
+
+/** Adds the person to an error, because the caller gave an address, and may not know whose history it leads to. */
+const naming = (name: string, error: unknown): unknown =>
+  isNotFound(error)
+    ? new ConcordError("CONCORD_NOT_FOUND", `${(error as Error).message}. The person is ${JSON.stringify(name)}`)
+    : error;
 
 async function checkReply(person: Person, what: string, conversation: string, id: string): Promise<void> {
   const row = await findRow(person, id);

@@ -150,16 +150,22 @@ const readUserIdUpdate: Reader = (item, { accountId }) => {
   return address && to ? [{ kind: "moved", accountId, address, aliases: number ? [number] : [], to }] : undefined;
 };
 
+const readPreference: Reader = (item, change) => {
+  const value = textAt(item, "category") === "marketing_messages" ? textAt(item, "value") : undefined;
+  if (value !== "stop" && value !== "resume") return undefined;
+  return [{ ...noticeOf("user_preferences", item, change), optedOut: value === "stop" }];
+};
+
 const READERS = new Map<string, Reader | undefined>([
   ["messages", (item, change) => readMessage(item, change, "message")],
   ["message_echoes", (item, change) => readMessage(item, change, "echo")],
   ["statuses", readStatus],
   ["user_id_update", readUserIdUpdate],
   ["state_sync", readContactChange],
+  ["user_preferences", readPreference],
   // These lists only yield notices, but each item belongs in the history of its person or group.
   ["groups", undefined],
   ["calls", undefined],
-  ["user_preferences", undefined],
 ]);
 
 function noticeOf(list: string, item: unknown, change: Change): Notice {
