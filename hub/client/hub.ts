@@ -151,6 +151,11 @@ export class Hub extends HistoryMethods {
     return this.#remote.followAll(options?.signal);
   }
 
+  /** Returns a page of the messages of many people. Pass its `rest` to the next call, until that is empty. */
+  exportMessages(people: readonly schema.ExportStart[], options?: CallOptions): Promise<schema.ExportPage> {
+    return this.#call("POST", "/v1/export", {}, { people }, "read", options);
+  }
+
   /** Describes the caller's token. */
   me(options?: CallOptions): Promise<Identity> {
     return this.#get("/v1/me", {}, {}, options);

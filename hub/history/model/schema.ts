@@ -7,6 +7,7 @@ import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
 
 export * from "./channel-schema.ts";
 export * from "./schema-fields.ts";
+export * from "./sql-schema.ts";
 
 const Metadata = Type.Record(Type.String(), Type.Unknown(), {
   description: "Your own fields, up to 1 KiB. They are not encrypted, so do not put personal data here.",
@@ -276,6 +277,22 @@ export const EraseOptions = Type.Object(
 );
 export type EraseOptions = Optional<Static<typeof EraseOptions>>;
 
+export const ExportStart = Type.Object(
+  { name: name("The name of a person."), position: optional(count("The first position to read.")) },
+  CLOSED,
+);
+export type ExportStart = Static<typeof ExportStart>;
+
+export const ExportRequest = Type.Object(
+  { people: Type.Array(ExportStart, { minItems: 1, maxItems: LIMITS.pageItems }) },
+  CLOSED,
+);
+export const ExportPage = Type.Object({
+  items: Type.Array(Message),
+  rest: Type.Array(ExportStart, { description: "The `people` of the next request. It is empty at the end." }),
+});
+export type ExportPage = Static<typeof ExportPage>;
+
 const eventOf = <Name extends TSchema, Data extends TSchema>(type: Name, data: Data) =>
   Type.Object({ type, timestamp: text("When the event was produced, in UTC."), data });
 const eventFields = {
@@ -313,38 +330,6 @@ export const HistoryEvent = Type.Union([
   eventOf(Type.Literal("person.erased"), Type.Object({ ...eventFields, text: optional(Type.Never()) })),
 ]);
 export type HistoryEvent = Static<typeof HistoryEvent>;
-
-const SqlValue = Type.Union([Type.String(), Type.Number(), Type.Boolean(), Type.Null()]);
-
-export const SqlQuery = Type.Object(
-  {
-    sql: name("One SELECT statement over the table `messages`."),
-    params: optional(
-      Type.Union([Type.Array(SqlValue), Type.Record(Type.String(), SqlValue)], {
-        description: "Values for `?` and `$1`, or by name for `$name`.",
-      }),
-    ),
-  },
-  CLOSED,
-);
-export type SqlQuery = Static<typeof SqlQuery>;
-
-export const SqlAllQuery = Type.Object(
-  {
-    ...SqlQuery.properties,
-    sql: name("One SELECT statement over the tables `people` and `messages`."),
-    since: optional(text("`messages` has only those from this time on: RFC 3339 with a time zone, or a date in UTC.")),
-    until: optional(text("`messages` has only those before this time.")),
-  },
-  CLOSED,
-);
-export type SqlAllQuery = Static<typeof SqlAllQuery>;
-
-export const SqlResult = Type.Object({
-  columns: Type.Array(Type.Object({ name: Type.String(), type: text("The DuckDB type.") })),
-  rows: Type.Array(Type.Record(Type.String(), Type.Unknown())),
-});
-export type SqlResult = Static<typeof SqlResult>;
 
 export const AppendOptions = Type.Object(
   { idempotencyKey: optional(Type.String()), onConflict: optional(Type.Enum(["reject", "skip"])) },

@@ -55,7 +55,12 @@ const HISTORY: readonly Module[] = [
   {
     folder: "hub/history/people/",
     purpose: "The directory of people with its search, and the links between histories.",
-    imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/", "partition/")],
+    imports: [
+      ...HISTORY_BASE,
+      "hub/cluster/",
+      "hub/connectors/phone-numbers.ts",
+      ...history("model/", "keys/", "parquet/", "partition/"),
+    ],
     packages: [ANY],
   },
   {
