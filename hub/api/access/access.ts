@@ -302,7 +302,9 @@ export class Access {
         admission,
         `A person's token cannot ${permission === "send" ? "send" : "create tokens"}. Use a user's token`,
       );
-    if (permission === "admin") this.#requireAny(admission, [isReadOnly ? "read" : "write"], ADMIN_KEY);
+    if (permission === "list" && caller.readsAll === true) return;
+    if (permission === "admin" || permission === "list")
+      this.#requireAny(admission, [isReadOnly ? "read" : "write"], ADMIN_KEY);
     else if (permission === "endpoint") {
       if (!caller.may("write", ADMIN_KEY)) this.#requireAny(admission, ["write"], endpointKey(endpoint));
     } else if (permission === "readAll") {

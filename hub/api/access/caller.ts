@@ -10,10 +10,11 @@ export type PersonVerb = (typeof PERSON_VERBS)[number];
  * - `token`: any verb on its person, but not with a person's token.
  * - `send`: to write each account in the body, which the handler checks with `Access.checkAccounts`.
  * - `readAll`: to read every person.
+ * - `list`: `readAll` or `admin`.
  * - `endpoint`: to write the key of the endpoint in its path, or the key `admin`.
  * - `any`: a valid token.
  */
-export type Permission = Verb | "admin" | "token" | "send" | "readAll" | "endpoint" | "any";
+export type Permission = Verb | "admin" | "token" | "send" | "readAll" | "list" | "endpoint" | "any";
 
 /** An authenticated client. */
 export interface Caller {
