@@ -4,6 +4,7 @@ import { checkedName } from "../history/model/input.ts";
 import { Diagnosis, Message, pageOf, PageOptions } from "../history/model/schema.ts";
 import { accountKey, personKey } from "./access/caller.ts";
 import { addMessages, addsMessages, namesIn } from "./batches.ts";
+import { coveringOf } from "./people/link-routes.ts";
 import { json, type Route, route } from "./route.ts";
 
 const ACCOUNT = "/v1/accounts/{name}";
@@ -238,7 +239,8 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     summary: "Returns the conversation of a turn as a model should see it",
     body: turns.ContextRequest,
     response: json(turns.TurnContext),
-    handle: ({ delivery, names, body }) => delivery.turns.context(names.name, body),
+    handle: ({ delivery, admission, names, body }) =>
+      delivery.turns.context(names.name, body, coveringOf(admission, "read").may),
   }),
 ];
 

@@ -99,10 +99,14 @@ export function route<Path extends string, Query extends QuerySchema>(
 ): Route {
   const declared: ProtectedRoute = definition;
   if (!declared.path.includes("{person}")) return declared;
+  const reportsOthers = declared.responseHeaders?.["Concord-Others"] !== undefined;
   return {
     ...declared,
-    responseHeaders: { ...declared.responseHeaders, ...PERSON_HEADERS },
-    handle: (call: Call) => declared.handle(withAdmittedPerson(call)),
+    responseHeaders: { ...PERSON_HEADERS, ...declared.responseHeaders },
+    handle(call: Call) {
+      if (!reportsOthers) reportOthers(call);
+      return declared.handle(withAdmittedPerson(call));
+    },
   };
 }
 
@@ -112,14 +116,36 @@ const PERSON_HEADERS = {
 };
 /** Keeps the header small enough for proxies. */
 const OTHERS_MAX = 5;
+const NAMES_CHARACTERS = 4000;
+
+/** Sets a header to a list of names, or to as many of them as fit. */
+export function setNames(exchange: CommonExchange, header: string, names: readonly string[]): void {
+  const value = encodeURIComponent(JSON.stringify(names));
+  if (value.length > NAMES_CHARACTERS) setNames(exchange, header, names.slice(0, -1));
+  else if (names.length > 0) exchange.setHeader(header, value);
+}
+
+/**
+ * Names the histories that a request has not reached.
+ *
+ * @param linked - the linked ones among them
+ * @param covered - the linked histories that it has reached
+ */
+export function reportOthers(
+  { exchange, admission }: Pick<Call, "exchange" | "admission">,
+  linked: readonly string[] = [],
+  covered: readonly string[] = [],
+): void {
+  const same = admission.others?.filter((name) => !covered.includes(name)).slice(0, OTHERS_MAX) ?? [];
+  if (same.length + linked.length === 0) return;
+  setNames(exchange, "Concord-Others", [...new Set([...same, ...linked])]);
+  const relation = same.length > 0 ? "have this address" : "are linked to this one";
+  warn(exchange, `Other histories ${relation}. Use the exact names in Concord-Others to reach them`);
+}
 
 function withAdmittedPerson(call: Call): Call {
   const { exchange, admission, names } = call;
-  const { person = "", others = [] } = admission;
-  if (others.length > 0) {
-    exchange.setHeader("Concord-Others", encodeURIComponent(JSON.stringify(others.slice(0, OTHERS_MAX))));
-    warn(exchange, "Other histories have this address. Use the exact names in Concord-Others to reach them");
-  }
+  const { person = "" } = admission;
   if (person === (names as Record<string, string>)["person"]) return call;
   exchange.setHeader("Concord-Person", encodeURIComponent(person));
   return { ...call, names: { ...names, person } };

@@ -1,6 +1,7 @@
 import { Type } from "typebox";
 import { ConcordError } from "../../common/errors.ts";
 import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
+import type { ErasureReport } from "../history/model/backend.ts";
 import { checked, checkedName } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
@@ -18,14 +19,30 @@ import { CAMPAIGN_ROUTES } from "./outgoing/campaign-routes.ts";
 import { CANCEL_ROUTES } from "./outgoing/cancel-routes.ts";
 import { TEMPLATE_ROUTES } from "./outgoing/template-routes.ts";
 import { DIRECTORY_ROUTES } from "./people/directory-routes.ts";
+import { coveringOf, LINK_ROUTES } from "./people/link-routes.ts";
 import { SQL_ROUTES } from "./people/sql-routes.ts";
 import { PROBE_ROUTES, publicRoute } from "./probe-routes.ts";
-import { BYTES, BYTES_TYPE, type CommonExchange, json, JSON_TYPE, type Route, route, warn } from "./route.ts";
+import {
+  BYTES,
+  BYTES_TYPE,
+  type CommonExchange,
+  json,
+  JSON_TYPE,
+  reportOthers,
+  type Route,
+  route,
+  setNames,
+  warn,
+} from "./route.ts";
 
 // The routes of the history and of monitoring, and the table that joins them with those of delivery.
 
 const P = "/v1/people/{person}";
-const FOUND_HEADER = { "Concord-Found": "`false` if there is no such person, or if the address fits several." };
+const SCOPE_HEADERS = {
+  "Concord-Found": "`false` if there is no such person, or if the address fits several.",
+  "Concord-Linked": "The linked histories that the request has covered, as a percent-encoded JSON list.",
+  "Concord-Others": "The histories that it has left out, although they are linked or have the same address.",
+};
 const HISTORY_ONLY_HEADER = { Warning: "Present if a sent message has changed only in the history." };
 /** The OpenAPI document is built when it is first requested. */
 let description: Buffer | undefined;
@@ -38,6 +55,7 @@ export const ROUTES: readonly Route[] = [
   ...TEMPLATE_ROUTES,
   ...HOOK_ROUTES,
   ...DIRECTORY_ROUTES,
+  ...LINK_ROUTES,
   ...SQL_ROUTES,
   route({
     id: "append",
@@ -76,7 +94,7 @@ export const ROUTES: readonly Route[] = [
     response: json(schema.MessagePage),
     handle({ engine, access, admission, names, query }) {
       access.checkConversation(admission, query.conversation);
-      return engine.listJson(names.person, query, withinOf(admission.caller));
+      return engine.listJson(names.person, query, coveringOf(admission, "read"));
     },
   }),
   route({
@@ -132,10 +150,10 @@ export const ROUTES: readonly Route[] = [
     permission: "read",
     priority: "read",
     summary: "Lists conversations",
-    query: schema.PageOptions,
+    query: schema.ConversationOptions,
     response: json(schema.pageOf(schema.Conversation)),
     handle: ({ engine, admission, names, query }) =>
-      engine.conversationsJson(names.person, query, withinOf(admission.caller)),
+      engine.conversationsJson(names.person, query, coveringOf(admission, "read")),
   }),
   route({
     id: "deleteConversation",
@@ -231,12 +249,22 @@ export const ROUTES: readonly Route[] = [
     permission: "read",
     priority: "query",
     summary: "Returns the history and its attachments as a ZIP archive",
+    query: schema.ExportOptions,
     response: { [BYTES_TYPE]: BYTES, "application/zip": BYTES },
-    responseHeaders: FOUND_HEADER,
-    handle: ({ engine, access, admission, exchange, names }) =>
+    responseHeaders: SCOPE_HEADERS,
+    handle: ({ engine, access, admission, exchange, names, query }) =>
       access.audited(admission, async () => {
-        reportFound(exchange, admission, (await engine.keyOf(engine.pseudonymOf(names.person))) !== undefined);
-        await exchange.download(engine.export(names.person), { name: "history.zip", type: "application/zip" });
+        const scope = await engine.links.scopeOf(names.person, query.linked, coveringOf(admission, "read"));
+        const found = (await engine.keyOf(engine.pseudonymOf(names.person))) !== undefined;
+        const linked = scope.covered.map(({ name }) => name);
+        reportScope(exchange, admission, { found, linked, others: scope.others });
+        // A download that breaks off may have revealed any of them.
+        const target = { linkedTo: access.audit.pseudonym(names.person) };
+        for (const person of linked) access.audit.record({ ...admission, person }, { target });
+        await exchange.download(engine.exportWith(names.person, scope), {
+          name: "history.zip",
+          type: "application/zip",
+        });
       }),
   }),
   route({
@@ -255,20 +283,33 @@ export const ROUTES: readonly Route[] = [
     path: P,
     permission: "delete",
     priority: "write",
-    summary: "Erases the person's messages, attachments and key",
+    summary: "Erases the person's messages, attachments and key, and those of linked histories",
+    query: schema.EraseOptions,
     responseHeaders: {
-      ...FOUND_HEADER,
+      ...SCOPE_HEADERS,
+      "Concord-Kept-Opt-Out": "`true` if a keyed hash of the address remains, because the person had opted out.",
       "Concord-Erased-Messages": "The number of erased messages.",
       "Concord-Erased-Files": "The number of erased attachments.",
     },
-    async handle({ engine, access, admission, exchange, names }) {
-      const { found, messages, files } = await access.audited(
-        admission,
-        () => engine.erase(names.person),
-        undefined,
-        (report) => ({ found: report.found, messages: report.messages, files: report.files }),
-      );
-      reportFound(exchange, admission, found);
+    async handle({ engine, access, admission, exchange, names, query }) {
+      const linkedTo = access.audit.pseudonym(names.person);
+      const report = await engine.erase(names.person, query, {
+        ...coveringOf(admission, "delete"),
+        around: (person, erase) =>
+          access.audited(
+            { ...admission, person },
+            erase,
+            person === names.person ? undefined : { linkedTo },
+            (each) => ({
+              found: each.found,
+              messages: each.messages,
+              files: each.files,
+            }),
+          ),
+      });
+      const { messages, files, keptOptOut } = report;
+      reportScope(exchange, admission, report);
+      if (keptOptOut === true) exchange.setHeader("Concord-Kept-Opt-Out", "true");
       if (messages === undefined) return;
       exchange.setHeader("Concord-Erased-Messages", String(messages));
       exchange.setHeader("Concord-Erased-Files", String(files));
@@ -359,7 +400,11 @@ export const ROUTES: readonly Route[] = [
   ),
 ];
 
-function reportFound(exchange: CommonExchange, { others = [] }: Admission, found: boolean): void {
+function reportScope(exchange: CommonExchange, admission: Admission, report: Omit<ErasureReport, "person">): void {
+  const { found, linked = [] } = report;
+  const { others = [] } = admission;
+  setNames(exchange, "Concord-Linked", linked);
+  reportOthers({ exchange, admission }, report.others, linked);
   exchange.setHeader("Concord-Found", String(found));
   if (found) return;
   const several = "The address fits several people. Use one of the exact names in Concord-Others";

@@ -2,6 +2,7 @@ import { type Static, Type } from "typebox";
 import {
   CLOSED,
   count,
+  LINKED,
   Message,
   MESSAGE_EVENT_TYPES,
   MessagePatch,
@@ -92,6 +93,7 @@ export const ContextRequest = Type.Object(
     limit: optional(
       Type.Integer({ minimum: 1, maximum: 1000, description: "About how many messages. The default is 50." }),
     ),
+    linked: optional(LINKED),
   },
   CLOSED,
 );

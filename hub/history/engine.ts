@@ -8,6 +8,7 @@ import type {
   Appended,
   AppendOptions,
   Backend,
+  Covering,
   Download,
   ErasureReport,
   Following,
@@ -35,6 +36,9 @@ import { defineOperations, type Operations } from "./operations.ts";
 import type { Reach } from "./partition/own-messages.ts";
 import { listPeople } from "./partition/pages.ts";
 import { closedError, type People } from "./partition/people.ts";
+import { eraseLinked, type Erasing } from "./people/linked-erasure.ts";
+import { LinkedPages, parsed } from "./people/linked-pages.ts";
+import { Links, type Scope } from "./people/links.ts";
 import { Runner } from "./partition/runner.ts";
 import * as schema from "./model/schema.ts";
 import { SqlRunner } from "./sql/runner.ts";
@@ -46,6 +50,8 @@ const CLOSING_FLUSH_MS = 10_000;
 export class Engine implements Backend {
   readonly hubs: Hubs;
   readonly runner: Runner;
+  readonly links: Links;
+  readonly linkedPages: LinkedPages;
   readonly revocations: Revocations;
   readonly transfers: FileTransfers;
   /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
@@ -72,7 +78,9 @@ export class Engine implements Backend {
     const groups = new Groups(people, () => this.#flusher);
     const flusher = (this.#flusher = new Flusher(people, groups));
     const runner = (this.runner = new Runner(people, flusher, groups));
-    const eraser = new Eraser(people, runner, flusher, groups);
+    this.links = new Links(people, runner);
+    this.linkedPages = new LinkedPages(runner);
+    const eraser = new Eraser(people, runner, flusher, groups, this.links);
     this.revocations = people.services.erasures.revocations;
     this.hubs = people.services.hubs;
     this.transfers = new FileTransfers(people, runner);
@@ -131,36 +139,54 @@ export class Engine implements Backend {
 
   async list(name: string, given: schema.ListOptions = {}): Promise<schema.MessagePage> {
     const options = checked("options", schema.ListOptions, given);
+    if (options.linked === true) return parsed(await this.listJson(name, options)) as schema.MessagePage;
     return this.#owner.list(this.pseudonymOf(name), options) as Promise<schema.MessagePage>;
   }
 
   /** Like `list`, but an item can be JSON text, which a server need not parse. */
-  async listJson(name: string, given: schema.ListOptions, by?: Within): ReturnType<Operations["list"]> {
-    return this.#owner.list(this.pseudonymOf(name), {
-      ...checked("options", schema.ListOptions, given),
-      ...by,
-      asJson: true,
-    });
+  async listJson(
+    name: string,
+    given: schema.ListOptions,
+    { may, within }: Covering = {},
+  ): ReturnType<Operations["list"]> {
+    const [pseudonym, options] = [this.pseudonymOf(name), { ...checked("options", schema.ListOptions, given), within }];
+    if (options.linked === true) return this.linkedPages.messages(await this.links.groupOf(name, may), options);
+    return this.#owner.list(pseudonym, { ...options, asJson: true });
   }
 
-  async conversations(name: string, given: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
-    const options = checked("options", schema.PageOptions, given);
+  async conversations(name: string, given: schema.ConversationOptions = {}): Promise<schema.Page<schema.Conversation>> {
+    const options = checked("options", schema.ConversationOptions, given);
+    if (options.linked === true)
+      return parsed(await this.conversationsJson(name, options)) as schema.Page<schema.Conversation>;
     return this.#owner.conversations(this.pseudonymOf(name), options) as Promise<schema.Page<schema.Conversation>>;
   }
 
   /** Like `conversations`, but an item can be JSON text. */
   async conversationsJson(
     name: string,
-    given: schema.PageOptions,
-    by?: Within,
+    given: schema.ConversationOptions,
+    { may, within }: Covering = {},
   ): ReturnType<Operations["conversations"]> {
-    const options = checked("options", schema.PageOptions, given);
-    return this.#owner.conversations(this.pseudonymOf(name), { ...options, ...by, asJson: true });
+    const pseudonym = this.pseudonymOf(name);
+    const options = { ...checked("options", schema.ConversationOptions, given), within };
+    if (options.linked === true)
+      return this.linkedPages.page(await this.links.groupOf(name, may), "conversations", options);
+    return this.#owner.conversations(pseudonym, { ...options, asJson: true });
   }
 
   async people(given: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
     const options = checked("options", schema.PageOptions, given);
     return listPeople(this.#people.services.keys, (pseudonym) => this.#owner.describe(pseudonym, undefined), options);
+  }
+
+  async link(name: string, other: string): Promise<schema.PersonInfo> {
+    await this.links.link(name, other);
+    const [info] = await this.#owner.describe(this.pseudonymOf(name), undefined);
+    return { name, changed: 0, ...info, linked: await this.links.namesOf(name) };
+  }
+
+  unlink(name: string, other: string): Promise<void> {
+    return this.links.unlink(name, other);
   }
 
   follow(name: string, options: FollowOptions = {}, by?: Within): Following {
@@ -221,8 +247,13 @@ export class Engine implements Backend {
     await this.#deletions(by).deleteFile(this.pseudonymOf(name), checkedName("id", id));
   }
 
-  async *export(name: string): AsyncGenerator<Uint8Array> {
-    yield* await this.#owner.export(this.pseudonymOf(name), undefined);
+  async *export(name: string, given: schema.ExportOptions = {}): AsyncGenerator<Uint8Array> {
+    const { linked } = checked("options", schema.ExportOptions, given);
+    yield* this.exportWith(name, await this.links.scopeOf(name, linked));
+  }
+
+  async *exportWith(name: string, scope: Scope): AsyncGenerator<Uint8Array> {
+    yield* await this.#owner.export(this.pseudonymOf(name), scope);
   }
 
   async importSalt(name: string): Promise<string> {
@@ -231,7 +262,12 @@ export class Engine implements Backend {
     return createHmac("sha256", this.secret("imports")).update(name).digest("hex");
   }
 
-  async erase(name: string): Promise<ErasureReport> {
+  async erase(name: string, given: schema.EraseOptions = {}, by: Erasing = {}): Promise<ErasureReport> {
+    const { linked } = checked("options", schema.EraseOptions, given);
+    return eraseLinked(this.links, name, linked, by, (each) => this.#eraseOne(each));
+  }
+
+  async #eraseOne(name: string): Promise<ErasureReport> {
     // An owner of version 0.2.0 reports nothing.
     const erased: { readonly found?: boolean } = await this.#owner.erase(this.pseudonymOf(name), name);
     return { person: name, found: true, ...erased, others: [] };

@@ -1,12 +1,16 @@
 import { ConcordError } from "../../common/errors.ts";
 import { Stream } from "../cluster/stream.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
+import type { Download } from "./model/backend.ts";
 import { isLive } from "./model/row.ts";
+import type { PersonInfo } from "./model/schema.ts";
 import { personTurn } from "./model/turns.ts";
+import type { People } from "./partition/people.ts";
 import type { Person } from "./partition/person.ts";
 import { blockAt } from "./partition/reads.ts";
 import type { ForPerson, Runner } from "./partition/runner.ts";
-import { exportArchive } from "./transfer/export.ts";
+import type { Scope } from "./people/links.ts";
+import { exportArchive, type Exported } from "./transfer/export.ts";
 
 /** A page of this size takes a few milliseconds to decrypt. */
 const PAGE_CHARACTERS = 128 * 1024;
@@ -27,31 +31,55 @@ interface Page {
 
 /**
  * Defines the export of a person. It begins at the person's owner, and requests each page from the hub that is the
- * owner by then, so a handover does not interrupt it.
+ * owner by then, so a handover does not interrupt it. A hub of 0.2.0 passes no scope.
  */
 export function defineExport(
+  people: People,
   runner: Runner,
   transfers: FileTransfers,
-): ForPerson<undefined, AsyncIterable<Uint8Array>> {
+  describe: (pseudonym: string) => Promise<PersonInfo | undefined>,
+): ForPerson<Scope | undefined, AsyncIterable<Uint8Array>> {
   const page = runner.defineRead("exportPage", readPage);
-  return runner.defineUse("export", ({ pseudonym, key, tail: { changed: last } }) => {
+  function exported(pseudonym: string, historyId: string | undefined, names: string[], last?: number): Exported {
     async function* read(): AsyncGenerator<string[]> {
-      for (let first = 1; first <= last;) {
-        const { lines, next } = await page(pseudonym, { historyId: key?.id, first, last });
+      for (let first = 1; first <= (last ?? 0);) {
+        const { lines, next } = await page(pseudonym, { historyId, first, last: last ?? 0 });
         yield lines;
         first = next;
         await personTurn(pseudonym);
       }
     }
-    const chunks = exportArchive({ lane: pseudonym, read }, transfers.downloadAll(key));
-    return Promise.resolve(new Stream(undefined, chunks));
+    async function* files(): AsyncGenerator<Download> {
+      const key = await people.keyOf(pseudonym);
+      if (key?.id !== historyId) throw erased();
+      yield* transfers.downloadAll(key);
+    }
+    async function info(): Promise<PersonInfo | undefined> {
+      if (historyId === undefined) return undefined;
+      const found = await describe(pseudonym);
+      if (found === undefined || (await people.keyOf(pseudonym))?.id !== historyId) throw erased();
+      last ??= found.changed;
+      // The caller may not be allowed to learn the names that the directory has.
+      const { linked: _, ...own } = found;
+      return names.length > 1 ? { ...own, linked: names.filter((name) => name !== own.name) } : own;
+    }
+    return { source: { lane: pseudonym, read }, files: files(), describe: info };
+  }
+  return runner.defineUse("export", ({ pseudonym, key, tail }, scope: Scope | undefined) => {
+    const { covered = [], others = [] } = scope ?? {};
+    const names = [key?.name ?? "", ...covered.map(({ name }) => name), ...others];
+    const linked = new Map<string, Exported | undefined>();
+    for (const member of covered) linked.set(member.name, exported(member.pseudonym, member.id, names));
+    for (const name of others) linked.set(name, undefined);
+    return new Stream(undefined, exportArchive(exported(pseudonym, key?.id, names, tail.changed), linked));
   });
 }
 
+const erased = (): ConcordError => new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the read");
+
 async function readPage(person: Person, { historyId, first, last }: PageRequest): Promise<Page> {
   const block = await blockAt(person, first);
-  if (person.key?.id !== historyId)
-    throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the read");
+  if (person.key?.id !== historyId) throw erased();
   const lines: string[] = [];
   let characters = 0;
   for (const row of block.rows) {

@@ -12,7 +12,7 @@ import { findRow } from "./partition/reads.ts";
 import { sourceOf } from "./partition/source.ts";
 import { isLive, messageOf, withRole } from "./model/row.ts";
 import type { Runner } from "./partition/runner.ts";
-import type { MessagePatch, SqlQuery } from "./model/schema.ts";
+import type { MessagePatch, PersonInfo, SqlQuery } from "./model/schema.ts";
 import type { SqlRunner } from "./sql/runner.ts";
 import { appendMessages, updateMessage } from "./partition/writes.ts";
 
@@ -46,6 +46,9 @@ export function defineOperations({ people, runner, flusher, eraser, sql, transfe
     runner.defineWrite(name, (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
       updateMessage(person, id, patch, options),
     );
+  const describe = runner.defineRead<undefined, PersonInfo[]>("describe", ({ key, tail }) =>
+    Promise.resolve(key === undefined ? [] : [{ name: key.name, changed: tail.changed }]),
+  );
   return {
     append: runner.defineWrite("append", (person, { name, messages, ...options }: Append) =>
       appendMessages(person, name, messages, options),
@@ -62,13 +65,11 @@ export function defineOperations({ people, runner, flusher, eraser, sql, transfe
     checkReach: runner.defineRead("checkReach", checkReach),
     list: runner.defineRead("list", listMessages),
     conversations: runner.defineRead("conversations", listConversations),
-    describe: runner.defineRead("describe", ({ key, tail }) =>
-      Promise.resolve(key === undefined ? [] : [{ name: key.name, changed: tail.changed }]),
-    ),
+    describe,
     sql: runner.defineUse("sql", (person, { query, format, caller }: Sql, signal) =>
       sql.query(sourceOf(person), query, format, signal, caller),
     ),
-    export: defineExport(runner, transfers),
+    export: defineExport(people, runner, transfers, async (pseudonym) => (await describe(pseudonym, undefined))[0]),
     erase: runner.defineUse("erase", async (person, name: string | undefined) => {
       const { cacheKey } = person;
       return eraser.erase(person, name).finally(() => sql.forget(cacheKey));

@@ -164,6 +164,15 @@ export class Access {
     }
   }
 
+  /** Returns the other person of a link, on whom the caller needs `write` too. */
+  async linkedNamed(admission: Admission, given: string): Promise<string> {
+    if (admission.caller.person !== undefined)
+      this.#deny(admission, "A person's token cannot change links. Use a user's token");
+    const person = await this.memberNamed(admission, checkedName("person", given));
+    this.#require({ ...admission, person }, "write");
+    return person;
+  }
+
   /** Throws unless the caller may send with each of these accounts, whether or not it exists. */
   checkAccounts(admission: Admission, accounts: readonly string[]): void {
     for (const account of new Set(accounts)) this.#requireAny(admission, ["write"], accountKey(account));

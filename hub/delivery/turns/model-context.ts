@@ -33,7 +33,12 @@ const UNSEEN: readonly Message["status"][] = ["open", "interrupted", "failed"];
 export interface Selected {
   readonly message: Message;
   readonly showsPictures: boolean;
+  /** Set for the messages of the turn. The answer in a `group` is read by others too. */
+  readonly turn?: "direct" | "group";
 }
+
+const isUnseen = ({ status, sendAt, campaign }: Message): boolean =>
+  UNSEEN.includes(status) || (status === "accepted" && (sendAt ?? campaign) !== undefined);
 
 /**
  * Selects the messages of a context, newest first. The turn's own come last in time, even if the answer to an earlier
@@ -48,9 +53,10 @@ export async function selectMessages(
   const { offer, group, source, attempt } = lease;
   if (person.key?.id !== offer.task.personId) throw lostLease();
   const selected: Selected[] = [];
+  const turn = source.sender === undefined ? "direct" : "group";
   for (const task of group.tasks.toReversed()) {
     const row = await rowFor(person, task);
-    if (row !== undefined) selected.push({ message: messageOf(row), showsPictures: true });
+    if (row !== undefined) selected.push({ message: messageOf(row), showsPictures: true, turn });
   }
   const confidant = selected.some(({ message }) => isPrivate(context, message)) ? source.sender : undefined;
   const own = new Set(group.tasks.map(({ position }) => position));
@@ -62,7 +68,7 @@ export async function selectMessages(
     const span = spanIn(row.id);
     const isPersons = row.status === "received" || isPersonsOwn(row);
     const isLater = isPersons ? row.position > group.first : span !== undefined && span.last >= group.first;
-    if (isLater || own.has(row.position) || UNSEEN.includes(row.status)) continue;
+    if (isLater || own.has(row.position) || isUnseen(messageOf(row))) continue;
     if (span !== undefined && !isPersons) answered.push(span);
     // A picture that a model has rejected would fail every later turn, so one is shown again only after an answer.
     const showsPictures = isPersons && attempt === 1 && answered.some((each) => covers(each, row.position));
@@ -76,6 +82,42 @@ export async function selectMessages(
     startsWithPerson = isPersons || message.role === "user";
   }
   return selected;
+}
+
+/** Merges the newest messages of linked histories into a selection by time, without their pictures. */
+export async function withLinked(
+  context: Context,
+  own: readonly Selected[],
+  limit: number,
+  mayRead: ((person: string) => boolean) | undefined,
+): Promise<readonly Selected[]> {
+  const { links, linkedPages } = context.engine;
+  const [newest] = own;
+  // An answer in a group chat must not draw on what a member has said elsewhere.
+  if (newest?.turn !== "direct") return own;
+  const members = await links.readable(newest.message.person, mayRead);
+  if (members.length === 0) return own;
+  const merged = own.filter(({ turn }) => turn !== undefined);
+  const earlier = own.slice(merged.length).reverse();
+  let [searched, characters] = [0, 0];
+  const isFull = (): boolean => {
+    const { message, turn } = merged.at(-1) ?? newest;
+    return merged.length >= (turn !== undefined || message.role === "user" ? limit : 2 * limit);
+  };
+  const addOwnSince = (time: string): void => {
+    while (!isFull() && (earlier.at(-1)?.message.time ?? "") > time) merged.push(...earlier.splice(-1));
+  };
+  for await (const row of linkedPages.newest(members, "messages", { limit })) {
+    const stored = messageOf(row);
+    addOwnSince(stored.time);
+    if (isFull() || (searched += 1) > SEARCHED_ROWS || characters > CONTEXT_CHARACTERS) break;
+    const message = stored.status === "received" || isPersonsOwn(row) ? { ...stored, role: "user" } : stored;
+    if (isUnseen(message) || isPrivate(context, message)) continue;
+    merged.push({ message, showsPictures: false });
+    characters += row.json.length;
+  }
+  addOwnSince("");
+  return merged;
 }
 
 /** Returns whether a message of a group belongs to a private exchange with another member than `confidant`. */

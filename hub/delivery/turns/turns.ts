@@ -24,7 +24,7 @@ import type { PulledStep, Webhooks } from "../webhooks/webhooks.ts";
 import { startsTurn } from "./grouping.ts";
 import { type Lease, lostLease, partitionIn, type Terms } from "./lease.ts";
 import { type LeaseHooks, Leases } from "./leases.ts";
-import { contextOf, type Selected, selectMessages } from "./model-context.ts";
+import { contextOf, type Selected, selectMessages, withLinked } from "./model-context.ts";
 import { storeReply } from "./replies.ts";
 import { type HubUrl, Waiters } from "./waiters.ts";
 
@@ -34,6 +34,7 @@ const READY_MS = 1000;
 const LEAST_SHARED_WAIT_MS = 200;
 /** If a hub takes longer to hand over its turns, the worker asks again, and their leases expire. */
 const TAKE_MS = 10_000;
+const DEFAULT_CONTEXT = 50;
 
 type Named<Request> = Request & { readonly name: string };
 type Batch = Named<schema.LeasesRequest & { readonly action: "extend" | "confirm" }>;
@@ -70,7 +71,11 @@ export class Turns implements PulledStep {
     this.#settle = hubs.atOwner("settleTurns", (batch) => Promise.resolve(this.#settleHere(batch)), routing);
     this.#fail = hubs.atOwner("failTurn", (request) => this.#failHere(request), routing);
     this.#reply = hubs.atOwner("reply", (job) => this.#replyHere(job.name, job.request, job.options), routing);
-    const select = async ({ name, lease: id, limit = 50 }: Named<schema.ContextRequest>): Promise<Selected[]> => {
+    const select = async ({
+      name,
+      lease: id,
+      limit = DEFAULT_CONTEXT,
+    }: Named<schema.ContextRequest>): Promise<Selected[]> => {
       const lease = this.#lease(name, id);
       return runner.read(lease.offer.task.pseudonym, (person) => selectMessages(context, person, lease, limit));
     };
@@ -116,9 +121,14 @@ export class Turns implements PulledStep {
     return this.#reply(this.#partitionOf(request.lease), { name, request, options });
   }
 
-  async context(name: string, given: unknown): Promise<schema.TurnContext> {
-    const request = checked("request", schema.ContextRequest, given);
-    return contextOf(this.#context.engine, await this.#select(this.#partitionOf(request.lease), { name, ...request }));
+  /** @param mayRead - tells which linked histories the worker may read. A lease grants only its own conversation */
+  async context(name: string, given: unknown, mayRead?: (person: string) => boolean): Promise<schema.TurnContext> {
+    const { linked, lease, limit = DEFAULT_CONTEXT } = checked("request", schema.ContextRequest, given);
+    const own = await this.#select(this.#partitionOf(lease), { name, lease, limit });
+    return contextOf(
+      this.#context.engine,
+      linked === true ? await withLinked(this.#context, own, limit, mayRead) : own,
+    );
   }
 
   wants({ name, types }: Endpoint, { personId, change }: FeedItem): boolean {

@@ -147,8 +147,9 @@ async function eraseAgain(
       logger: undefined,
       cleanup,
     });
-    for (const { name, id } of erased) {
-      const record = erasures.writesOf({ name, personId: id, isExpired: false, timeMs: Date.now() });
+    for (const { name, id, profile } of erased) {
+      const { links } = profile;
+      const record = erasures.writesOf({ name, personId: id, isExpired: false, timeMs: Date.now(), links });
       await store.txn({ then: [keys.deletion(keys.pseudonymOf(name)), ...record] });
     }
     return;

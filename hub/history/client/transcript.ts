@@ -26,7 +26,7 @@ const SPEAKERS = new Map<string, TranscriptEntry["role"]>([
 
 type Body = Pick<Message, "text" | "content">;
 
-export type TranscriptOptions = Pick<ListOptions, "conversation" | "limit">;
+export type TranscriptOptions = Pick<ListOptions, "conversation" | "limit" | "linked">;
 
 /** A message as a model should see it. */
 export interface TranscriptEntry {
@@ -135,7 +135,8 @@ export async function readTranscript(
 ): Promise<TranscriptEntry[]> {
   const { items } = await backend.list(person, { ...options, wholeTurns: true });
   const entries: TranscriptEntry[] = [];
-  for (const message of items) entries.push(await entryOf(backend, person, message));
+  for (const message of items)
+    entries.push(await entryOf(backend, options?.linked === true ? message.person : person, message));
   return entries.reverse();
 }
 

@@ -8,6 +8,7 @@ import type { Person } from "../partition/person.ts";
 import { feedPositionOf } from "../partition/positions.ts";
 import { summaryOf } from "../partition/reads.ts";
 import type { Runner } from "../partition/runner.ts";
+import type { Links } from "../people/links.ts";
 import type { Erasure } from "./erasures.ts";
 import type { Flusher } from "./flusher.ts";
 import { Redaction } from "./redaction.ts";
@@ -31,13 +32,15 @@ export class Eraser {
   readonly #people: People;
   readonly #groups: Groups;
   readonly #redaction: Redaction;
+  readonly #links: Links;
   /** The names whose erasure a request is finishing, which the background job leaves alone. */
   readonly #finishing = new Set<string>();
   /** The ids of the histories whose erasure lacks only the delivery's part. */
   readonly #awaitingDelivery = new Set<string | undefined>();
 
-  constructor(people: People, runner: Runner, flusher: Flusher, groups: Groups) {
+  constructor(people: People, runner: Runner, flusher: Flusher, groups: Groups, links: Links) {
     this.#people = people;
+    this.#links = links;
     this.#groups = groups;
     this.#redaction = new Redaction(people, runner, flusher, groups);
   }
@@ -133,6 +136,7 @@ export class Eraser {
   /** Returns the number of messages that the delivery has changed in other histories. */
   async #finish(batch: readonly Erasure[]): Promise<number> {
     const { services } = this.#people;
+    for (const { personId = "", links = [] } of batch) await this.#links.forget(personId, links);
     const mentionedIn = await this.#redaction.run(batch);
     const { dependents, erasures, hubs, keys } = services;
     let changed = 0;

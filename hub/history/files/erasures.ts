@@ -22,6 +22,8 @@ type Parts = Pick<Services, "store" | "prefix" | "keys" | "folder" | "cleanup" |
 /** An erasure whose key is gone, but whose traces in other histories and in the delivery may remain. */
 export interface Erasure extends Pick<Removed, "name" | "personId" | "isExpired"> {
   readonly timeMs: number;
+  /** The links that the history had. The other histories still have their halves. */
+  readonly links?: PersonKey["profile"]["links"];
 }
 
 interface Deferred {
@@ -60,7 +62,7 @@ export class Erasures {
   async deleteKey(person: Person, key: PersonKey, isExpired: boolean): Promise<Erasure> {
     const { pseudonym, partition } = person;
     const { store, keys, folder } = this.#parts;
-    const erasure = { name: key.name, personId: key.id, isExpired, timeMs: Date.now() };
+    const erasure = { name: key.name, personId: key.id, isExpired, timeMs: Date.now(), links: key.profile.links };
     const writes = [await partition.marking.retire(person), ...this.writesOf(erasure)];
     const deletions = [keys.deletion(pseudonym), partition.services.mentions.deletion(pseudonym)];
     const commit = (operations: Operation[]): Promise<void> =>

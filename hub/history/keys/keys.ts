@@ -21,6 +21,14 @@ export interface Marks {
   readonly gaps: readonly (readonly [number, number])[];
 }
 
+/** One half of a link. It names the other history, and holds only if that history has the other half. */
+export interface StoredLink {
+  readonly pseudonym: string;
+  readonly id: string;
+  /** Who has made the link. `nobody` records that a request has removed it, so that no channel makes it again. */
+  readonly by: "request" | "channel" | "nobody";
+}
+
 /** The settings of a person. They are stored with the person's keys, so an erasure removes them. */
 export interface Profile {
   readonly handledBy?: "bot" | "human";
@@ -28,8 +36,7 @@ export interface Profile {
   readonly handledSince?: number;
   readonly displayName?: string | undefined;
   readonly attributes?: Readonly<Record<string, unknown>> | undefined;
-  /** The names of the histories that are linked to this one. */
-  readonly links?: readonly string[] | undefined;
+  readonly links?: readonly StoredLink[] | undefined;
   /** Who has opted the person out: the channel's notice, one of the account's `optOutWords`, or a request. */
   readonly optedOut?: "channel" | "word" | "request" | undefined;
 }

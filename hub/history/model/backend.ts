@@ -34,6 +34,12 @@ export interface Acting extends Within {
   readonly isPost?: boolean | undefined;
 }
 
+/** Limits an operation that follows links. */
+export interface Covering extends Acting {
+  /** Returns whether the caller has the operation's permission on a linked history. The default is true. */
+  readonly may?: ((person: string) => boolean) | undefined;
+}
+
 export interface UpdateOptions extends Acting {
   /** The result may lack the content, which would make each delta as large as the whole text. */
   readonly isMinimal?: boolean | undefined;
@@ -49,7 +55,11 @@ export interface ErasureReport {
   readonly messages?: number;
   /** The number of attachments. */
   readonly files?: number;
-  /** Other histories that have the same address. They were not erased. */
+  /** True if a keyed hash of the address remains, because the person had opted out. */
+  readonly keptOptOut?: boolean;
+  /** The linked histories that were erased too, if there are any. The numbers include them. */
+  readonly linked?: readonly string[];
+  /** Other histories that have the same address or are linked. They were not erased. */
   readonly others: readonly string[];
 }
 

@@ -10,6 +10,7 @@ export const LIMITS = {
   fileBytes: 2048 * MIB,
   batchMessages: 500,
   copies: 100,
+  linkedHistories: 32,
   filesInMessage: 100,
   jsonDepth: 64,
   pageItems: 1000,

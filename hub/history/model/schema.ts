@@ -175,6 +175,9 @@ const pageFields = {
 export const PageOptions = Type.Object(pageFields, CLOSED);
 export type PageOptions = Optional<Static<typeof PageOptions>>;
 
+export const ConversationOptions = Type.Object({ linked: optional(LINKED), ...pageFields }, CLOSED);
+export type ConversationOptions = Optional<Static<typeof ConversationOptions>>;
+
 export const ListOptions = Type.Object(
   {
     conversation: optional(name("Lists only this conversation.")),
@@ -265,8 +268,21 @@ export type PersonPatch = Static<typeof PersonPatch>;
 export const LinkRequest = Type.Object({ person: name("Another history of the same human.") }, CLOSED);
 export type LinkRequest = Static<typeof LinkRequest>;
 
+export const ExportOptions = Type.Object(
+  {
+    linked: optional(
+      Type.Boolean({
+        description: "True also follows links that channels have made, and false none. The default follows your own.",
+      }),
+    ),
+  },
+  CLOSED,
+);
+export type ExportOptions = Optional<Static<typeof ExportOptions>>;
+
 export const EraseOptions = Type.Object(
   {
+    ...ExportOptions.properties,
     keepOptOut: optional(
       Type.Boolean({
         description: "False also removes the record that the person has opted out. The default is true.",

@@ -32,17 +32,12 @@ export async function listMessages(
   person: Person,
   options: ListOptions & AsJson & Within,
 ): Promise<Page<Message | string> & Pick<MessagePage, "changed">> {
-  const { conversation, within, cursor, limit = DEFAULT_LIMIT, wholeTurns = false } = options;
+  const { conversation, within, cursor } = options;
   const { changed } = person.tail;
   const items: (Message | string)[] = [];
   let last: Pick<Row, "json" | "position"> | undefined;
   let bytes = 0;
-  const isFull = (): boolean => {
-    if (items.length < limit && bytes < LIMITS.pageBytes) return false;
-    // Whole turns may exceed the limits of a page, but not without bound in a history that has no turns.
-    if (!wholeTurns || items.length >= limit + LIMITS.pageItems || bytes >= 4 * LIMITS.pageBytes) return true;
-    return last !== undefined && withRole(messageOf(last)).role === "user";
-  };
+  const isFull = (): boolean => last !== undefined && isPageFull(options, items.length, bytes, last);
   try {
     for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation ?? within)) {
       if (isFull()) return { items, cursor: String(row.position), changed };
@@ -59,6 +54,18 @@ export async function listMessages(
     throw error;
   }
 }
+
+/** Returns whether a page with this many items and bytes ends after `last`. */
+export function isPageFull(options: ListOptions, items: number, bytes: number, last: Pick<Row, "json">): boolean {
+  const { limit = DEFAULT_LIMIT, wholeTurns = false } = options;
+  if (items < limit && bytes < LIMITS.pageBytes) return false;
+  // Whole turns may exceed the limits of a page, but not without bound in a history that has no turns.
+  if (!wholeTurns || items >= limit + LIMITS.pageItems || bytes >= 4 * LIMITS.pageBytes) return true;
+  return withRole(messageOf(last)).role === "user";
+}
+
+export const conversationJson = (count: number, last: Row): string =>
+  `{"name":${JSON.stringify(last.conversation)},"count":${count},"last":${jsonWithRole(last)}}`;
 
 /** Lists the conversations with the newest last message first. */
 export async function listConversations(
@@ -77,11 +84,7 @@ export async function listConversations(
     await personTurn(person.pseudonym);
     // The message at this position may have been deleted since it was counted.
     for await (const row of newestRows(person, position, name)) {
-      items.push(
-        options.asJson
-          ? `{"name":${JSON.stringify(name)},"count":${count},"last":${jsonWithRole(row)}}`
-          : { name, count, last: withRole(messageOf(row)) },
-      );
+      items.push(options.asJson ? conversationJson(count, row) : { name, count, last: withRole(messageOf(row)) });
       bytes += row.json.length;
       break;
     }
@@ -111,5 +114,5 @@ function positionOf(cursor: string | undefined): number {
   return Number(cursor ?? Infinity);
 }
 
-const unknownCursor = (): Error =>
+export const unknownCursor = (): Error =>
   invalidArgument("The cursor does not belong to this list. Pass the cursor of the previous page");

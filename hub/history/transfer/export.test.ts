@@ -26,7 +26,7 @@ const attachment = (id: string, name: string, ...chunks: string[]): Download => 
 });
 
 async function exported(source: ExportSource, files: Download[] = []) {
-  const entries = unzipSync(await buffer(exportArchive(source, stream(files))));
+  const entries = unzipSync(await buffer(exportArchive({ source, files: stream(files) })));
   const text = (name: string) => Buffer.from(entries[name]!).toString();
   const lines = (name: string) =>
     text(name)
@@ -94,7 +94,7 @@ test("an attachment is read only as far as the archive is, and is closed when th
   }
   let bytes = 0;
   const files = stream([{ ...attachment("f1", "endless"), content: stream(endless()) }]);
-  for await (const chunk of exportArchive(historyOf(), files)) if ((bytes += chunk.length) > 2 ** 22) break;
+  for await (const chunk of exportArchive({ source: historyOf(), files })) if ((bytes += chunk.length) > 2 ** 22) break;
   await expect.poll(() => state.closed).toBe(true);
   expect(state.chunks).toBeLessThan(64 + 16);
 });

@@ -2,9 +2,10 @@ import { pipeline, Readable } from "node:stream";
 import { constants, crc32, createDeflateRaw } from "node:zlib";
 import { Zip, type ZipInputFile } from "fflate";
 import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
+import { ConcordError } from "../../../common/errors.ts";
 import type { Download } from "../model/backend.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
-import type { Message } from "../model/schema.ts";
+import type { Message, PersonInfo } from "../model/schema.ts";
 import { personTurn } from "../model/turns.ts";
 import { evenBatches } from "./batches.ts";
 
@@ -15,6 +16,14 @@ export interface ExportSource {
   readonly lane: string;
   /** Yields the JSON of the live messages in order, without those that were added after the export began. */
   read(): AsyncIterable<readonly string[]>;
+}
+
+/** One history of an archive. */
+export interface Exported {
+  readonly source: ExportSource;
+  readonly files: AsyncIterable<Download>;
+  /** Returns the person's entry in the directory, if they have one. */
+  describe?(): Promise<PersonInfo | undefined>;
 }
 
 interface Entry {
@@ -28,14 +37,21 @@ const BATCH_CHARACTERS = 128 * 1024;
 /** A history of up to this size is read once, so that both message files show the same moment. */
 const KEPT_CHARACTERS = 8 * 1024 * 1024;
 
-/** Yields a ZIP archive with a person's messages and attachments. It reads only as fast as the caller does. */
-export async function* exportArchive(source: ExportSource, files: AsyncIterable<Download>): AsyncGenerator<Uint8Array> {
+/**
+ * Yields a ZIP archive with a person's messages and attachments. It reads only as fast as the caller does.
+ *
+ * @param linked - the linked histories by name. Each gets a folder, unless it is undefined
+ */
+export async function* exportArchive(
+  own: Exported,
+  linked: ReadonlyMap<string, Exported | undefined> = new Map(),
+): AsyncGenerator<Uint8Array> {
   const output: Uint8Array[] = [];
   const zip = new Zip((error, bytes) => {
     if (error !== null) throw error;
     output.push(bytes);
   });
-  for await (const { name, content, compress } of entries(source, files)) {
+  for await (const { name, content, compress } of allEntries(own, linked)) {
     const file: ZipInputFile = { filename: name, size: 0, crc: 0, compression: 8 };
     zip.add(file);
     // Deflate without compression still marks the end of an entry, which readers of a stream need. Unlike fflate's
@@ -52,7 +68,32 @@ export async function* exportArchive(source: ExportSource, files: AsyncIterable<
   yield Buffer.concat(output);
 }
 
-async function* entries(source: ExportSource, files: AsyncIterable<Download>): AsyncGenerator<Entry> {
+/** A linked history that cannot be read to its end does not fail the archive. `linked.jsonl` reports it. */
+async function* allEntries(own: Exported, linked: ReadonlyMap<string, Exported | undefined>): AsyncGenerator<Entry> {
+  yield* entries(own);
+  const list: object[] = [];
+  for (const [person, history] of linked) {
+    const line: { person: string; folder?: string; problem?: string } = { person };
+    list.push(line);
+    if (history === undefined) continue;
+    async function* untilFailure<Item>(items: AsyncIterable<Item> | Iterable<Item>): AsyncGenerator<Item> {
+      try {
+        yield* items;
+      } catch (error) {
+        if (!ConcordError.is(error)) throw error;
+        line.problem ??= `The folder is incomplete: ${error.message}`;
+      }
+    }
+    const folder = (line.folder = `linked/${list.length}/`);
+    for await (const { name, content, compress } of untilFailure(entries(history)))
+      yield { name: folder + name, content: untilFailure(content), compress };
+  }
+  if (list.length > 0) yield { name: "linked.jsonl", content: jsonLines(list), compress: true };
+}
+
+async function* entries(history: Exported): AsyncGenerator<Entry> {
+  const { source, files } = history;
+  const info = await history.describe?.();
   const kept: string[] = [];
   let characters = 0;
   async function* firstRead(): AsyncGenerator<Message[]> {
@@ -75,6 +116,7 @@ async function* entries(source: ExportSource, files: AsyncIterable<Download>): A
     list.push({ id, name, type, bytes });
   }
   yield { name: "files.jsonl", content: jsonLines(list), compress: true };
+  if (info !== undefined) yield { name: "person.json", content: jsonLines([info]), compress: true };
 }
 
 const linesOf = (batch: readonly string[]): string => `${batch.join("\n")}\n`;

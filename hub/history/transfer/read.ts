@@ -45,8 +45,11 @@ async function* jsonLines(file: SourceFile, { person, zone, digest }: Context): 
 async function* concord(file: SourceFile, context: Context): AsyncGenerator<Item> {
   const attachments = new Map<unknown, Fields>();
   const index = context.files.beside("files.jsonl");
-  // The Parquet file has the same messages.
-  for (const used of [index, context.files.beside("messages.parquet")]) if (used) yield { used };
+  // The Parquet file has the same messages, and an import changes no settings of a person.
+  const ignored = ["messages.parquet", "person.json"].map((name) => context.files.beside(name));
+  for (const used of [index, ...ignored]) if (used) yield { used };
+  if (context.files.isArchive && context.files.beside("linked.jsonl") !== undefined)
+    yield { note: "Linked histories were not imported. Pack each folder in linked/ as a ZIP file, and import that." };
   for await (const [line] of index ? readLines(index) : []) {
     const info = fieldsOf(parseLine(line));
     if ("id" in info) attachments.set(info["id"], info);

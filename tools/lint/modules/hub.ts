@@ -50,6 +50,7 @@ const HISTORY: readonly Module[] = [
     folder: "hub/history/files/",
     purpose: "Flushes, merges, attachments, erasure and retention.",
     imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/", "partition/")],
+    types: history("people/"),
     packages: [ANY],
   },
   {

@@ -1,0 +1,52 @@
+import type { Covering } from "../../history/model/backend.ts";
+import { checked } from "../../history/model/input.ts";
+import { LinkRequest, PersonInfo } from "../../history/model/schema.ts";
+import type { Admission } from "../access/access.ts";
+import { personKey, type Verb } from "../access/caller.ts";
+import { actingOf } from "../access/narrow-tokens.ts";
+import { type Call, json, type Route, route } from "../route.ts";
+
+/** Returns the limits within which a request follows links. A person's token follows none. */
+export const coveringOf = ({ caller }: Admission, verb: Verb): Covering => ({
+  ...actingOf(caller),
+  may: (person) => caller.person === undefined && caller.may(verb, personKey(person)),
+});
+
+/** The operations that link the histories of one human. */
+export const LINK_ROUTES: readonly Route[] = [
+  route({
+    id: "link",
+    method: "POST",
+    path: "/v1/people/{person}/links",
+    permission: "write",
+    priority: "write",
+    summary: "Records that two histories belong to one human. It needs the permission to write both",
+    body: LinkRequest,
+    response: json(PersonInfo),
+    async handle(call) {
+      const { engine, admission, names, body } = call;
+      const { person } = checked("body", LinkRequest, body);
+      const info = await change(call, person, (other) => engine.link(names.person, other));
+      const { name, changed, linked } = info;
+      return admission.caller.may("read", personKey(name)) ? info : { name, changed, linked };
+    },
+  }),
+  route({
+    id: "unlink",
+    method: "DELETE",
+    path: "/v1/people/{person}/links/{other}",
+    permission: "write",
+    priority: "write",
+    summary: "Removes the link between two histories. It needs the permission to write both",
+    handle: (call) => change(call, call.names.other, (other) => call.engine.unlink(call.names.person, other)),
+  }),
+];
+
+async function change<Result>(
+  { access, admission }: Pick<Call, "access" | "admission">,
+  given: string,
+  work: (other: string) => Promise<Result>,
+): Promise<Result> {
+  const other = await access.linkedNamed(admission, given);
+  return access.audited(admission, () => work(other), { other: access.audit.pseudonym(other) });
+}

@@ -1,0 +1,209 @@
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import type { PersonKey, StoredLink } from "../keys/keys.ts";
+import type { Covering } from "../model/backend.ts";
+import { checkedName } from "../model/input.ts";
+import { LIMITS } from "../model/limits.ts";
+import type { People } from "../partition/people.ts";
+import type { Person } from "../partition/person.ts";
+import type { ForPerson, Runner } from "../partition/runner.ts";
+
+// A link has a half in the key entry of each of its histories, and holds only while both halves exist (ADR 41).
+
+/** One history. A later history of the same name has another `id`. */
+export interface Member {
+  readonly name: string;
+  readonly pseudonym: string;
+  readonly id: string;
+}
+
+/** The histories that an export or an erasure reaches beside the named one. */
+export interface Scope {
+  /** Nearest first. */
+  readonly covered: readonly Member[];
+  /** The names of the linked histories that it leaves out. */
+  readonly others: readonly string[];
+}
+
+interface Entry extends Member {
+  readonly links: readonly StoredLink[];
+}
+
+interface HalfChange {
+  /** The id of the history that has the half. Any history matches if it is absent. */
+  readonly id?: string;
+  readonly otherId: string;
+  /** Absent to delete the half. */
+  readonly half?: StoredLink | undefined;
+}
+
+const halfOf = ({ links }: Entry, { id }: Pick<Member, "id">): StoredLink | undefined =>
+  links.find((half) => half.id === id);
+const holds = (half: StoredLink | undefined): boolean => half !== undefined && half.by !== "nobody";
+const isRequested = (half: StoredLink | undefined): boolean => half?.by === "request";
+const memberOf = ({ name, pseudonym, id }: Entry): Member => ({ name, pseudonym, id });
+const entryOf = (pseudonym: string, key: PersonKey | undefined): Entry | undefined =>
+  key && { name: key.name, pseudonym, id: key.id, links: key.profile.links ?? [] };
+
+/** Links the histories of one human. It works at any hub, and must not be called under a person's lock. */
+export class Links {
+  readonly #people: People;
+  readonly #read: ForPerson<undefined, Entry | undefined>;
+  readonly #write: ForPerson<HalfChange, void>;
+
+  constructor(people: People, runner: Runner) {
+    this.#people = people;
+    // Loading a person removes a key that a restore has brought back after an erasure.
+    this.#read = runner.defineUse("links", ({ pseudonym, key }) => entryOf(pseudonym, key));
+    this.#write = runner.defineUse("saveLink", (person, change: HalfChange) =>
+      person.writing.run(() => saveHalf(person, change)),
+    );
+  }
+
+  async link(name: string, other: string): Promise<void> {
+    await this.#join(...(await this.#pair(name, other)), "request");
+  }
+
+  /** Links two histories that a channel has called one person, unless a request has separated them or they cannot be. */
+  async linkForChannel(name: string, other: string): Promise<void> {
+    try {
+      const [first, second] = await this.#pair(name, other);
+      const halves = [halfOf(first, second), halfOf(second, first)];
+      if (halves.every(holds) || halves.some((half) => half?.by === "nobody")) return;
+      await this.#join(first, second, "channel");
+    } catch (error) {
+      // A message must be stored and sent even if its link cannot be. The channel's next event tries again.
+      if (!ConcordError.is(error)) throw error;
+    }
+  }
+
+  /** Removes the link between two histories. It succeeds if they are not linked at all. */
+  async unlink(name: string, other: string): Promise<void> {
+    const [first, second] = await this.#pair(name, other);
+    if (!holds(halfOf(first, second)) && !holds(halfOf(second, first))) {
+      if (!(await this.#groupOf(first)).some(({ id }) => id === second.id)) return;
+      const message = "These histories are linked only through others. Remove the links that connect them";
+      throw new ConcordError("CONCORD_CONDITION_FAILED", message);
+    }
+    await this.#saveHalf(first, second, "nobody");
+    await this.#saveHalf(second, first, "nobody");
+  }
+
+  /** Returns the names of the rest of a history's group. */
+  async namesOf(name: string): Promise<string[]> {
+    return (await this.readable(name)).map((member) => member.name);
+  }
+
+  /** Returns the rest of a history's group, as far as the caller may read it. */
+  async readable(name: string, may: Covering["may"] = () => true): Promise<Member[]> {
+    return (await this.groupOf(name, may)).filter((member) => member.name !== name);
+  }
+
+  /** Like `readable`, but it starts with the named history. It is empty if there is none. */
+  async groupOf(name: string, may: Covering["may"] = () => true): Promise<Member[]> {
+    const group = await this.#groupOf(await this.#find(this.#pseudonymOf(name)));
+    return group.filter((entry, at) => at === 0 || may(entry.name)).map(memberOf);
+  }
+
+  /** Decides what an export or an erasure covers. Without `linked`, it follows only the links that requests have made. */
+  async scopeOf(name: string, linked: boolean | undefined, { may, isByPerson }: Covering = {}): Promise<Scope> {
+    const first = isByPerson === true ? undefined : await this.#find(this.#pseudonymOf(name));
+    const group = (await this.#groupOf(first)).slice(1);
+    const reached = linked === undefined ? await this.#groupOf(first, isRequested) : linked ? group : [];
+    const covered = reached.filter((entry) => entry.name !== name && (may?.(entry.name) ?? true)).map(memberOf);
+    const others = group.filter(({ id }) => !covered.some((member) => member.id === id));
+    return { covered, others: others.map((entry) => entry.name) };
+  }
+
+  /** Returns whether a member's name still stands for the same history. */
+  async exists({ pseudonym, id }: Member): Promise<boolean> {
+    return (await this.#people.keyOf(pseudonym))?.id === id;
+  }
+
+  /** Deletes the halves that lead to an erased history. It may be repeated. */
+  async forget(erasedId: string, links: readonly StoredLink[]): Promise<void> {
+    await mapInParallel(links, ({ pseudonym }) => this.#write(pseudonym, { otherId: erasedId }));
+  }
+
+  async #join(first: Entry, second: Entry, by: StoredLink["by"]): Promise<void> {
+    await this.#checkSize([first, second]);
+    // A channel's word adds nothing to a request's.
+    const kindAt = (own: Entry, other: Entry): StoredLink["by"] => (isRequested(halfOf(own, other)) ? "request" : by);
+    await this.#saveHalf(first, second, kindAt(first, second));
+    await this.#saveHalf(second, first, kindAt(second, first));
+    try {
+      // An erasure or another link may have run between the check and the writes.
+      const now = await this.#pair(first.name, second.name);
+      if (now[0].id !== first.id || now[1].id !== second.id)
+        throw new ConcordError("CONCORD_NOT_FOUND", "One of the histories was erased while they were linked");
+      await this.#checkSize(now);
+    } catch (error) {
+      await this.#saveHalf(first, second, halfOf(first, second)?.by).catch(ignore);
+      await this.#saveHalf(second, first, halfOf(second, first)?.by).catch(ignore);
+      throw error;
+    }
+  }
+
+  async #checkSize([first, second]: readonly [Entry, Entry]): Promise<void> {
+    const groups = await Promise.all([this.#groupOf(first), this.#groupOf(second)]);
+    const { size } = new Set(groups.flat().map(({ id }) => id));
+    if (size <= LIMITS.linkedHistories) return;
+    const message = `The link would join ${size} histories, expected at most ${LIMITS.linkedHistories}. Remove another link`;
+    throw new ConcordError("CONCORD_CONDITION_FAILED", message);
+  }
+
+  #saveHalf(own: Member, { pseudonym, id }: Member, by: StoredLink["by"] | undefined): Promise<void> {
+    return this.#write(own.pseudonym, { id: own.id, otherId: id, half: by && { pseudonym, id, by } });
+  }
+
+  async #pair(name: string, other: string): Promise<[Entry, Entry]> {
+    if (name === other) throw invalidArgument("Both names stand for the same history. Name another one");
+    this.#people.services.hubs.requireUpgraded("A link");
+    const require = async (each: string, which: string): Promise<Entry> => {
+      const entry = await this.#read(this.#pseudonymOf(each), undefined);
+      if (entry !== undefined) return entry;
+      throw new ConcordError("CONCORD_NOT_FOUND", `The ${which} person has no history. Check the name or the number`);
+    };
+    return [await require(name, "first"), await require(other, "second")];
+  }
+
+  /** Returns an entry and all that its links reach, nearest first. */
+  async #groupOf(first: Entry | undefined, follows = holds): Promise<Entry[]> {
+    if (first === undefined) return [];
+    const group = new Map([[first.id, first]]);
+    for (const entry of group.values()) {
+      const halves = entry.links.filter((half) => follows(half) && !group.has(half.id));
+      for (const other of await mapInParallel(halves, ({ pseudonym }) => this.#find(pseudonym)))
+        if (other !== undefined && follows(halfOf(entry, other)) && follows(halfOf(other, entry)))
+          group.set(other.id, other);
+    }
+    return [...group.values()];
+  }
+
+  /** A history that cannot be loaded must not block the others, so its stored key tells its links. */
+  async #find(pseudonym: string): Promise<Entry | undefined> {
+    const stored = entryOf(pseudonym, await this.#people.keyOf(pseudonym).catch(unlessDamaged));
+    if (stored === undefined || stored.links.length === 0) return stored;
+    return this.#read(pseudonym, undefined).catch(() => stored);
+  }
+
+  #pseudonymOf(name: string): string {
+    return this.#people.services.keys.pseudonymOf(checkedName("person", name));
+  }
+}
+
+function unlessDamaged(error: unknown): undefined {
+  if (!ConcordError.is(error) || error.code !== "CONCORD_STORAGE_DAMAGED") throw error;
+}
+
+async function saveHalf(person: Person, { id, otherId, half }: HalfChange): Promise<void> {
+  const { key } = person;
+  if (key === undefined || key.id !== (id ?? key.id)) return;
+  const old = key.profile.links ?? [];
+  if (old.find((each) => each.id === otherId)?.by === half?.by) return;
+  const all = [...old.filter((each) => each.id !== otherId), ...(half === undefined ? [] : [half])];
+  // The records of removed links would otherwise let an entry grow without bound.
+  const dropped = all.filter((each) => !holds(each)).slice(0, -LIMITS.linkedHistories);
+  const links = all.filter((each) => !dropped.includes(each));
+  await person.partition.marking.saveProfile(person, { ...key.profile, links: links.length > 0 ? links : undefined });
+}
