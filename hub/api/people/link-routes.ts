@@ -48,5 +48,9 @@ async function change<Result>(
   work: (other: string) => Promise<Result>,
 ): Promise<Result> {
   const other = await access.linkedNamed(admission, given);
-  return access.audited(admission, () => work(other), { other: access.audit.pseudonym(other) });
+  // Each history gets a line, so that a search for either finds the change.
+  const audited = (person: string, second: string, inner: () => Promise<Result>): Promise<Result> =>
+    access.audited({ ...admission, person }, inner, { other: access.audit.pseudonym(second) });
+  const { person = "" } = admission;
+  return audited(other, person, () => audited(person, other, () => work(other)));
 }

@@ -66,7 +66,7 @@ export class LinkedPages {
 
   constructor(runner: Runner) {
     this.#part = runner.defineRead("linkedPart", readPart);
-    this.#changed = runner.defineRead("changed", ({ tail }) => tail.changed);
+    this.#changed = runner.defineRead("lastChange", ({ tail }) => tail.changed);
   }
 
   /** Returns a page of JSON texts. `changed` is that of the first member. */
