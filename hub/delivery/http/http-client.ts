@@ -34,6 +34,8 @@ export interface CallContext {
   readonly returnsRedirects?: boolean;
   /** The request is written only while this is valid, because the next owner may have sent it and later ones. */
   readonly claim?: Pick<Claim, "isValid"> | undefined;
+  /** Is called before the first byte of a request is written. */
+  readonly onWrite?: () => void;
 }
 
 /** The caller must either read the body or discard it. */
@@ -252,8 +254,9 @@ class Call implements Receiver, Cancelable {
   #send(connection: Connection, head: string, body: Body): void {
     // This is the last moment before the write. The hub may have been paused while it was connecting.
     if (this.#context.claim?.isValid === false) this.#fail("was not called, because another hub has taken over");
-    if (this.#isEnded) connection.close();
-    else (this.#connection = connection).send(head, body, this);
+    if (this.#isEnded) return connection.close();
+    this.#context.onWrite?.();
+    (this.#connection = connection).send(head, body, this);
   }
 
   #fail(problem: string): void {

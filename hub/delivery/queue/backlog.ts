@@ -6,6 +6,9 @@ import { invariant } from "../../../common/assert.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import type { Change, Feed, FeedItem } from "../../history/internal.ts";
 import { Mutex } from "../../../common/concurrency.ts";
+import { Attempts } from "./attempts.ts";
+import { saveWrites, sortable, TXN_OPERATIONS, type Writes } from "./rows.ts";
+import { isParked, Shelves } from "./shelves.ts";
 
 /** Work that a queue has to do. It holds no content or address in plain text. */
 export interface Task {
@@ -14,6 +17,8 @@ export interface Task {
   /** The tasks of one lane run one at a time, by `order`. */
   readonly lane: string;
   readonly order: number;
+  /** Places a task behind another one with the same `order`. */
+  readonly tie?: number;
   readonly pseudonym: string;
   readonly personId: string;
   /** The position of the message in the person's history. */
@@ -21,6 +26,8 @@ export interface Task {
   readonly createdMs: number;
   readonly expiresMs?: number | undefined;
   readonly isBulk?: boolean | undefined;
+  /** Every attempt of this send leaves a mark in `Attempts`. Version 0.2.0 left none. */
+  readonly isTracked?: boolean;
   /** The size of the payload. */
   readonly bytes: number;
   /** Encrypted data. It is dropped from memory once the task is saved: use `Backlog.payloadOf`. */
@@ -49,14 +56,20 @@ export function decodeTask(json: string): Task {
   return { ...task, payload: payload === undefined ? undefined : Buffer.from(payload, "base64") };
 }
 
-// A transaction stays below both limits of the store.
-const TXN_OPERATIONS = 400;
+/** The prefixes of a partition's rows. */
+export interface Folders {
+  readonly tasks: string;
+  readonly parked: string;
+  readonly attempts: string;
+}
+
+/** A transaction stays below the store's limit. */
 const TXN_BYTES = 800 * 1024;
 /** An entry can be half a megabyte, so pages are short. */
 const PAGE_ROWS = 200;
 
 export const taskKey = (prefix: string, { queue, lane, order }: Task): string =>
-  `${prefix}${queue}/${lane}/${String(order).padStart(16, "0")}`;
+  `${prefix}${queue}/${lane}/${sortable(order)}`;
 
 export async function* tasksBetween(
   store: KeyValueStore,
@@ -78,34 +91,51 @@ export async function* tasksBetween(
 export class Backlog {
   readonly claim: Claim;
   readonly feed: Feed;
+  readonly attempts: Attempts;
+  readonly shelves: Shelves;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #unsaved = new InFlight<Task, true>();
   /** Tasks that a running checkpoint has taken. They leave this set when they finish. */
   readonly #saving = new Set<Task>();
-  /** Rows to put, or to delete if there is no value. */
-  readonly #writes = new Map<string, string | undefined>();
+  readonly #writes: Writes = new Map();
   /** Tasks that were dropped, or that finished after they were saved. */
   readonly #ended = new WeakSet<Task>();
   readonly #checkpointing = new Mutex();
 
-  constructor(store: KeyValueStore, prefix: string, claim: Claim, feed: Feed) {
+  constructor(store: KeyValueStore, folders: Folders, claim: Claim, feed: Feed) {
     this.#store = store;
-    this.#prefix = prefix;
+    this.#prefix = folders.tasks;
+    this.attempts = new Attempts(store, folders.attempts, claim);
+    this.shelves = new Shelves(store, this.#writes, folders.parked);
     this.claim = claim;
     this.feed = feed;
   }
 
   /** Yields the saved tasks, each lane in order. */
   async *load(): AsyncGenerator<Task> {
-    for await (const { task } of tasksBetween(this.#store, this.#prefix)) yield { ...task, payload: undefined };
+    await Promise.all([this.attempts.load(), this.shelves.load()]);
+    for await (const { task } of tasksBetween(this.#store, this.#prefix)) {
+      if (task.queue.startsWith("send/") && task.isTracked !== true && !("isChange" in task))
+        this.attempts.assume(task);
+      yield { ...task, payload: undefined };
+    }
   }
 
   add(task: Task): void {
     this.#unsaved.set(task, true);
   }
 
+  /** Marks a message before its call. A task that is only in the journal needs no write, because a replay marks it. */
+  async noteAttempt(task: Task): Promise<void> {
+    if (this.attempts.add(task) && !this.#unsaved.has(task)) await this.attempts.save();
+  }
+
   finish(task: Task): void {
+    if (isParked(task)) {
+      if (task.shelf.taskAt(task.parked) === task) task.shelf.remove(task.parked);
+      return;
+    }
     if (this.#unsaved.delete(task)) return;
     this.#saving.delete(task);
     this.#ended.add(task);
@@ -143,25 +173,13 @@ export class Backlog {
   checkpoint(): Promise<void> {
     return this.#checkpointing.run(async () => {
       const { position } = this.feed;
-      const writes = [...this.#writes];
       // After a failed checkpoint, this set still has the tasks that were not confirmed.
       for (const task of this.#unsaved.keys()) this.#saving.add(task);
       this.#unsaved.clear();
-      // Removals go first, because a task that was replayed can have the key of one that has finished. They have
-      // transactions of their own, which a full store accepts.
-      await this.#write(writes.filter(([, value]) => value === undefined));
-      await this.#write(writes.filter(([, value]) => value !== undefined));
+      await saveWrites(this.#store, this.claim, this.#writes);
+      await this.attempts.save();
       await this.#save(position);
     });
-  }
-
-  async #write(writes: [key: string, value: string | undefined][]): Promise<void> {
-    while (writes.length > 0) {
-      const batch = writes.splice(-TXN_OPERATIONS);
-      const then = batch.map(([key, value]) => (value === undefined ? op.delete({ key }) : op.put(key, value)));
-      await writeAsOwner(this.#store, this.claim, then);
-      for (const [key] of batch) this.#writes.delete(key);
-    }
   }
 
   /**

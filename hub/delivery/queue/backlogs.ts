@@ -6,7 +6,7 @@ import { type Claim, isMoved, type Keeper, movedError } from "../../cluster/owne
 import { within } from "../../cluster/within.ts";
 import type { Engine, FeedItem } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
-import { Backlog, encodeTask, type Task, taskKey, tasksBetween } from "./backlog.ts";
+import { Backlog, encodeTask, type Folders, type Task, tasksBetween } from "./backlog.ts";
 
 const RETRY_MS = 1000;
 /** Each move is a transaction of its own, and this many run at once. */
@@ -45,25 +45,29 @@ interface Slot {
 export class Backlogs implements Keeper {
   readonly #options: BacklogsOptions;
   readonly #slots = new Map<number, Slot>();
-  /** Tasks are stored by partition, so that an owner loads only its own. */
-  readonly #prefix: string;
 
   constructor(options: BacklogsOptions) {
     this.#options = options;
-    this.#prefix = `${options.prefix}${options.engine.hubs.ownership.partitions}/`;
   }
 
-  /** Moves the tasks that were saved with another number of partitions. Several hubs may do this at once. */
+  /** Moves the rows that were saved with another number of partitions. Several hubs may do this at once. */
   async regroup(): Promise<void> {
-    const { store, prefix, engine } = this.#options;
+    const { tasks, parked, attempts } = this.#foldersOf("");
+    for (const prefix of [tasks, parked, attempts]) await this.#regroup(prefix);
+  }
+
+  async #regroup(prefix: string): Promise<void> {
+    const { store, engine } = this.#options;
+    const own = `${prefix}${engine.hubs.ownership.partitions}/`;
     const rows: { readonly key: string; readonly task: Task }[] = [];
     const move = async ({ key, task }: (typeof rows)[number]): Promise<void> => {
-      const target = taskKey(`${this.#prefix}${engine.hubs.partitionOf(task.pseudonym)}/`, task);
+      const target =
+        own + key.slice(prefix.length).replace(/^\d+\/\d+/, String(engine.hubs.partitionOf(task.pseudonym)));
       await store.txn({ if: [when.exists(key)], then: [op.put(target, encodeTask(task)), op.delete(key)] });
     };
     for (const [from, to] of [
-      [prefix, this.#prefix],
-      [`${this.#prefix}\x7f`, `${prefix}\x7f`],
+      [prefix, own],
+      [`${own}\x7f`, `${prefix}\x7f`],
     ] as const)
       for await (const row of tasksBetween(store, from, to))
         if (rows.push(row) === MOVES) await Promise.all(rows.splice(0).map(move));
@@ -156,11 +160,26 @@ export class Backlogs implements Keeper {
     return [...this.#slots.values()].flatMap(({ backlog }) => backlog ?? []);
   }
 
+  /** Rows are stored by partition, so that an owner loads only its own. Version 0.2.0 reads only those of tasks. */
+  #foldersOf(partition: string): Folders {
+    const stem = this.#options.prefix.slice(0, -1);
+    return {
+      tasks: `${stem}/${partition}`,
+      parked: `${stem}-parked/${partition}`,
+      attempts: `${stem}-attempted/${partition}`,
+    };
+  }
+
   async #open(claim: Claim, slot: Slot): Promise<void> {
     const { engine, store, hooks } = this.#options;
     const { signal } = slot.stop;
     const feed = await engine.openFeed(claim);
-    const backlog = new Backlog(store, `${this.#prefix}${claim.number}/`, claim, feed);
+    const backlog = new Backlog(
+      store,
+      this.#foldersOf(`${engine.hubs.ownership.partitions}/${claim.number}/`),
+      claim,
+      feed,
+    );
     const [tasks] = await Promise.all([Array.fromAsync(backlog.load()), hooks.refresh()]);
     if (signal.aborted) return;
     slot.backlog = backlog;

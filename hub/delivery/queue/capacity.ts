@@ -1,7 +1,9 @@
 import { totalmem } from "node:os";
 import type { Hubs } from "../../cluster/hubs.ts";
+import { DELIVERY_LIMITS } from "../schema.ts";
 import type { Queue } from "./queue.ts";
 import type { Queues } from "./queues.ts";
+import type { Shelf } from "./shelves.ts";
 
 /** The size of the store. */
 export interface Space {
@@ -16,6 +18,7 @@ export interface Space {
 /** The size of a task in the store without its payload, and in memory with its lane. */
 const ROW_BYTES = 500;
 const TASK_MEMORY_BYTES = 700;
+const PARKED_BYTES = 300;
 /** The queues may use this part of what other data leaves free. The rest is for the journal and for old revisions. */
 const QUEUES_PART = 0.6;
 /** The queues may always use this part of the store, and this many bytes, so that a short backlog is never given up. */
@@ -36,6 +39,9 @@ export class Capacity {
   #allowedBytes = Infinity;
   /** What the sends and downloads took at the last update. */
   #messages = 0;
+  #parked = new Map<string, number>();
+  /** The number of parked messages for which the store still had space at the last update. */
+  #freeForParked = Infinity;
 
   constructor(queues: Queues, hubs: Hubs, measure: (() => Promise<Space>) | undefined) {
     this.#queues = queues;
@@ -58,6 +64,28 @@ export class Capacity {
       this.#allowedBytes = Math.max(LEAST_BYTES, this.#hubs.shareOf(allowed));
     }
     this.#messages = this.#totalOf("send") + this.#totalOf("download");
+    await this.#updateParked();
+  }
+
+  /** Counts a message until the next update does. */
+  noteParked(account: string): void {
+    this.#parked.set(account, this.parkedFor(account) + 1);
+    this.#freeForParked -= 1;
+  }
+
+  parkedFor(account: string): number {
+    return this.#parked.get(account) ?? 0;
+  }
+
+  /** Like a queue, the parked messages of an account may take as much as is still free. */
+  mayPark(account: string): boolean {
+    return this.parkedFor(account) < Math.max(LEAST_BYTES / 2 / PARKED_BYTES, this.#freeForParked);
+  }
+
+  /** Returns whether a queue can take a parked message. Campaigns leave room for reminders, and both for replies. */
+  hasRoom(queue: Queue, { campaign }: Shelf): boolean {
+    const limit = this.#hubs.shareOf(DELIVERY_LIMITS.waitingForAccount);
+    return Math.max(queue.size / limit, 2 * this.#sizeOf(queue)) < (campaign === undefined ? 0.75 : 0.5);
   }
 
   /** Returns how many bytes the failed events of all endpoints may take. */
@@ -84,6 +112,15 @@ export class Capacity {
     if (this.#totalOf("webhook") <= this.#forEvents) return undefined;
     const sizeOf = (name: string): number => this.#sizeOf(this.#queues.get(`webhook/${name}`));
     return this.#queues.names("webhook").sort((a, b) => sizeOf(b) - sizeOf(a))[0];
+  }
+
+  /** To the queues, parked messages are other data, so each leaves space for the other. */
+  async #updateParked(): Promise<void> {
+    this.#parked = this.#queues.countParked();
+    const ownBytes = PARKED_BYTES * [...this.#parked.values()].reduce((sum, count) => sum + count, 0);
+    const space = ownBytes < LEAST_BYTES / 4 ? undefined : await this.#measure?.();
+    const free = space === undefined ? Infinity : this.#hubs.shareOf(this.#capacityOf(space) - space.usedBytes);
+    this.#freeForParked = (QUEUES_PART * (free + ownBytes) - ownBytes) / PARKED_BYTES;
   }
 
   get #forEvents(): number {

@@ -35,7 +35,7 @@ export class Lane {
 
   has(task: Task): boolean {
     const tasks = task.isBulk === true ? this.bulk : this.normal;
-    return tasks[indexOf(tasks, task.order)] === task;
+    return tasks[indexOf(tasks, task)] === task;
   }
 }
 
@@ -76,6 +76,15 @@ export class Line {
   }
 }
 
-/** Returns the index at which a task with this order is, or belongs. */
-export const indexOf = (tasks: readonly Task[], order: number): number =>
-  firstIndex(tasks.length, (at) => (tasks[at]?.order ?? 0) >= order);
+type Rank = Pick<Task, "order" | "tie">;
+
+const compare = (a: Rank, b: Rank): number => a.order - b.order || (a.tie ?? 0) - (b.tie ?? 0);
+
+/** Returns the index at which a task of this rank is, or belongs. */
+export const indexOf = (tasks: readonly Task[], rank: Rank): number =>
+  firstIndex(tasks.length, (at) => compare(tasks[at] ?? rank, rank) >= 0);
+
+export function taskOf(tasks: readonly Task[], rank: Rank): Task | undefined {
+  const task = tasks[indexOf(tasks, rank)];
+  return task !== undefined && compare(task, rank) === 0 ? task : undefined;
+}

@@ -3,7 +3,7 @@ import { backoffMs, TIMER_MS_MAX } from "../../../common/timing.ts";
 import type { Limits, Retry } from "../../connectors/connector.ts";
 import type { Failure } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
-import { indexOf, Lane, Line } from "./lane.ts";
+import { indexOf, Lane, Line, taskOf } from "./lane.ts";
 import { PACE_SLACK_MS, type SharedPace } from "./pace.ts";
 import { UnknownErrors } from "./unknown-errors.ts";
 
@@ -149,8 +149,8 @@ export class Queue {
     return lane === undefined ? [] : lane.normal.concat(lane.bulk);
   }
 
-  newestOf(lane: string): Task | undefined {
-    return this.#lanes.get(lane)?.normal.at(-1);
+  newestOf(lane: string, isBulk = false): Task | undefined {
+    return this.#lanes.get(lane)?.[isBulk ? "bulk" : "normal"].at(-1);
   }
 
   has(task: Task): boolean {
@@ -161,9 +161,8 @@ export class Queue {
   add(task: Task): boolean {
     const lane = this.#lanes.get(task.lane) ?? new Lane(task.lane);
     const tasks = task.isBulk === true ? lane.bulk : lane.normal;
-    const at = indexOf(tasks, task.order);
-    if (tasks[at]?.order === task.order) return false;
-    tasks.splice(at, 0, task);
+    if (taskOf(tasks, task) !== undefined) return false;
+    tasks.splice(indexOf(tasks, task), 0, task);
     this.#lanes.set(lane.name, lane);
     this.size += 1;
     this.bytes += task.bytes;
@@ -175,9 +174,8 @@ export class Queue {
   /** Finishes a task that is no longer needed, unless it is running. */
   cancel(name: string, order: number): void {
     const lane = this.#lanes.get(name);
-    if (lane === undefined || lane.running?.order === order) return;
-    const task = [lane.normal, lane.bulk].map((tasks) => tasks[indexOf(tasks, order)]).find((t) => t?.order === order);
-    if (task === undefined) return;
+    const task = lane && (taskOf(lane.normal, { order }) ?? taskOf(lane.bulk, { order }));
+    if (lane === undefined || task === undefined || task === lane.running) return;
     this.#remove(lane, task);
     this.#options.finished(task);
     this.#schedule(lane);
@@ -274,7 +272,7 @@ export class Queue {
 
   #remove(lane: Lane, task: Task): void {
     const tasks = task.isBulk === true ? lane.bulk : lane.normal;
-    const at = indexOf(tasks, task.order);
+    const at = indexOf(tasks, task);
     if (at === 0) tasks.shift();
     else tasks.splice(at, 1);
     this.size -= 1;

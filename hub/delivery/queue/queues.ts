@@ -64,6 +64,14 @@ export class Queues {
     return [...this.#queues.values()];
   }
 
+  /** Counts the parked messages of each account. */
+  countParked(): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const { account, count } of this.#backlogs.all().flatMap(({ shelves }) => shelves.all()))
+      counts.set(account, (counts.get(account) ?? 0) + count);
+    return counts;
+  }
+
   /** Runs `Queue.evict` on every queue. */
   async evict(matches: (task: Task) => boolean, finished: (task: Task) => void): Promise<void> {
     await Promise.all(this.all().map((queue) => queue.evict(matches, finished)));

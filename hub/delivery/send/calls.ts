@@ -47,6 +47,15 @@ interface Results {
   readonly delete: Changed;
 }
 
+/** A temporary failure. `isUnwritten` is true if no request has left the hub. */
+type Unanswered = Retry & { readonly isUnwritten?: boolean };
+
+/** Returns whether the channel has certainly not taken a message. Its own problem, such as a 500, leaves that open. */
+export const isRefusal = (response: Sent | Shown | Unanswered | Rejected): boolean =>
+  response.result === "retry"
+    ? response.cause !== "channel" || response.isUnwritten === true
+    : response.result === "rejected";
+
 /** Runs a step of a connector for a task. It throws only if the hub's own storage has failed. */
 export async function callChannel<Step extends keyof Results>(
   { engine, http, signal, backlogs }: Context,
@@ -54,23 +63,25 @@ export async function callChannel<Step extends keyof Results>(
   task: Task,
   message: Outgoing,
   step: Step,
-): Promise<Results[Step] | Retry | Rejected> {
+): Promise<Results[Step] | Unanswered | Rejected> {
   const { claim } = backlogs.of(task.pseudonym);
+  let isUnwritten = true;
+  const onWrite = (): void => void (isUnwritten = false);
   try {
     const openFile = (id: string) => engine.download(message.person, id);
     const exchange = account.connector[step]?.(message, account) as Exchange<Results[Step]> | undefined;
     if (exchange === undefined)
       return { result: "rejected", reason: "channel", detail: `The account's connector has no \`${step}\`` };
-    return await http.run(exchange, { account, openFile, signal, claim });
+    return await http.run(exchange, { account, openFile, signal, claim, onWrite });
   } catch (error) {
     if (isNotFound(error))
       return { result: "rejected", reason: "content", detail: "An attachment was deleted before it was sent" };
-    if (!ConcordError.is(error)) return retryAfter(error, account);
+    if (!ConcordError.is(error)) return { ...retryAfter(error, account), isUnwritten };
     // An edit can make a waiting message invalid, which no retry would change.
     if (error.code === "CONCORD_INVALID_ARGUMENT")
       return { result: "rejected", reason: "content", detail: error.message };
     if (STORAGE_CODES.has(error.code)) throw error;
-    return retryAfter(error, account);
+    return { ...retryAfter(error, account), isUnwritten };
   }
 }
 

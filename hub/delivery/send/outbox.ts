@@ -31,6 +31,9 @@ import { callTyping, lastReceived } from "./typing.ts";
 const BATCHES = "send batches";
 /** A batch is written for this many people at a time, because their writes become durable and continue together. */
 const PARALLEL_PEOPLE = 64;
+const SCHEDULE_DAYS = 366;
+/** The scheduled messages of an account, together with the unsent ones of its campaigns. */
+const PARKED_FOR_ACCOUNT = 2_000_000;
 
 export interface SendOptions {
   readonly idempotencyKey?: string | undefined;
@@ -244,6 +247,10 @@ function checkedRequest(context: Context, what: string, given: unknown, at: numb
   if (feature !== undefined) context.engine.hubs.requireUpgraded(`${what}.${feature}`);
   if (isOpen && (reaction ?? template) !== undefined)
     throw invalidArgument(`${what} is open, but a reaction or a template cannot grow. Leave out status`);
+  if (isOpen && (request.sendAt ?? request.campaign) !== undefined)
+    throw invalidArgument(`${what} is open, so it cannot have sendAt or campaign. Send the complete text`);
+  if (Date.parse(request.sendAt ?? "") > Date.now() + SCHEDULE_DAYS * 86_400_000)
+    throw invalidArgument(`${what}.sendAt is more than a year ahead. Choose an earlier time`);
   const hasContent = isOpen || text !== "" || [files, location, template].some((field) => field !== undefined);
   if (reaction !== undefined && (hasContent || choices !== undefined || replyTo === undefined))
     throw invalidArgument(`${what}.reaction needs replyTo and no other content`);
@@ -257,14 +264,16 @@ function checkedRequest(context: Context, what: string, given: unknown, at: numb
   if (choices !== undefined) input.choices = choices;
   // The length of a stream is unknown.
   if (isOpen) input.split ??= true;
-  if (bulk === true) input.bulk = bulk;
+  if (bulk === true || request.campaign !== undefined) input.bulk = true;
   const recipient = recipientOf(context, what, { account, to });
   const isInternational = recipient.account.connector.isInternational?.(String(to)) === true;
   return { what, at, input, ttlSeconds, isInternational, account: recipient.account, address: recipient.address };
 }
 
 /** Names a field that a hub of 0.2.0 would ignore when it sends the message. */
-function newFeatureIn({ status, format, split, choices, template }: SendRequest): string | undefined {
+function newFeatureIn({ status, format, split, choices, template, sendAt, campaign }: SendRequest): string | undefined {
+  if (sendAt !== undefined) return "sendAt";
+  if (campaign !== undefined) return "campaign";
   if (status !== undefined) return "status";
   if (format !== undefined) return "format";
   if (split === true) return "split";
@@ -307,8 +316,10 @@ async function submit(context: Context, person: Person, submission: Submission):
     // The text of an open message is still to come, so a stand-in lets the connector check the rest.
     const draft = input.status === "open" ? { ...input, address, text: "Text" } : { ...input, address };
     rejecting(what, () => account.connector.validate?.(draft, account));
-    checkQueue(context, account.name, person, earlier);
-    const expires = isoTime(Date.now() + 1000 * ttlSeconds);
+    const [nowMs, sendAtMs] = [Date.now(), input.sendAt === undefined ? 0 : Date.parse(input.sendAt)];
+    if (sendAtMs > nowMs || input.campaign !== undefined) checkShelves(context, account.name, earlier);
+    else checkQueue(context, account.name, person, earlier);
+    const expires = isoTime(Math.max(nowMs, sendAtMs) + 1000 * ttlSeconds);
     const international =
       request.isInternational || (isNumber(account, address) && (await wasInternational(person, address)));
     const completed = { ...input, address };
@@ -367,6 +378,16 @@ export function checkQueue(context: Context, account: string, { key }: Person, e
       "CONCORD_TOO_MANY_REQUESTS",
       `${queue.size} messages wait for the account "${account}", and the hub has no space for more. Try again later`,
     );
+}
+
+function checkShelves({ capacity, engine }: Context, account: string, earlier: number): void {
+  const isAtLimit = capacity.parkedFor(account) + earlier >= engine.hubs.shareOf(PARKED_FOR_ACCOUNT);
+  if (!isAtLimit && capacity.mayPark(account)) return;
+  const cause = isAtLimit ? `an account can have at most ${PARKED_FOR_ACCOUNT}` : "the store has no space for more";
+  throw new ConcordError(
+    "CONCORD_TOO_MANY_REQUESTS",
+    `Too many messages of the account "${account}" are scheduled or in campaigns: ${cause}. Cancel some, or try again later`,
+  );
 }
 
 /** Turns the error of a connector's check into a response to the caller. */

@@ -1,5 +1,6 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
+import { movedError } from "../../cluster/ownership.ts";
 import type { Outgoing, Sent } from "../../connectors/connector.ts";
 import {
   type Failure,
@@ -7,23 +8,28 @@ import {
   type Message,
   messageOf,
   type Person,
+  type PersonKey,
   personTurn,
   readAhead,
   rowInMemory,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { isSpelled } from "../accounts/directory.ts";
-import { type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
+import { type Backlog, type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, type Pointer, pointerTo, rowFor } from "../context.ts";
 import type { Paces } from "../queue/pace.ts";
 import { commitProgress, type Progress } from "../progress.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
+import { isParked } from "../queue/shelves.ts";
 import { anonymous } from "../anonymous.ts";
 import { isAddress } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
-import { callChannel, failureOf, limitsOf, outgoingOf, persistently } from "./calls.ts";
+import { callChannel, failureOf, isRefusal, limitsOf, outgoingOf, persistently } from "./calls.ts";
+import { Cancels } from "./cancels.ts";
 import { Changes, isChange, noteLateId } from "./changes.ts";
 import { Hints } from "./hints.ts";
+import { isBlocked } from "./opt-outs.ts";
+import { isForShelf, Scheduler } from "./scheduler.ts";
 import { STREAM_HOLD, Streams } from "./streams.ts";
 
 /** This is enough for 1,000 messages per second to a channel that responds within half a second. */
@@ -34,7 +40,17 @@ const PARALLEL_EXPIRIES = 64;
 export interface Call {
   readonly pseudonym: string;
   readonly address: string;
+  readonly task: Task;
   readonly recorded: Promise<unknown>;
+}
+
+/** The task of a stream runs many times without a call. */
+type SendTask = Task & { readonly isStream?: true };
+
+/** One run of a task. Its mark stays only if this run or an earlier one may have reached the channel. */
+interface Run {
+  readonly backlog: Backlog;
+  mayHaveArrived: boolean;
 }
 
 type News = Pointer & { readonly progress: Progress };
@@ -43,6 +59,8 @@ type News = Pointer & { readonly progress: Progress };
 export class Sender {
   readonly changes: Changes;
   readonly hints: Hints;
+  readonly cancels: Cancels;
+  readonly scheduler: Scheduler;
   readonly #context: Context;
   readonly #streams: Streams;
   readonly #calls = new Map<string, InFlight<Call, true>>();
@@ -55,6 +73,8 @@ export class Sender {
     this.#addStranded = addStranded;
     this.#context = context;
     this.changes = new Changes(context);
+    this.cancels = new Cancels(context);
+    this.scheduler = new Scheduler(context);
     this.hints = new Hints(context);
     this.#streams = new Streams(context, this.hints);
     this.#progress = context.engine.runner.defineWrite("progress", recordProgress, { isRepeatable: true });
@@ -70,20 +90,29 @@ export class Sender {
   consume(item: Changed): void {
     const { type, message } = item.change;
     const { conversation, position, changed, status, direction, expires, bulk } = message;
-    const { queues } = this.#context;
+    const { queues, backlogs, engine } = this.#context;
+    const backlog = backlogs.find(item.pseudonym);
     const queue = `send/${conversation}`;
     const isOpen = status === "open" && direction === "out";
     // The task of an open message keeps its place and sends it. That task may have ended, so completion adds another.
-    if (type === "accepted" || isOpen) {
-      const order = isOpen ? position : changed;
-      queues.add({ ...taskFor(queue, item), order, expiresMs: Date.parse(expires ?? ""), isBulk: bulk });
+    if (isForShelf(message)) this.scheduler.consume(backlogs.of(item.pseudonym), item);
+    else if (type === "accepted" || isOpen) {
+      const [order, expiresMs] = [isOpen ? position : changed, Date.parse(expires ?? "")];
+      const isTracked = engine.hubs.ownership.olderHubs().length === 0;
+      const task = { ...taskFor(queue, item), order, expiresMs, isBulk: bulk, isTracked };
+      if (backlog?.feed.isReplaying === true) backlog.attempts.add(task);
+      queues.add(isOpen ? Object.assign(task, { isStream: true }) : task);
     } else if (status !== "accepted") queues.find(queue)?.cancel(item.personId, position);
+    if (!mayBeSent(message)) backlog?.attempts.clear({ personId: item.personId, position });
     if (status === "interrupted" || (type === "accepted" && changed !== position))
       queues.find(queue)?.release(item.personId, STREAM_HOLD);
     this.changes.consume(item);
   }
 
-  /** Moves expired messages to a queue of their own, because theirs may be paused. They keep their rows. */
+  /**
+   * Moves expired messages to a queue of their own, because theirs may be paused. They keep their rows. Then releases
+   * the parked messages that are due.
+   */
   async sweep(): Promise<void> {
     const { queues } = this.#context;
     for (const name of queues.names("send"))
@@ -91,6 +120,14 @@ export class Sender {
         for (const task of tasks) if (!queues.get(`expire/${name}`).add(task)) queues.finish(task);
         await personTurn(`send/${name}`);
       }
+    await this.scheduler.run();
+  }
+
+  /** Applies the new state of a campaign at this hub. Resolves when the campaign's running calls have ended too. */
+  async campaignChanged(id: string): Promise<void> {
+    const calls = [...this.#calls.values()].flatMap((each) => each.keys());
+    const own = calls.filter(({ task }) => isParked(task) && task.shelf.campaign === id);
+    await Promise.all([this.scheduler.run(), Promise.allSettled(own.map(({ recorded }) => recorded))]);
   }
 
   running(account: string): Call[] {
@@ -102,16 +139,40 @@ export class Sender {
     if (wasRestored && (await this.#addStranded(task.pseudonym))) return { result: "skipped", more: true };
     if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
     if (isChange(task)) return this.changes.run(name, task);
+    const backlog = this.#context.backlogs.of(task.pseudonym);
+    const run = { backlog, mayHaveArrived: backlog.attempts.has(task) };
+    if (!this.scheduler.keeps(task, run.mayHaveArrived)) return SKIPPED;
+    backlog.attempts.setRunning(task, true);
+    try {
+      return await this.#attempt(name, task, run);
+    } finally {
+      backlog.attempts.setRunning(task, false);
+      if (!run.mayHaveArrived) backlog.attempts.clear(task);
+    }
+  }
+
+  async #attempt(name: string, task: SendTask, run: Run): Promise<Outcome> {
+    // The mark may need a write. It comes first, so that the checks below are the last step before the call.
+    if (task.isStream !== true) await run.backlog.noteAttempt(task);
     const due = await this.#context.engine.runner.read(task.pseudonym, (person) => dueFor(this.#context, person, task));
-    if (due === undefined) return SKIPPED;
-    const { message, changedMs } = due;
+    if (due === undefined || !this.scheduler.keeps(task, run.mayHaveArrived)) return SKIPPED;
+    if (this.#context.backlogs.of(task.pseudonym) !== run.backlog) throw movedError();
+    const { message, changedMs, key } = due;
     const account = this.#context.accounts.find(name);
     if (account === undefined) return this.#giveUp(name, task, { reason: "account_removed" });
-    if (message.status === "open") return this.#streams.show(account, task, message, Math.abs(Date.now() - changedMs));
+    if (message.status === "open")
+      return this.#streams.show(account, task, message, Math.abs(Date.now() - changedMs), async () => {
+        await run.backlog.noteAttempt(task);
+        run.mayHaveArrived = true;
+      });
+    if (message.part === 0 && isBlocked(key.profile, message, account))
+      return this.#giveUp(name, task, { reason: "opted_out" });
     const problem = problemOfStream(account, message);
     if (problem !== undefined) return this.#giveUp(name, task, problem);
+    if (task.isStream === true) await run.backlog.noteAttempt(task);
     const calls = this.#calls.get(name) ?? new InFlight();
-    const call = { pseudonym: task.pseudonym, address: message.address, recorded: this.#send(account, task, message) };
+    const recorded = this.#send(account, task, message, run);
+    const call = { pseudonym: task.pseudonym, address: message.address, task, recorded };
     calls.set(call, true);
     this.#calls.set(name, calls);
     try {
@@ -121,11 +182,14 @@ export class Sender {
     }
   }
 
-  async #send(account: ActiveAccount, task: Task, message: Outgoing): Promise<Outcome> {
+  async #send(account: ActiveAccount, task: Task, message: Outgoing, run: Run): Promise<Outcome> {
     const context = this.#context;
     const limits = limitsOf(account, message);
     const [startedMs, waitedMs, sent] = [performance.now(), waitedMsOf(task), isoTime(Date.now())];
+    const wasUncertain = run.mayHaveArrived;
+    run.mayHaveArrived = true;
     const response = await callChannel(context, account, task, message, "send");
+    run.mayHaveArrived = wasUncertain || !isRefusal(response);
     const durationMs = performance.now() - startedMs;
     const report = {
       step: "send",
@@ -178,7 +242,16 @@ export class Sender {
     return this.#progress(task.pseudonym, { ...pointerTo(task), progress });
   }
 
-  #expire(name: string, task: Task): Promise<Outcome> {
+  async #expire(name: string, task: Task): Promise<Outcome> {
+    if (isParked(task)) {
+      if (task.shelf.taskAt(task.parked) !== task) return SKIPPED;
+      const fate = this.scheduler.fateOf(task, this.#context.backlogs.of(task.pseudonym).attempts.has(task));
+      if (typeof fate === "string") {
+        task.shelf.putBack(task.parked);
+        return SKIPPED;
+      }
+      if (fate.reason !== "expired" || fate.detail !== undefined) return this.#giveUp(name, task, fate);
+    }
     const { problem } = this.#context.queues.get(`send/${name}`).health;
     return this.#giveUp(name, task, { reason: "expired", ...(problem !== undefined && { detail: problem }) });
   }
@@ -195,6 +268,13 @@ export class Sender {
   }
 }
 
+/** A failed message of a campaign can be retried. */
+const mayBeSent = ({ status, campaign }: Message): boolean =>
+  status === "accepted" ||
+  status === "open" ||
+  status === "interrupted" ||
+  (status === "failed" && campaign !== undefined);
+
 async function recordProgress(person: Person, news: News): Promise<Message | undefined> {
   const row = await rowFor(person, news);
   if (row === undefined) await noteLateId(person, news, news.progress.channelId);
@@ -205,6 +285,7 @@ interface Due {
   readonly message: Outgoing;
   /** The time of an open message's last change. */
   readonly changedMs: number;
+  readonly key: PersonKey;
 }
 
 /**
@@ -218,7 +299,8 @@ async function dueFor({ queues }: Context, person: Person, task: Task): Promise<
   }
   const row = await rowFor(person, task);
   if (row?.status !== "accepted" && row?.status !== "open") return undefined;
-  return { message: await outgoingOf(person, messageOf(row)), changedMs: person.tail.open.get(row.position) ?? 0 };
+  const message = await outgoingOf(person, messageOf(row));
+  return { message, changedMs: person.tail.open.get(row.position) ?? 0, key: person.existingKey };
 }
 
 /** Checks the text of a stream, which was unknown when the message was accepted. Every stream has `split`. */

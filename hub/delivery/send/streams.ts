@@ -46,8 +46,17 @@ export class Streams {
     this.#record = context.engine.runner.defineWrite("preview", recordPreview, { isRepeatable: true });
   }
 
-  /** @param idleMs - the time since the message last changed */
-  async show(account: ActiveAccount, task: Task, message: Outgoing, idleMs: number): Promise<Outcome> {
+  /**
+   * @param idleMs - the time since the message last changed
+   * @param beforePreview - records that the person may see the message
+   */
+  async show(
+    account: ActiveAccount,
+    task: Task,
+    message: Outgoing,
+    idleMs: number,
+    beforePreview: () => Promise<void>,
+  ): Promise<Outcome> {
     const { times, queues, engine } = this.#context;
     const isIdle = idleMs >= times.streamIdleMs;
     if (idleMs >= times.streamAbandonedMs || (isIdle && queues.get(task.queue).sizeOf(task.lane) > 1)) return SKIPPED;
@@ -57,8 +66,11 @@ export class Streams {
     // A takeover has started the text again.
     if (!text.startsWith(screen.text)) screen.isStopped = false;
     const hasNews = text !== screen.text && text.trim() !== "" && text.length <= PREVIEW_CHARACTERS;
-    if (hasNews && !screen.isStopped && account.connector.preview !== undefined)
-      return this.#hints.takePreview(account, text) ? this.#preview(account, task, message, screen) : this.#later();
+    if (hasNews && !screen.isStopped && account.connector.preview !== undefined) {
+      if (!this.#hints.takePreview(account, text)) return this.#later();
+      await beforePreview();
+      return this.#preview(account, task, message, screen);
+    }
     await this.#hints.keepTyping(account.name, message.address, async () => {
       const last = await engine.runner.read(task.pseudonym, (person) => lastReceived(person, account.name));
       await callTyping(this.#context, account, message.address, last);

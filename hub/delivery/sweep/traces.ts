@@ -1,17 +1,15 @@
 import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
-import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { ChannelEvent } from "../../connectors/connector.ts";
 import { type Dependents, type ForPerson, type Person, personTurn, type Removed } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
+import { keysBelow } from "../queue/rows.ts";
 import { editFailed, editWaiting, withoutName } from "./events.ts";
 import { channelOf, Mentions, type Wanted } from "./mentions.ts";
 import type { SharedHistories } from "./shared-histories.ts";
 import type { Survey } from "./survey.ts";
-
-const PAGE_KEYS = 1000;
 
 export interface TracesParts {
   readonly survey: Survey;
@@ -27,6 +25,7 @@ export class Traces implements Dependents {
   readonly #context: Context;
   readonly #parts: TracesParts;
   readonly #dropTasks: ForPerson<string, void>;
+  readonly #dropParked: ForPerson<string, void>;
   readonly #editEvents: ForPerson<string, void>;
   readonly #prepare: AtOwner<Wanted & { readonly partition: number }, void>;
   readonly #scanning = new Mutex();
@@ -39,6 +38,7 @@ export class Traces implements Dependents {
     const { runner, hubs } = context.engine;
     const routing = { isRepeatable: true };
     this.#dropTasks = runner.define("dropTasks", (pseudonym, id) => this.#dropTasksHere(pseudonym, id), routing);
+    this.#dropParked = runner.define("dropParked", (pseudonym, id) => this.#dropParkedHere(pseudonym, id), routing);
     this.#editEvents = runner.define("editEvents", (pseudonym, name) => this.#editEventsHere(pseudonym, name), routing);
     this.#prepare = hubs.atOwner("prepareSearch", (wanted) => this.#prepareHere(wanted.partition, wanted), routing);
   }
@@ -58,6 +58,9 @@ export class Traces implements Dependents {
     const { engine, directory } = this.#context;
     if (personId !== undefined) {
       await this.#dropTasks(engine.pseudonymOf(name), personId);
+      // The retention removes nobody who has a waiting message, and a hub of 0.2.0 has no parked ones.
+      if (!isExpired && engine.hubs.ownership.olderHubs().length === 0)
+        await this.#dropParked(engine.pseudonymOf(name), personId);
       await Promise.all([this.#removeFailed(personId), this.#parts.shared.remove(personId)]);
     }
     await this.#removeFromGroups(name, mentionedIn);
@@ -96,6 +99,13 @@ export class Traces implements Dependents {
       queues.drop(task);
       await personTurn(pseudonym);
     }
+    backlog.attempts.forget(personId);
+    await backlog.checkpoint();
+  }
+
+  async #dropParkedHere(pseudonym: string, personId: string): Promise<void> {
+    const backlog = this.#context.backlogs.of(pseudonym);
+    for (const shelf of backlog.shelves.all()) await shelf.forget(personId);
     await backlog.checkpoint();
   }
 
@@ -138,14 +148,5 @@ export class Traces implements Dependents {
     };
     this.#nextScan.personIds.add(personId);
     return this.#nextScan.done;
-  }
-}
-
-async function* keysBelow(store: KeyValueStore, prefix: string): AsyncGenerator<string[]> {
-  for (let after: string | undefined = prefix; after !== undefined;) {
-    const selection: { from: string; to: string } = { from: `${after}\0`, to: `${prefix}~` };
-    const keys = (await store.page(selection, { limit: PAGE_KEYS, keysOnly: true })).rows.map(({ key }) => key);
-    yield keys;
-    after = keys.at(-1);
   }
 }

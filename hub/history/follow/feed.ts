@@ -59,6 +59,7 @@ export class Feed {
   #recentBytes = 0;
   #saved: number;
   #end = 0;
+  #endAtOpening = 0;
   #wake: (() => void) | undefined;
   #running: Promise<void> | undefined;
 
@@ -79,8 +80,14 @@ export class Feed {
     const { writer } = await people.running(claim.number);
     if (!claim.isValid) throw movedError();
     services.feeds.set(claim.number, feed);
+    feed.#endAtOpening = writer.durableEnd.at;
     feed.extend(writer.durableEnd.at);
     return feed;
+  }
+
+  /** An earlier consumer may have acted on the change that is being consumed. */
+  get isReplaying(): boolean {
+    return this.position < this.#endAtOpening;
   }
 
   start(consume: (item: FeedItem) => void): void {

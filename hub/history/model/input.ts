@@ -70,6 +70,8 @@ export function checkedFields<Schema extends TObject>(what: string, schema: Sche
   const shared = message as SizedFields;
   for (const field of ["id", "conversation", "role", "replyTo"] as const)
     if (shared[field] !== undefined) checkedName(`${what}.${field}`, shared[field]);
+  if (shared.campaign !== undefined) checkedName(`${what}.campaign`, shared.campaign);
+  if (shared.sendAt !== undefined) shared.sendAt = utcTime(`${what}.sendAt`, shared.sendAt);
   shared.files?.forEach((file, at) => checkFile(`${what}.files[${at}]`, file));
   checkSize(what, shared);
   return message;

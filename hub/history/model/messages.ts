@@ -57,9 +57,11 @@ export function canonicalText(input: MessageInput): string {
  * from delivering it again.
  */
 export function deletedMessage(old: Message, changed: number): Message {
-  const { id, person, conversation, position, time, channelId, channelIds } = old;
+  const { id, person, conversation, position, time, channelId, channelIds, sendAt, campaign } = old;
   const ids = { ...(channelId !== undefined && { channelId }), ...(channelIds && { channelIds }) };
-  return { id, person, conversation, position, changed, time, status: "deleted", ...ids };
+  // The delivery finds the row of a parked message by these fields.
+  const parking = { ...(sendAt !== undefined && { sendAt }), ...(campaign !== undefined && { campaign }) };
+  return { id, person, conversation, position, changed, time, status: "deleted", ...ids, ...parking };
 }
 
 /**

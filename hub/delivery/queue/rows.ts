@@ -1,0 +1,37 @@
+import { op } from "../../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
+
+/** A transaction with this many operations stays below the store's limit. */
+export const TXN_OPERATIONS = 400;
+export const PAGE_KEYS = 1000;
+
+/** Rows to put, or to delete if there is no value. */
+export type Writes = Map<string, string | undefined>;
+
+/** Encodes a number so that keys sort by it. */
+export const sortable = (number: number): string => String(number).padStart(16, "0");
+
+/** Saves the writes that are pending now, and removes them from the map unless they have changed meanwhile. */
+export async function saveWrites(store: KeyValueStore, claim: Claim, pending: Writes): Promise<void> {
+  const all = [...pending];
+  // Removals go first, because a task that was replayed can have the key of one that has finished. They have
+  // transactions of their own, which a full store accepts.
+  for (const writes of [all.filter(([, value]) => value === undefined), all.filter(([, value]) => value !== undefined)])
+    while (writes.length > 0) {
+      const batch = writes.splice(-TXN_OPERATIONS);
+      const then = batch.map(([key, value]) => (value === undefined ? op.delete({ key }) : op.put(key, value)));
+      await writeAsOwner(store, claim, then);
+      for (const [key, value] of batch) if (pending.get(key) === value) pending.delete(key);
+    }
+}
+
+/** Yields the keys that start with a prefix, page by page. */
+export async function* keysBelow(store: KeyValueStore, prefix: string): AsyncGenerator<string[]> {
+  for (let after: string | undefined = prefix; after !== undefined;) {
+    const selection: { from: string; to: string } = { from: `${after}\0`, to: `${prefix}~` };
+    const keys = (await store.page(selection, { limit: PAGE_KEYS, keysOnly: true })).rows.map(({ key }) => key);
+    yield keys;
+    after = keys.at(-1);
+  }
+}

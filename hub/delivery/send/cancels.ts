@@ -1,0 +1,83 @@
+import { ConcordError } from "../../../common/errors.ts";
+import {
+  checkedName,
+  type Failure,
+  findRow,
+  type ForPerson,
+  isLive,
+  type Message,
+  messageOf,
+  partsOf,
+  type Person,
+  unknownMessage,
+} from "../../history/internal.ts";
+import type { Context } from "../context.ts";
+import { commitProgress } from "../progress.ts";
+import { DELIVERIES } from "../telemetry.ts";
+
+export const CANCELLED: Failure = { reason: "cancelled" };
+
+interface Target {
+  readonly id: string;
+  /** The account for which the caller has the permission. */
+  readonly account: string | undefined;
+}
+
+/** Returns when a message may be sent. A `sendAt` in the past means the time at which it was accepted. */
+export const dueMsOf = ({ time, sendAt = time }: Message): number => Math.max(Date.parse(time), Date.parse(sendAt));
+
+/** Returns whether a message may have been attempted after the backup from which the store was restored. */
+export const mayPrecedeRestore = ({ engine }: Context, position: number, dueMs: number): boolean =>
+  position <= engine.restoredAt && dueMs <= Date.now();
+
+/** Cancels messages that have certainly not reached their channel. */
+export class Cancels {
+  readonly #context: Context;
+  readonly #cancel: ForPerson<Target, Message>;
+
+  constructor(context: Context) {
+    this.#context = context;
+    const routing = { isRepeatable: true };
+    this.#cancel = context.engine.runner.defineWrite("cancel", (person, id) => cancel(context, person, id), routing);
+  }
+
+  /** @throws ConcordError `CONCORD_CONDITION_FAILED` if it is too late */
+  async cancel(name: string, { id, account }: Target): Promise<Message> {
+    const { engine } = this.#context;
+    engine.hubs.requireUpgraded("cancel");
+    return this.#cancel(engine.pseudonymOf(name), { id: checkedName("id", id), account });
+  }
+}
+
+async function cancel(context: Context, person: Person, { id, account }: Target): Promise<Message> {
+  // After a crash, the replay marks the messages that may have been attempted.
+  const backlog = context.backlogs.of(person.pseudonym);
+  await backlog.feed.caughtUp();
+  const row = await findRow(person, id);
+  if (row === undefined || !isLive(row) || messageOf(row).account !== account) throw unknownMessage(id);
+  const message = messageOf(row);
+  if (message.error?.reason === "cancelled") return message;
+  // A send is registered as running before it reads its message, so nothing may be awaited from here to the commit.
+  if (context.backlogs.of(person.pseudonym) !== backlog) return cancel(context, person, { id, account });
+  const obstacle = obstacleTo(context, person, message);
+  if (obstacle !== undefined)
+    throw new ConcordError("CONCORD_CONDITION_FAILED", `Cannot cancel the message "${id}": ${obstacle}`);
+  const { conversation: target, traceparent } = message;
+  DELIVERIES.publish({ step: "send", target, result: "failed", reason: "cancelled", durationMs: 0, traceparent });
+  return commitProgress(person, row, { status: "failed", error: CANCELLED });
+}
+
+function obstacleTo(context: Context, person: Person, message: Message): string | undefined {
+  const { account, direction, status, position, previewId } = message;
+  const { attempts } = context.backlogs.of(person.pseudonym);
+  const target = { personId: person.existingKey.id, position };
+  const remove = "If its channel can delete messages, delete it with onChannel";
+  if (account === undefined || direction !== "out") return "no account sends it. To remove it, delete it";
+  if (status === "failed") return "it has failed already. Its error has the reason";
+  if (!["accepted", "open", "interrupted"].includes(status)) return `it has been sent. ${remove}`;
+  if (partsOf(message).length > 0 || previewId !== undefined) return `a part or a preview has been sent. ${remove}`;
+  if (attempts.isRunning(target)) return "it is being sent. If it is still accepted in a moment, try again";
+  if (attempts.has(target) || mayPrecedeRestore(context, position, dueMsOf(message)))
+    return "an earlier attempt may have reached the channel. To stop further attempts, delete the message";
+  return undefined;
+}
