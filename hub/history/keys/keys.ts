@@ -12,6 +12,7 @@ export const ID_BYTES = 16;
 const KEY_BYTES = 32;
 /** These encode the first 15 bytes of a digest. */
 const HASH_CHARACTERS = 20;
+const PAGE_ROWS = 250;
 
 /** What a person's key entry records about their history. See `Marking`. */
 export interface Marks {
@@ -19,6 +20,43 @@ export interface Marks {
   readonly files: readonly string[];
   /** Pairs of successive change numbers. A number between them belongs to a change that was erased or lost. */
   readonly gaps: readonly (readonly [number, number])[];
+  /** The activity after the change with this number. Absent if it has to be read from the messages. */
+  readonly activity?: (Activity & { readonly changed: number }) | undefined;
+}
+
+/** Identifies a message and its time. */
+export interface Stamp {
+  readonly position: number;
+  readonly timeMs: number;
+}
+
+/** The part of a person's directory entry that follows from their live messages. `activity.ts` has the rules. */
+export interface Activity {
+  /** Which fields must be read from the messages again: all, or those that depend on the newest messages. */
+  stale?: "all" | "recent" | undefined;
+  messages: number;
+  /** The earliest and the latest time of any message. */
+  firstMs?: number;
+  lastMs?: number | undefined;
+  /** The order of the positions is not that of the times, as after an import. */
+  isShuffled?: true;
+  /** The addresses in messages, apart from the one in the person's name. */
+  addresses?: readonly string[];
+  author?: Stamp & { readonly name: string | undefined; readonly username: string | undefined };
+  language?: Stamp & { readonly tag: string | undefined };
+  active?: Stamp | undefined;
+  /** The oldest received message that has no later reply. */
+  waiting?: Stamp | undefined;
+  /** The message since which the person waits for a human, if a human handles them. */
+  asked?: Stamp | undefined;
+}
+
+/** One half of a link between two histories. The link holds only if both have their half. */
+export interface StoredLink {
+  readonly pseudonym: string;
+  readonly id: string;
+  /** Who has made the link. It is `nobody` if the link was removed. */
+  readonly by: "request" | "channel" | "nobody";
 }
 
 /** One half of a link. It names the other history, and holds only if that history has the other half. */
@@ -35,6 +73,8 @@ export interface Profile {
   /** The number of the last change before `handledBy` was set. Earlier messages start no turn. */
   readonly handledSince?: number;
   readonly displayName?: string | undefined;
+  /** The other names under which channels know the person. */
+  readonly aliases?: readonly string[] | undefined;
   readonly attributes?: Readonly<Record<string, unknown>> | undefined;
   readonly links?: readonly StoredLink[] | undefined;
   /** Who has opted the person out: the channel's notice, one of the account's `optOutWords`, or a request. */
@@ -115,7 +155,23 @@ export class Keys {
 
   async find(pseudonym: string): Promise<PersonKey | undefined> {
     const row = await this.#store.read(this.#prefix + pseudonym);
-    if (row === undefined) return undefined;
+    return row && this.#opened(pseudonym, row);
+  }
+
+  /** Yields all entries page by page, each with a function that decrypts it. */
+  async *entries(): AsyncGenerator<{ readonly pseudonym: string; readonly open: () => PersonKey }[]> {
+    for (let after: string | undefined = this.#prefix; after !== undefined;) {
+      const selection: { from: string; to: string } = { from: `${after}\0`, to: `${this.#prefix}~` };
+      const { rows } = await this.#store.page(selection, { limit: PAGE_ROWS });
+      yield rows.map((row) => {
+        const pseudonym = row.key.slice(this.#prefix.length);
+        return { pseudonym, open: () => this.#opened(pseudonym, row) };
+      });
+      after = rows.at(-1)?.key;
+    }
+  }
+
+  #opened(pseudonym: string, row: NonNullable<Awaited<ReturnType<KeyValueStore["read"]>>>): PersonKey {
     const json = decrypt(this.#wrapping, pseudonym, row.value);
     if (json === undefined)
       throw new ConcordError(

@@ -3,16 +3,20 @@ import type { Compare, TxnOperation } from "../../../node/contract/operations.ts
 import { Mutex } from "../../../common/concurrency.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import type { Marks, Profile } from "../keys/keys.ts";
+import { isStoreFull } from "../model/telemetry.ts";
 import type { Partition } from "./partition.ts";
 import type { Person } from "./person.ts";
 
 const BATCH_PEOPLE = 64;
+/** Reads keep no more people than this in memory only to save their marks. */
+const UNSAVED_MAX = 1000;
 /** The digits of a pseudonym that select its floor. So many names share each floor that it identifies no one. */
 const FLOOR_DIGITS = 4;
 
 /**
  * Keeps in the store what a person's files cannot tell about themselves: which of them are the newest, where the numbers
- * have gaps, and up to which number an erased history of the same name counted.
+ * have gaps, and up to which number an erased history of the same name counted. It also keeps their activity,
+ * which lets the directory list them without reading a file.
  *
  * Marks are saved in batches before the journal is trimmed. Until then, a replay of the journal restores them.
  */
@@ -26,14 +30,17 @@ export class Marking {
     this.#partition = partition;
   }
 
-  get unsaved(): number {
-    return this.#unsaved.size;
+  /** Like `note`, for people who have not written. Returns false if too many people are waiting for a save. */
+  noteIfRoom(person: Person): boolean {
+    if (this.#unsaved.size >= UNSAVED_MAX) return this.#unsaved.has(person) || isSaved(person);
+    this.note(person);
+    return true;
   }
 
   /** Has the next `save` include a person, if their marks have changed. */
   note(person: Person): void {
     if (this.#unsaved.has(person) || !this.#partition.isRunning) return;
-    if (JSON.stringify(marksOf(person)) === JSON.stringify(person.key?.marks ?? NO_MARKS)) return;
+    if (isSaved(person)) return;
     this.#unsaved.add(this.#partition.acquire(person.pseudonym));
   }
 
@@ -43,6 +50,17 @@ export class Marking {
     while (people.length > 0) await this.#saving.run(() => this.#save(people.splice(0, BATCH_PEOPLE)));
   }
 
+  /** Like `save`, but returns false if the store is full. */
+  async saveUnlessFull(): Promise<boolean> {
+    try {
+      await this.save();
+      return true;
+    } catch (error) {
+      if (!isStoreFull(error)) throw error;
+      return false;
+    }
+  }
+
   /** Saves a profile, which shares its entry with the marks. The caller holds `person.writing`. */
   saveProfile(person: Person, profile: Profile): Promise<void> {
     const { services, claim } = this.#partition;
@@ -50,6 +68,7 @@ export class Marking {
     return this.#saving.run(async () => {
       await writeAsOwner(services.store, claim, [services.keys.putMarks(person.pseudonym, key, key.marks, profile)]);
       key.profile = profile;
+      this.#partition.outdated.add(person.pseudonym);
     });
   }
 
@@ -100,10 +119,13 @@ export class Marking {
 
 const NO_MARKS: Marks = { files: [], gaps: [] };
 
+const isSaved = (person: Person): boolean =>
+  JSON.stringify(marksOf(person)) === JSON.stringify(person.key?.marks ?? NO_MARKS);
+
 /** The last file ends the range of positions, and the one with the highest number shows an older copy of the folder. */
-function marksOf({ files, tail: { gaps } }: Person): Marks {
+function marksOf({ files, tail: { gaps }, keptActivity: activity }: Person): Marks {
   const last = files.at(-1);
-  if (last === undefined) return { files: [], gaps };
+  if (last === undefined) return { files: [], gaps, activity };
   const newest = files.reduce((found, file) => (file.changed > found.changed ? file : found), last);
-  return { files: [...new Set([last.name, newest.name])], gaps };
+  return { files: [...new Set([last.name, newest.name])], gaps, activity };
 }

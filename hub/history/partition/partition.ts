@@ -1,4 +1,6 @@
 import { LRUCache } from "lru-cache";
+import { op } from "../../../node/client/store/operations.ts";
+import type { PutOperation } from "../../../node/contract/operations.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
@@ -6,6 +8,7 @@ import { FENCE, JournalWriter, type Mark, type Receipt, recordsOf } from "../../
 import type { Feed, FeedItem } from "../follow/feed.ts";
 import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
+import type { Roster } from "../people/roster.ts";
 import { Marking } from "./marking.ts";
 import { fitted } from "../model/memory.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
@@ -39,6 +42,12 @@ export class Partition {
   readonly retaining = new Set<Person>();
   /** Those among them with changes that no flush has picked up. */
   readonly #waiting = new Set<Person>();
+  /** The pseudonyms of the people who have changed since the roster last looked at them. */
+  readonly outdated = new Set<string>();
+  /** The directory creates this when it first needs it. */
+  roster: Roster | undefined;
+  /** No saved activity lacks changes that have left the journal. See `confirmActivities`. */
+  hasCurrentActivities = false;
   readonly #name: string;
   readonly #active = new Map<string, Person>();
   readonly #idle: LRUCache<string, Person>;
@@ -81,9 +90,10 @@ export class Partition {
     if (wasFull) await former.writer.durable.catch(ignore);
     const needsFence = services.isFenced && !wasFull;
     const end = await (needsFence ? takeOver(services, claim) : services.journal.end(name));
-    const [start, merges] = await Promise.all([
+    const [start, merges, confirmed] = await Promise.all([
       startOf(services, claim.number),
       UnconfirmedMerges.open(services, claim),
+      services.store.read(confirmationKey(services, claim)),
       services.hubs.isShared && services.restores.check(),
     ]);
     if (needsFence && start >= end)
@@ -99,6 +109,12 @@ export class Partition {
       if (at >= end - 1) break;
     }
     const partition = new Partition(services, claim, merges, start, { at: end, offset });
+    partition.hasCurrentActivities = confirmed?.text() === `${start} ${services.restores.floor}`;
+    if (former?.roster !== undefined) {
+      // The roster stays valid, except for the people whose changes may have been lost.
+      partition.roster = former.roster;
+      for (const pseudonym of [...former.outdated, ...former.#active.keys()]) partition.outdated.add(pseudonym);
+    }
     // An append whose outcome was unknown may have added an entry.
     partition.#feed?.extend(end);
     for (const { record, ...mark } of records) {
@@ -175,6 +191,7 @@ export class Partition {
   changed(person: Person): void {
     this.retaining.add(person);
     this.#waiting.add(person);
+    this.outdated.add(person.pseudonym);
   }
 
   flushed(person: Person): void {
@@ -208,17 +225,33 @@ export class Partition {
       for (const { needs } of this.retaining) before = Math.min(before, needs?.at ?? before);
       if (!this.isRunning) return;
       // Trimming makes room in a full store, so it cannot wait for the marks there.
-      await this.marking.save().catch((error: unknown) => {
-        if (!isStoreFull(error)) throw error;
-      });
+      const isSaved = await this.marking.saveUnlessFull();
       if (before <= this.#trimmed) return;
       const feed = await feedPositionOf(this.services, this.claim.number);
       if (feed?.isOpen === true) before = Math.min(before, feed.at);
       if (before <= this.#trimmed) return;
-      await writeAsOwner(this.services.store, this.claim, [putStart(this.services, this.claim.number, before)]);
+      const writes = [putStart(this.services, this.claim.number, before)];
+      if (isSaved && this.hasCurrentActivities) writes.push(this.#confirmation(before));
+      await writeAsOwner(this.services.store, this.claim, writes);
       await this.services.journal.trim(this.#name, before);
       this.#trimmed = before;
     });
+  }
+
+  /**
+   * Records that every person's activity has been compared with their files. The record names the start of the journal
+   * and the last restore, so it lapses with a restore, and when an older hub or one with a full store trims.
+   */
+  confirmActivities(): Promise<void> {
+    return this.#trimming.run(async () => {
+      await this.marking.save();
+      await writeAsOwner(this.services.store, this.claim, [this.#confirmation(this.#trimmed)]);
+      this.hasCurrentActivities = true;
+    });
+  }
+
+  #confirmation(start: number): PutOperation {
+    return op.put(confirmationKey(this.services, this.claim), `${start} ${this.services.restores.floor}`);
   }
 
   /** Stops because the outcome of a write is not known here. */
@@ -248,6 +281,8 @@ export class Partition {
     return person;
   }
 }
+
+const confirmationKey = ({ prefix }: Services, { number }: Claim): string => `${prefix}directory/${number}`;
 
 /** Returns the end of the partition, after which no former owner can append. */
 async function takeOver(services: Services, claim: Claim): Promise<number> {

@@ -4,15 +4,15 @@ import { invariant } from "../../../common/assert.ts";
 import type { Mark } from "../../journal/writer.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
 import type { Follower } from "../follow/follower.ts";
-import type { PersonKey } from "../keys/keys.ts";
+import type { Activity, Marks, PersonKey } from "../keys/keys.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
+import { applyChange } from "./activity.ts";
 import type { Partition } from "./partition.ts";
 import { type Row, rowOf } from "../model/row.ts";
 import { type Change, JOURNAL_PURPOSE, type JournalRecord, Tail } from "./tail.ts";
 
-/** Reads keep no more people than this in memory only to save their marks. */
-const UNMARKED_MAX = 1000;
+const NO_ACTIVITY = { messages: 0, changed: 0 } as const;
 
 /** A record that was in the journal when its partition was opened. */
 export interface RecoveredRecord {
@@ -34,6 +34,9 @@ export class Person {
   /** The array is replaced, never changed, so a reader can tell whether the files changed while it waited. */
   files: readonly StoredFile[] = [];
   tail = new Tail(0);
+  activity: Activity = { messages: 0 };
+  /** The activity as of a durable change, which `Marking` saves. */
+  keptActivity: Marks["activity"];
   /** The folder may have files that are not in `files`, so the next flush must list it. */
   hasLeftovers = false;
   readonly followers = new Set<Follower>();
@@ -133,19 +136,21 @@ export class Person {
       this.files = resolved.files;
       for (const { name } of resolved.files) if (!names.includes(name)) files.reportMissing(key, name);
       this.hasLeftovers = resolved.files.length !== names.length || resolved.leftovers.length > 0;
-      this.tail = this.#replayed(key);
+      this.#replay(key);
       this.#snapshotted = this.tail.changed;
       this.key = key;
     }
     if (this.tail.changed === 0) this.#floor = await marking.floorOf(this.pseudonym);
     // The keys that version 0.2.0 wrote have no marks.
-    else if (this.key?.marks === undefined && marking.unsaved < UNMARKED_MAX) marking.note(this);
+    else if (this.key?.marks === undefined) marking.noteIfRoom(this);
+    if (this.activity.stale !== undefined) this.partition.outdated.add(this.pseudonym);
     this.recovered = undefined;
   }
 
-  #replayed(key: PersonKey): Tail {
+  #replay(key: PersonKey): void {
     const filed = this.files.reduce((changed, file) => Math.max(changed, file.changed), 0);
     const tail = new Tail(filed, key.marks?.gaps);
+    let { changed: covered, ...activity }: NonNullable<Marks["activity"]> = key.marks?.activity ?? NO_ACTIVITY;
     // Records with another id belong to a history that was erased.
     for (const { encrypted } of this.recovered?.filter(({ personId }) => personId === key.id) ?? []) {
       const json = decrypt(key.cipher, JOURNAL_PURPOSE, encrypted);
@@ -154,9 +159,27 @@ export class Person {
           "CONCORD_STORAGE_DAMAGED",
           `A journal record of the history ${key.id} cannot be decrypted. Restore the store from a backup`,
         );
-      tail.replay(JSON.parse(json) as JournalRecord, this.filed);
+      const record = JSON.parse(json) as JournalRecord;
+      tail.replay(record, this.filed);
+      if (record.type === "open" || record.type === "copied") continue;
+      const { changed } = record.type === "delta" ? record : record.message;
+      if ((record.previous ?? changed - 1) !== covered) continue;
+      if (record.type !== "delta") applyChange(activity, record.message, key);
+      covered = changed;
     }
-    return tail;
+    // The files have changes that the saved activity lacks, as after a restore or the writes of an older hub.
+    if (covered !== tail.changed) activity = { messages: 0, stale: "all" };
+    this.tail = tail;
+    this.activity = activity;
+    this.keptActivity = activity.stale === "all" ? undefined : key.marks?.activity;
+  }
+
+  /** Has the current activity saved, once the changes that it includes are durable. */
+  async keepActivity(): Promise<void> {
+    const { key, activity, tail } = this;
+    const kept = activity.stale === undefined ? { ...activity, changed: tail.changed } : undefined;
+    await this.settled();
+    if (this.key === key) this.keptActivity = kept;
   }
 
   /** Applies a change, hands it to the journal and queues it for the followers. The caller holds `writing`. */
@@ -173,6 +196,7 @@ export class Person {
     if (isCompact) this.#retain({ type: "delta", position, changed, delta, origin, timeMs, copyTo });
     else this.#retain(change, row.json, delta === undefined ? change : undefined);
     this.tail.apply(change, row);
+    if (!isCompact) applyChange(this.activity, message, this.existingKey);
     this.partition.readAhead.drop(this, position);
     this.#waiting += 1;
     this.lastChangeMs = timeMs;
@@ -205,7 +229,7 @@ export class Person {
       const timeMs = this.tail.open.get(row.position) ?? this.lastChangeMs;
       this.#retain({ type: "updated", origin: row.origin, mark: row.mark, timeMs, isRepeat: true }, row.json);
     }
-    await this.#durable;
+    await Promise.all([this.#durable, this.keepActivity()]);
     this.partition.marking.note(this);
     this.needs = this.#needsAfterFlush;
     this.partition.flushed(this);
@@ -220,6 +244,9 @@ export class Person {
     this.hasLeftovers = false;
     this.#floor = Math.max(this.#floor, this.tail.changed);
     this.tail = new Tail(0);
+    this.activity = { messages: 0 };
+    this.keptActivity = undefined;
+    this.partition.outdated.add(this.pseudonym);
     this.#snapshotted = this.#waiting = 0;
     this.partition.flushed(this);
     for (const follower of this.followers) follower.notifyErased();

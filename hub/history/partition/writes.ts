@@ -30,7 +30,10 @@ import { personTurn } from "../model/turns.ts";
 // Checks a write against the history and commits it. The caller holds `person.writing` and waits for durability.
 
 export async function keyForWriting(person: Person, name: string): Promise<PersonKey> {
-  return (person.key ??= await person.partition.services.keys.create(name));
+  if (person.key !== undefined) return person.key;
+  person.key = await person.partition.services.keys.create(name);
+  person.partition.outdated.add(person.pseudonym);
+  return person.key;
 }
 
 /** The additional steps for messages that are sent to a channel. */

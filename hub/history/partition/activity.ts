@@ -1,0 +1,176 @@
+import { truncateText } from "../../../common/text/truncate.ts";
+import type { Activity, PersonKey, Stamp } from "../keys/keys.ts";
+import { LIMITS } from "../model/limits.ts";
+import { isLive, messageOf } from "../model/row.ts";
+import type { Message } from "../model/schema.ts";
+import { isDamaged } from "../parquet/files.ts";
+import type { Person } from "./person.ts";
+import { blockAt, blocksIn, type FileFilter } from "./reads.ts";
+
+// The rules by which a history's messages give its `Activity` (ADR 40). A new message is added to it in constant time.
+// A change that takes something back only marks it as stale, and `repairActivity` reads the messages again.
+
+/** The clocks of the hub and of channels may differ by this much. */
+const SKEW_MS = 60_000;
+const DAY_MS = 86_400_000;
+export const ADDRESSES_MAX = 16;
+/** Matches the ids that `replyId` gives to the replies of turns. */
+const TURN_REPLY = /^re_\d+_\d+_/;
+
+const isActive = ({ bulk, campaign, sendAt, reaction, direction, role }: Message): boolean =>
+  bulk !== true && (campaign ?? sendAt ?? reaction) === undefined && (direction !== undefined || role !== "system");
+
+/** Returns who has spoken, if the message can start or end a wait. */
+function sideOf(message: Message): "person" | "reply" | undefined {
+  const { direction, role, status, group, synced } = message;
+  if (!isActive(message) || group !== undefined || status === "failed" || status === "interrupted") return undefined;
+  if (direction === undefined ? role === "assistant" : direction === "out") return "reply";
+  return (direction === undefined ? role === "user" : synced !== true) ? "person" : undefined;
+}
+
+const handoverOf = ({ profile }: PersonKey): number =>
+  profile.handledBy === "human" ? (profile.handledSince ?? 0) : Infinity;
+
+/** After a handover, bots can only finish their turns. Before it, only a `sender` tells that a human has written. */
+const isByHuman = ({ id, position, sender }: Message, key: PersonKey): boolean =>
+  !TURN_REPLY.test(id) && (position > handoverOf(key) || sender !== undefined);
+
+/** Live messages of channels count in the order of their arrival, because the channels' times are coarse. */
+const isInOrder = ({ account, synced }: Message): boolean => account !== undefined && synced !== true;
+
+/** A time in the future proves nothing about the messages that follow. */
+const isBefore = (timeMs: number, other: Stamp | undefined): boolean =>
+  other !== undefined && timeMs < other.timeMs - SKEW_MS && other.timeMs < Date.now() + SKEW_MS;
+
+/** Applies a change. `key.profile` must be the one that the person had at that time. */
+export function applyChange(activity: Activity, message: Message, key: PersonKey): void {
+  const { position, changed, status } = message;
+  if (activity.stale === "all") return;
+  if (position === changed) {
+    if (isLive(message)) addMessage(activity, message, key);
+  } else if (!isLive(message)) removeMessage(activity, message);
+  else if (message.direction === "in") addNames(activity, message, stampOf(message));
+  else if (status === "failed" || status === "interrupted") {
+    if (isActive(message)) activity.stale = "recent";
+  } else if (sideOf(message) === "reply") {
+    // A reply that had failed or was interrupted counts again.
+    const since = activity.waiting ?? (isByHuman(message, key) ? activity.asked : undefined);
+    if (since !== undefined && since.position < position) activity.stale = "recent";
+  }
+}
+
+const stampOf = ({ position, time }: Message): Stamp => ({ position, timeMs: Date.parse(time) });
+
+function addMessage(activity: Activity, message: Message, key: PersonKey): void {
+  const stamp = stampOf(message);
+  const { timeMs } = stamp;
+  const { lastMs = timeMs, firstMs = timeMs, addresses = [] } = activity;
+  if (timeMs < lastMs - SKEW_MS) activity.isShuffled = true;
+  activity.messages += 1;
+  activity.firstMs = Math.min(firstMs, timeMs);
+  activity.lastMs = Math.max(lastMs, timeMs);
+  const { address } = message;
+  const isOwn = address === undefined || key.name.endsWith(`:${address}`);
+  if (!isOwn && !addresses.includes(address)) activity.addresses = [...addresses, address].slice(-ADDRESSES_MAX);
+  if (message.direction === "in") addNames(activity, message, stamp);
+  addToRecent(activity, message, stamp, key);
+}
+
+function addToRecent(activity: Activity, message: Message, stamp: Stamp, key: PersonKey): void {
+  const side = sideOf(message);
+  const { timeMs, position } = stamp;
+  const isImported = timeMs < key.createdMs - DAY_MS || isBefore(timeMs, activity.active);
+  if (side === "person" && activity.waiting === undefined && (isInOrder(message) || !isImported)) {
+    activity.waiting = stamp;
+    if (activity.asked === undefined || position <= handoverOf(key)) activity.asked = stamp;
+  } else if (side === "reply" && (isInOrder(message) || !isBefore(timeMs, activity.waiting ?? activity.asked))) {
+    activity.waiting = undefined;
+    if (isByHuman(message, key)) activity.asked = undefined;
+  }
+  if (!isActive(message)) return;
+  // A channel's time in whole seconds can lie just before that of the message to which the person has replied.
+  const slackMs = isInOrder(message) && timeMs % 1000 === 0 ? 999 : 0;
+  if (timeMs + slackMs >= (activity.active?.timeMs ?? -Infinity)) activity.active = stamp;
+}
+
+/** In a group chat, a message has a `sender`, whose names are not those of the chat. */
+function addNames(activity: Activity, message: Message, stamp: Stamp): void {
+  const { sender = message.address, senderName, senderUsername, senderLanguage } = message;
+  if (sender !== message.address) return;
+  const replaces = (old: Stamp | undefined): boolean =>
+    old === undefined || (isInOrder(message) ? stamp.position >= old.position : stamp.timeMs >= old.timeMs);
+  const cut = (text: string | undefined): string | undefined => text && truncateText(text, LIMITS.nameBytes);
+  if ((senderName ?? senderUsername) !== undefined && replaces(activity.author))
+    activity.author = { ...stamp, name: cut(senderName), username: cut(senderUsername) };
+  if (senderLanguage !== undefined && replaces(activity.language))
+    activity.language = { ...stamp, tag: cut(senderLanguage) };
+}
+
+function removeMessage(activity: Activity, message: Message): void {
+  const { position, timeMs } = stampOf(message);
+  const { author, language, active, firstMs, lastMs, isShuffled } = activity;
+  const isNewest = position === active?.position || timeMs === lastMs;
+  const needsAll = [author?.position, language?.position].includes(position) || timeMs === firstMs;
+  activity.stale = needsAll || (isNewest && isShuffled === true) ? "all" : "recent";
+  activity.messages -= 1;
+  if (position === active?.position) activity.active = undefined;
+  if (timeMs === lastMs) activity.lastMs = undefined;
+}
+
+/** Makes `person.activity` current. It takes `person.writing` itself, and reads files only if the activity is stale. */
+export async function repairActivity(person: Person): Promise<void> {
+  while (person.activity.stale !== undefined)
+    await person.writing.run(async () => {
+      const { key, activity: old } = person;
+      if (key === undefined || old.stale === undefined) return;
+      const unread = new Set(person.files.filter(({ isLost }) => isLost));
+      const skips: FileFilter = async (file) => {
+        const isRead = await person.partition.services.files.content(key, file).then(Boolean, (error: unknown) => {
+          if (!isDamaged(error)) throw error;
+        });
+        if (!isRead) unread.add(file);
+        return !isRead;
+      };
+      const first = old.stale === "all" ? 1 : await startOfRecent(person, key, skips);
+      const activity: Activity =
+        first === 1 ? { messages: 0 } : { ...old, stale: undefined, waiting: undefined, asked: undefined };
+      for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
+        for (const message of rows.filter(isLive).map(messageOf))
+          if (first === 1) addMessage(activity, message, key);
+          else {
+            const stamp = stampOf(message);
+            activity.lastMs = Math.max(activity.lastMs ?? stamp.timeMs, stamp.timeMs);
+            addToRecent(activity, message, stamp, key);
+          }
+      // Messages that cannot be read may be from any time, and a query over that time must report them.
+      if (unread.size > 0)
+        Object.assign(activity, { firstMs: -Number.MAX_SAFE_INTEGER, lastMs: Number.MAX_SAFE_INTEGER });
+      person.activity = activity;
+      await person.keepActivity();
+    });
+}
+
+/** Returns the position of the newest reply before which no message can be waiting, or 1. */
+async function startOfRecent(person: Person, key: PersonKey, skips: FileFilter): Promise<number> {
+  let hasAsked = false;
+  for (let last = person.tail.changed; last > 0;) {
+    const { first, rows } = await blockAt(person, last, skips);
+    for (const row of rows.filter((each) => each.position <= last && isLive(each)).reverse()) {
+      const message = messageOf(row);
+      if (!isInOrder(message) && person.activity.isShuffled === true) continue;
+      const side = sideOf(message);
+      if (side === "reply" && (hasAsked || isByHuman(message, key))) return row.position;
+      if (side === "person" && row.position <= handoverOf(key)) hasAsked = true;
+    }
+    last = first - 1;
+  }
+  return 1;
+}
+
+/** Returns the names that lead to a history, starting with its own. */
+export function addressesOf({ key, activity }: Pick<Person, "key" | "activity">): string[] {
+  if (key === undefined) return [];
+  const prefix = key.name.slice(0, key.name.indexOf(":") + 1);
+  const used = activity.addresses?.map((address) => prefix + address) ?? [];
+  return [...new Set([key.name, ...(key.profile.aliases ?? []), ...used])];
+}

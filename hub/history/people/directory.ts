@@ -1,0 +1,250 @@
+import { mapInParallel } from "../../../common/concurrency.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import type { AtOwner } from "../../cluster/hubs.ts";
+import type { Profile } from "../keys/keys.ts";
+import { checked, checkedName } from "../model/input.ts";
+import { LIMITS } from "../model/limits.ts";
+import { isLive, messageOf, withRole } from "../model/row.ts";
+import { type Page, PeopleOptions, type PersonInfo, PersonPatch } from "../model/schema.ts";
+import { personTurn } from "../model/turns.ts";
+import { isDamaged } from "../parquet/files.ts";
+import { ADDRESSES_MAX } from "../partition/activity.ts";
+import { DEFAULT_LIMIT } from "../partition/pages.ts";
+import type { People } from "../partition/people.ts";
+import type { Person } from "../partition/person.ts";
+import { rowAt } from "../partition/reads.ts";
+import type { ForPerson, Runner } from "../partition/runner.ts";
+import { infoFrom, infoOf } from "./info.ts";
+import type { Links } from "./links.ts";
+import { LANE, Roster } from "./roster.ts";
+import { cursorOf, type Found, orderOf, placeIn, type Query, select } from "./selection.ts";
+
+/** A list of 1,000 people with the largest attributes stays within the size of a page. */
+export const ATTRIBUTES_BYTES = 4096;
+
+/** The limits of a caller who does not own the history. */
+export interface Viewer {
+  /** Absent if the caller may read everybody. */
+  readonly mayRead?: ((name: string) => boolean) | undefined;
+  /** Bounds the wait for people whose entries are still being built. If some remain, `onIncomplete` is called. */
+  readonly waitMs?: number;
+  readonly onIncomplete?: () => void;
+}
+
+interface Wanted {
+  readonly last?: boolean | undefined;
+}
+
+/** Lists, describes and changes people. Every method works at any hub. */
+export class PeopleDirectory {
+  /** Runs under the person's lock when a human takes over. The delivery sets it, to end the turns of bots. */
+  onTakeover: ((personId: string, lease: string | undefined) => void) | undefined;
+  readonly #people: People;
+  readonly #links: Links;
+  readonly #select: AtOwner<Query, Found>;
+  /** An owner of version 0.2.0 returns only `name` and `changed`. */
+  readonly #describe: ForPerson<Wanted | undefined, PersonInfo[]>;
+  readonly #update: ForPerson<PersonPatch, void>;
+  readonly #addAlias: ForPerson<string, void>;
+
+  constructor(people: People, runner: Runner, links: Links) {
+    const routing = { isRepeatable: true };
+    this.#people = people;
+    this.#links = links;
+    this.#select = people.services.hubs.atOwner(
+      "selectPeople",
+      async (query: Query) => select(await people.running(query.partition), query),
+      routing,
+    );
+    this.#describe = runner.define(
+      "describe",
+      async (pseudonym, wanted: Wanted | undefined) => {
+        const last = wanted?.last === true;
+        return (
+          (last ? undefined : await this.#saved(pseudonym)) ??
+          runner.read(pseudonym, (person) => describe(person, last))
+        );
+      },
+      routing,
+    );
+    this.#update = runner.defineWrite("updatePerson", (person, patch) => this.#apply(person, patch), routing);
+    this.#addAlias = runner.defineWrite("addAlias", addAlias, routing);
+  }
+
+  /** Without a search, a filter or `sort`, the list has everybody in the order of their pseudonyms. */
+  async list(given: PeopleOptions, viewer: Viewer = {}): Promise<Page<PersonInfo>> {
+    const options = checked("options", PeopleOptions, given);
+    const { search, waiting, optedOut, sort, last, cursor, limit = DEFAULT_LIMIT } = options;
+    if (search !== undefined && search.length > LIMITS.nameBytes)
+      throw invalidArgument(`search has ${search.length} characters, expected at most ${LIMITS.nameBytes}`);
+    const after = placeIn(cursor, sort);
+    const places =
+      (search ?? waiting ?? optedOut ?? sort) === undefined
+        ? (await this.#people.services.keys.pseudonyms(cursor ?? "", limit + 1)).map((pseudonym) => ({ pseudonym }))
+        : await this.#gather({ search, waiting, optedOut, sort, after, limit: limit + 1 }, viewer);
+    const items: PersonInfo[] = [];
+    let [count, bytes] = [0, 0];
+    // Without `last`, the largest page is small enough.
+    const step = last === true ? DEFAULT_LIMIT : limit;
+    while (count < Math.min(limit, places.length) && bytes < LIMITS.pageBytes) {
+      const batch = places.slice(count, Math.min(limit, count + step));
+      count += batch.length;
+      for (const info of await mapInParallel(batch, ({ pseudonym }) => this.#inTurn(pseudonym, { last }))) {
+        if (info === undefined) continue;
+        items.push(viewer.mayRead?.(info.name) === false ? { name: info.name, changed: info.changed } : info);
+        if (info.last !== undefined) bytes += JSON.stringify(info.last).length;
+      }
+    }
+    const end = count < places.length ? places[count - 1] : undefined;
+    return end === undefined ? { items } : { items, cursor: cursorOf(end, sort) };
+  }
+
+  /** Yields everybody, in no particular order. */
+  async *pages(): AsyncGenerator<PersonInfo[]> {
+    for (let cursor: string | undefined, isFirst = true; isFirst || cursor !== undefined; isFirst = false) {
+      const page: Page<PersonInfo> = await this.list({ cursor, limit: LIMITS.pageItems });
+      yield page.items;
+      cursor = page.cursor;
+    }
+  }
+
+  async find(pseudonym: string, wanted: Wanted = {}): Promise<PersonInfo | undefined> {
+    const [info] = await this.#describe(pseudonym, wanted);
+    // The owner marks the few people who have links with an empty list.
+    if (info?.linked !== undefined) info.linked = await this.#links.namesOf(info.name);
+    else if (info?.addresses !== undefined) info.linked = [];
+    return info;
+  }
+
+  async get(pseudonym: string): Promise<PersonInfo> {
+    const info = await this.find(pseudonym);
+    if (info === undefined) throw unknownPerson();
+    return info;
+  }
+
+  async update(pseudonym: string, given: unknown): Promise<PersonInfo> {
+    const patch = checkedPersonPatch(given);
+    this.#people.services.hubs.requireUpgraded(patch.handledBy === undefined ? "Changing a person" : "handledBy");
+    await this.#update(pseudonym, patch);
+    return this.get(pseudonym);
+  }
+
+  /** Records another name under which a channel knows a person. */
+  async addAlias(name: string, alias: string): Promise<void> {
+    const { hubs, keys } = this.#people.services;
+    // An older owner would reject this, and with it the channel's event.
+    if (hubs.ownership.olderHubs().length === 0) await this.#addAlias(keys.pseudonymOf(name), alias);
+  }
+
+  /** Loads and updates this hub's rosters, and builds the entries that are missing. */
+  async maintain(signal: AbortSignal): Promise<void> {
+    const running = this.#people.partitions.filter(({ isRunning }) => isRunning);
+    const outcomes = await Promise.allSettled(running.map((partition) => Roster.of(partition)));
+    for (const [at, partition] of running.entries()) {
+      const outcome = outcomes[at];
+      try {
+        if (outcome?.status === "rejected") throw outcome.reason;
+        await outcome?.value.check(partition, signal);
+      } catch (error) {
+        // The successor of a partition that has moved or failed continues the work.
+        if (partition.isRunning) throw error;
+      }
+    }
+  }
+
+  async #gather(query: Omit<Query, "partition">, { mayRead, waitMs, onIncomplete }: Viewer): Promise<Found["places"]> {
+    const { hubs } = this.#people.services;
+    hubs.requireUpgraded("Searching, filtering and sorting people");
+    const numbers = Array.from({ length: hubs.ownership.partitions }, (_, number) => number);
+    const places: Found["places"] = [];
+    // Only this hub knows the caller's permissions, so it asks for more until enough people have passed them.
+    for (let { after, limit } = query; ; limit *= 4) {
+      const found = await Promise.all(
+        numbers.map((partition) => this.#select(partition, { ...query, partition, after, limit, waitMs })),
+      );
+      if (found.some(({ isIncomplete }) => isIncomplete)) onIncomplete?.();
+      const best = found.flatMap((each) => each.places).sort(orderOf(query.sort));
+      for (const place of best.slice(0, limit)) if (mayRead?.(place.name) !== false) places.push(place);
+      if (places.length >= query.limit || best.length < limit) return places.slice(0, query.limit);
+      after = best[limit - 1];
+      waitMs &&= 0;
+    }
+  }
+
+  async #inTurn(pseudonym: string, wanted: Wanted): Promise<PersonInfo | undefined> {
+    await personTurn(LANE, "short");
+    return this.find(pseudonym, wanted);
+  }
+
+  /** Describes a person from their key entry alone, if that is known to be current. */
+  async #saved(pseudonym: string): Promise<PersonInfo[] | undefined> {
+    const { hubs, keys } = this.#people.services;
+    const partition = this.#people.ifRunning(hubs.partitionOf(pseudonym));
+    if (partition?.hasCurrentActivities !== true || partition.peek(pseudonym) !== undefined) return undefined;
+    if (partition.outdated.has(pseudonym)) return undefined;
+    const key = await keys.find(pseudonym);
+    const activity = key?.marks?.activity;
+    return key && activity && [marked(infoFrom(key, activity, activity.changed), key.profile)];
+  }
+
+  async #apply(person: Person, { displayName, attributes, optedOut, handledBy, lease }: PersonPatch): Promise<void> {
+    if (person.key === undefined) throw unknownPerson();
+    const { id, profile: old } = person.key;
+    const isHandover = handledBy !== undefined && handledBy !== (old.handledBy ?? "bot");
+    const profile: Profile = {
+      ...old,
+      ...(displayName !== undefined && { displayName: displayName ?? undefined }),
+      ...(attributes !== undefined && { attributes: attributes ?? undefined }),
+      ...(optedOut !== undefined && { optedOut: optedOut ? "request" : undefined }),
+      ...(isHandover && { handledBy, handledSince: person.tail.changed }),
+    };
+    if (JSON.stringify(profile) !== JSON.stringify(old)) await person.partition.marking.saveProfile(person, profile);
+    // A reply needs the lock that this holds, so none is stored after a takeover.
+    if (handledBy === "human") this.onTakeover?.(id, lease);
+  }
+}
+
+const marked = (info: PersonInfo, { links }: Profile): PersonInfo => (links ? { ...info, linked: [] } : info);
+
+async function describe(person: Person, withLast: boolean): Promise<PersonInfo[]> {
+  const info = await infoOf(person);
+  const { key, activity } = person;
+  if (info === undefined || key === undefined) return [];
+  if (withLast && activity.active !== undefined) {
+    const row = await rowAt(person, activity.active.position).catch((error: unknown) => {
+      if (!isDamaged(error)) throw error;
+    });
+    if (row !== undefined && isLive(row)) info.last = withRole(messageOf(row));
+  }
+  return [marked(info, key.profile)];
+}
+
+async function addAlias(person: Person, alias: string): Promise<void> {
+  if (person.key === undefined) return;
+  const { profile } = person.key;
+  const { aliases = [] } = profile;
+  if (!aliases.includes(alias))
+    await person.partition.marking.saveProfile(person, {
+      ...profile,
+      aliases: [...aliases, alias].slice(-ADDRESSES_MAX),
+    });
+}
+
+function checkedPersonPatch(given: unknown): PersonPatch {
+  const patch = checked("patch", PersonPatch, given);
+  const { lease: _, ...changes } = patch;
+  if (Object.keys(changes).length === 0)
+    throw invalidArgument("patch is empty, expected displayName, attributes, optedOut or handledBy");
+  if (patch.displayName?.trim() === "") patch.displayName = null;
+  if (typeof patch.displayName === "string") checkedName("patch.displayName", patch.displayName);
+  const bytes = Buffer.byteLength(JSON.stringify(patch.attributes ?? {}));
+  if (bytes > ATTRIBUTES_BYTES)
+    throw new ConcordError(
+      "CONCORD_REQUEST_TOO_LARGE",
+      `patch.attributes has ${bytes} bytes, expected at most ${ATTRIBUTES_BYTES}. Store an id of your own record instead`,
+    );
+  return patch;
+}
+
+const unknownPerson = (): ConcordError =>
+  new ConcordError("CONCORD_NOT_FOUND", "There is no such person. Check the name or the number");

@@ -1,0 +1,34 @@
+import { isoTime } from "../../../common/text/iso-time.ts";
+import type { Activity, PersonKey, Stamp } from "../keys/keys.ts";
+import type { PersonInfo } from "../model/schema.ts";
+import { addressesOf, repairActivity } from "../partition/activity.ts";
+import type { Person } from "../partition/person.ts";
+
+export const waitOf = ({ profile }: PersonKey, { asked, waiting }: Activity): Stamp | undefined =>
+  profile.handledBy === "human" ? asked : waiting;
+
+/** Describes a person, except for `linked` and `last`. */
+export function infoFrom(key: PersonKey, activity: Activity, changed: number): PersonInfo {
+  const { profile } = key;
+  const { author, language, active } = activity;
+  const waiting = waitOf(key, activity);
+  const fields = {
+    displayName: profile.displayName ?? author?.name,
+    username: author?.username,
+    language: language?.tag,
+    addresses: addressesOf({ key, activity }),
+    attributes: structuredClone(profile.attributes),
+    optedOut: profile.optedOut !== undefined,
+    handledBy: profile.handledBy ?? "bot",
+    lastActive: active && isoTime(active.timeMs),
+    waitingSince: waiting && isoTime(waiting.timeMs),
+  };
+  const present = Object.entries(fields).filter(([, value]) => value !== undefined);
+  return { name: key.name, changed, ...Object.fromEntries(present) };
+}
+
+/** Like `infoFrom`, for a loaded person. The caller must not hold `person.writing`. */
+export async function infoOf(person: Person): Promise<PersonInfo | undefined> {
+  while (person.activity.stale !== undefined) await repairActivity(person);
+  return person.key && infoFrom(person.key, person.activity, person.tail.changed);
+}

@@ -1,0 +1,82 @@
+import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../connectors/phone-numbers.ts";
+
+// Turns names into one text of searchable words, and a query into a test of such texts.
+
+/** Unicode does not decompose these letters. */
+const PLAIN_LETTERS: Readonly<Record<string, string>> = {
+  ...{ ß: "ss", æ: "ae", œ: "oe", þ: "th", ø: "o", đ: "d", ð: "d" },
+  ...{ ħ: "h", ı: "i", ł: "l", ŧ: "t", ə: "e", ς: "σ" },
+};
+const SPECIAL_LETTER = new RegExp(`[${Object.keys(PLAIN_LETTERS).join("")}]`, "g");
+/** The accents of Latin, Greek, Cyrillic, Hebrew and Arabic. In other scripts, a mark is a part of its letter. */
+const ACCENTS = /[\u0300-\u036f\u0591-\u05bd\u05c1\u05c2\u064b-\u065f\u0670\u0640]|\p{Variation_Selector}/gu;
+/** These scripts have no spaces between words or between the parts of a name, so a word can begin anywhere. */
+const UNSPACED = /[\p{scx=Han}\p{scx=Hira}\p{scx=Kana}\p{scx=Hang}\p{sc=Thai}\p{sc=Laoo}\p{sc=Khmr}\p{sc=Mymr}]/u;
+const WORD = /[\p{L}\p{N}\p{M}]+|\p{So}/gu;
+/** Fewer digits would fit the numbers of too many people. */
+const NATIONAL_DIGITS_MIN = 3;
+const ENDING_DIGITS = 6;
+
+function wordsIn(text: string): string[] {
+  if (/^[ -~]*$/.test(text)) return text.toLowerCase().match(/[a-z\d]+/g) ?? [];
+  const plain = toAscii(text).normalize("NFKD").toLowerCase().replace(ACCENTS, "").normalize("NFC");
+  return plain.replace(SPECIAL_LETTER, (letter) => PLAIN_LETTERS[letter] ?? letter).match(WORD) ?? [];
+}
+
+/** Returns the words of some names, each after a space. A phone number with separators also counts as one word. */
+export function searchTextOf(names: readonly (string | undefined)[]): string {
+  const words = new Set([""]);
+  for (const name of names) {
+    if (name === undefined) continue;
+    for (const word of wordsIn(name)) words.add(word);
+    // People type "obrien" for O'Brien.
+    if (/['’]/.test(name)) for (const word of wordsIn(name.replace(/['’]/g, ""))) words.add(word);
+    words.add(digitsOf(toAscii(name.slice(name.indexOf(":") + 1))) ?? "");
+  }
+  return [...words].join(" ");
+}
+
+/** Returns a test for the results of `searchTextOf`. Every word of the query must begin a word of the text. */
+export async function matcherFor(query: string): Promise<(text: string) => boolean> {
+  const needlesIn = (text: string): string[] =>
+    [...new Set(wordsIn(text))].map((word) => (UNSPACED.test(word.slice(0, 2)) ? word : ` ${word}`));
+  const hasAll = (needles: readonly string[]) => (text: string) => needles.every((needle) => text.includes(needle));
+  const [, prefix = "", typed] = /^([^:]*:)?\s*([+(\d].*)$/s.exec(toAscii(query.trim())) ?? [];
+  const number = withoutSeparators(typed ?? "");
+  if (/^\+?\d+$/.test(number)) {
+    const [hasPrefix, hasNumber] = [hasAll(needlesIn(prefix)), await numberMatcherFor(number)];
+    // The digits may also be words of a name, as in `order-2027-01`.
+    const hasWords = number.startsWith("+") ? () => false : hasAll(needlesIn(query));
+    return (text) => (hasNumber(text) && hasPrefix(text)) || hasWords(text);
+  }
+  const needles = needlesIn(query);
+  return needles.length === 0 ? () => query.trim() === "" : hasAll(needles);
+}
+
+/** Matches the beginning of a number with or without its country code, and a whole number as its country dials it. */
+async function numberMatcherFor(number: string): Promise<(text: string) => boolean> {
+  const { getCountries, getCountryCallingCode, parsePhoneNumberFromString: parse } = await import("libphonenumber-js");
+  const codes = new Set<string>(getCountries().map((country) => getCountryCallingCode(country)));
+  const international = number.replace(/^(\+|00)/, "");
+  const national = number.startsWith("+") ? "" : number.replace(/^0/, "");
+  const hasNational = (word: string): boolean =>
+    national.length >= NATIONAL_DIGITS_MIN && word.length > 7 && word.startsWith(national, codeOf(word)?.length ?? 0);
+  const codeOf = (word: string): string | undefined =>
+    [1, 2, 3].map((length) => word.slice(0, length)).find((code) => codes.has(code));
+  const dialled = new Map<string | undefined, readonly (string | undefined)[]>();
+  const isDialled = (word: string): boolean => {
+    const code = codeOf(word);
+    if (!dialled.has(code)) {
+      const digits = parse(number, code === undefined ? {} : { defaultCallingCode: code })?.number.slice(1);
+      // Someone in North America dials 011 before a foreign number.
+      dialled.set(code, [digits, digits && otherFormOf(digits), /^011(\d+)$/.exec(number)?.[1]]);
+    }
+    return dialled.get(code)?.includes(word) === true;
+  };
+  // Every form of a number has the same last digits, which rules out most people at once.
+  const ending = international.slice(-Math.min(ENDING_DIGITS, national.length || ENDING_DIGITS));
+  return (text) =>
+    text.includes(ending) &&
+    (text.includes(` ${international}`) ||
+      (text.match(/(?<= )\d+(?= |$)/g) ?? []).some((word) => hasNational(word) || isDialled(word)));
+}
