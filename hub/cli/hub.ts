@@ -3,6 +3,7 @@ import { examples } from "../../node/cli/output.ts";
 import type { CommandGroup, Registration } from "../../node/cli/program.ts";
 import { type ErrorCode, usageError } from "../../common/errors.ts";
 import { HUB_DESCRIPTION } from "../../node/main.ts";
+import { registerCancel } from "./cancel.ts";
 import { registerBackups } from "./backup.ts";
 import { separateClusterFlags } from "./cluster-options.ts";
 import { registerCommands } from "./commands.ts";
@@ -21,6 +22,7 @@ const registerHub: Registration = (program, io, setStatus) => {
   addServerOptions(hub);
   registerMessages(hub, io, setStatus);
   registerRegistries(hub, io, setStatus);
+  registerCancel(hub, io);
   registerPeople(hub, io);
   registerCommands(hub, io);
   registerBackups(hub, io);

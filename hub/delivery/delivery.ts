@@ -36,6 +36,7 @@ import { Queues } from "./queue/queues.ts";
 import { Capacity, type Space } from "./queue/capacity.ts";
 import type { Scope } from "./registry/registry.ts";
 import { DELIVERY_LIMITS } from "./schema.ts";
+import type { Cancels } from "./send/cancels.ts";
 import type { Changes } from "./send/changes.ts";
 import { Sender } from "./send/sender.ts";
 import { SharedHistories } from "./sweep/shared-histories.ts";
@@ -75,6 +76,7 @@ export class Delivery {
   readonly names: Names;
   readonly diagnoses: Diagnoses;
   readonly changes: Changes;
+  readonly cancels: Cancels;
   /** The reason why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
   readonly #context: Context;
@@ -107,6 +109,7 @@ export class Delivery {
     this.#outbox = new Outbox(context);
     this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));
     this.changes = this.#sender.changes;
+    this.cancels = this.#sender.cancels;
     this.#inbox = new Inbox(context, this.#sender);
     this.#downloads = new Downloads(context);
     this.diagnoses = new Diagnoses(context);
