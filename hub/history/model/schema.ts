@@ -272,7 +272,7 @@ export const ExportOptions = Type.Object(
   {
     linked: optional(
       Type.Boolean({
-        description: "True also follows links that channels have made, and false none. The default follows your own.",
+        description: "False leaves the linked histories out. The default is true.",
       }),
     ),
   },
