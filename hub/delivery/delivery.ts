@@ -42,7 +42,6 @@ import { Sender } from "./send/sender.ts";
 import { SharedHistories } from "./sweep/shared-histories.ts";
 import { Survey } from "./sweep/survey.ts";
 import { Traces } from "./sweep/traces.ts";
-import { Takeovers } from "./turns/takeovers.ts";
 import { Turns } from "./turns/turns.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
 
@@ -72,7 +71,6 @@ export class Delivery {
   readonly endpoints: Endpoints;
   readonly webhooks: Webhooks;
   readonly turns: Turns;
-  readonly takeovers: Takeovers;
   readonly names: Names;
   readonly diagnoses: Diagnoses;
   readonly changes: Changes;
@@ -104,7 +102,7 @@ export class Delivery {
     this.turns = new Turns(context, endpoints, this.webhooks, (account, to) =>
       this.#sender.hints.keepTyping(account, to, () => this.typing({ account, to })),
     );
-    this.takeovers = new Takeovers(context.engine, this.turns);
+    context.engine.directory.onTakeover = (personId, lease) => this.turns.takeOver(personId, lease);
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);
     this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));

@@ -34,8 +34,8 @@ import type { Revocations } from "./keys/revocations.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { defineOperations, type Operations } from "./operations.ts";
 import type { Reach } from "./partition/own-messages.ts";
-import { listPeople } from "./partition/pages.ts";
 import { closedError, type People } from "./partition/people.ts";
+import { PeopleDirectory } from "./people/directory.ts";
 import { eraseLinked, type Erasing } from "./people/linked-erasure.ts";
 import { LinkedPages, parsed } from "./people/linked-pages.ts";
 import { Links, type Scope } from "./people/links.ts";
@@ -52,6 +52,7 @@ export class Engine implements Backend {
   readonly runner: Runner;
   readonly links: Links;
   readonly linkedPages: LinkedPages;
+  readonly directory: PeopleDirectory;
   readonly revocations: Revocations;
   readonly transfers: FileTransfers;
   /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
@@ -81,6 +82,7 @@ export class Engine implements Backend {
     this.links = new Links(people, runner);
     this.linkedPages = new LinkedPages(runner);
     const eraser = new Eraser(people, runner, flusher, groups, this.links);
+    const directory = (this.directory = new PeopleDirectory(people, runner, this.links));
     this.revocations = people.services.erasures.revocations;
     this.hubs = people.services.hubs;
     this.transfers = new FileTransfers(people, runner);
@@ -88,10 +90,18 @@ export class Engine implements Backend {
     this.#people = people;
     this.#parts = parts;
     this.#followers = new Followers(people, runner);
-    this.#owner = defineOperations({ people, runner, flusher, eraser, sql: this.#sql, transfers: this.transfers });
+    this.#owner = defineOperations({
+      people,
+      runner,
+      directory,
+      flusher,
+      eraser,
+      sql: this.#sql,
+      transfers: this.transfers,
+    });
     this.#backUp = defineBackup(people, runner);
     this.convert = defineConversion(people, runner);
-    this.#background = runBackgroundJobs(people, flusher, eraser, this.#stopping.signal);
+    this.#background = runBackgroundJobs(people, flusher, eraser, directory, this.#stopping.signal);
   }
 
   async append(
@@ -174,15 +184,21 @@ export class Engine implements Backend {
     return this.#owner.conversations(pseudonym, { ...options, asJson: true });
   }
 
-  async people(given: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
-    const options = checked("options", schema.PageOptions, given);
-    return listPeople(this.#people.services.keys, (pseudonym) => this.#owner.describe(pseudonym, undefined), options);
+  async people(options: schema.PeopleOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
+    return this.directory.list(options);
+  }
+
+  async getPerson(name: string): Promise<schema.PersonInfo> {
+    return this.directory.get(this.pseudonymOf(name));
+  }
+
+  async updatePerson(name: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
+    return this.directory.update(this.pseudonymOf(name), patch);
   }
 
   async link(name: string, other: string): Promise<schema.PersonInfo> {
     await this.links.link(name, other);
-    const [info] = await this.#owner.describe(this.pseudonymOf(name), undefined);
-    return { name, changed: 0, ...info, linked: await this.links.namesOf(name) };
+    return this.getPerson(name);
   }
 
   unlink(name: string, other: string): Promise<void> {
@@ -258,7 +274,7 @@ export class Engine implements Backend {
 
   async importSalt(name: string): Promise<string> {
     // Loading the person reports a storage problem before the import begins.
-    await this.#owner.describe(this.pseudonymOf(name), undefined);
+    await this.directory.find(this.pseudonymOf(name), { last: true });
     return createHmac("sha256", this.secret("imports")).update(name).digest("hex");
   }
 

@@ -31,8 +31,6 @@ export {
   type MessagePatch,
   type Page,
   PageOptions,
-  type PersonInfo,
-  PersonPatch,
   SENDING_STATUSES,
 } from "./model/schema.ts";
 export { isStoreFull, STORAGE_CODES } from "./model/telemetry.ts";

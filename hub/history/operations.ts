@@ -11,14 +11,16 @@ import type { People } from "./partition/people.ts";
 import { findRow } from "./partition/reads.ts";
 import { sourceOf } from "./partition/source.ts";
 import { isLive, messageOf, withRole } from "./model/row.ts";
+import type { PeopleDirectory } from "./people/directory.ts";
 import type { Runner } from "./partition/runner.ts";
-import type { MessagePatch, PersonInfo, SqlQuery } from "./model/schema.ts";
+import type { MessagePatch, SqlQuery } from "./model/schema.ts";
 import type { SqlRunner } from "./sql/runner.ts";
 import { appendMessages, updateMessage } from "./partition/writes.ts";
 
 export interface OperationParts {
   readonly people: People;
   readonly runner: Runner;
+  readonly directory: PeopleDirectory;
   readonly flusher: Flusher;
   readonly eraser: Eraser;
   readonly sql: SqlRunner;
@@ -39,16 +41,13 @@ interface Sql {
 export type Operations = ReturnType<typeof defineOperations>;
 
 /** Defines the part of each operation that runs at the person's owner. The arguments have been validated. */
-export function defineOperations({ people, runner, flusher, eraser, sql, transfers }: OperationParts) {
+export function defineOperations({ people, runner, directory, flusher, eraser, sql, transfers }: OperationParts) {
   const { hubs } = people.services;
   const flush = async (number: number): Promise<void> => flusher.flushAll([await people.running(number)]);
   const defineUpdate = (name: string) =>
     runner.defineWrite(name, (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
       updateMessage(person, id, patch, options),
     );
-  const describe = runner.defineRead<undefined, PersonInfo[]>("describe", ({ key, tail }) =>
-    Promise.resolve(key === undefined ? [] : [{ name: key.name, changed: tail.changed }]),
-  );
   return {
     append: runner.defineWrite("append", (person, { name, messages, ...options }: Append) =>
       appendMessages(person, name, messages, options),
@@ -65,11 +64,10 @@ export function defineOperations({ people, runner, flusher, eraser, sql, transfe
     checkReach: runner.defineRead("checkReach", checkReach),
     list: runner.defineRead("list", listMessages),
     conversations: runner.defineRead("conversations", listConversations),
-    describe,
     sql: runner.defineUse("sql", (person, { query, format, caller }: Sql, signal) =>
       sql.query(sourceOf(person), query, format, signal, caller),
     ),
-    export: defineExport(people, runner, transfers, async (pseudonym) => (await describe(pseudonym, undefined))[0]),
+    export: defineExport(people, runner, transfers, (pseudonym) => directory.find(pseudonym)),
     erase: runner.defineUse("erase", async (person, name: string | undefined) => {
       const { cacheKey } = person;
       return eraser.erase(person, name).finally(() => sql.forget(cacheKey));

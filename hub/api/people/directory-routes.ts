@@ -1,6 +1,19 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { pageOf, PageOptions, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
-import { json, type Route, route } from "../route.ts";
+import { pageOf, PeopleOptions, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
+import { type Caller, personKey } from "../access/caller.ts";
+import { json, type Route, route, warn } from "../route.ts";
+
+/** A list waits this long for the entries that are built after an upgrade or a restore. */
+const BUILD_WAIT_MS = 5000;
+
+/** Removes what the caller may not know: the other histories that it cannot read, and for a person, the attributes. */
+export function visibleTo(caller: Caller, info: PersonInfo): PersonInfo {
+  const { attributes: _, linked, ...own } = info;
+  if (caller.person !== undefined) return own;
+  return linked === undefined ? info : { ...info, linked: linked.filter((name) => mayRead(caller, name)) };
+}
+
+const mayRead = (caller: Caller, name: string): boolean => caller.may("read", personKey(name));
 
 /** The operations that list, describe and change people. */
 export const DIRECTORY_ROUTES: readonly Route[] = [
@@ -8,12 +21,20 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     id: "people",
     method: "GET",
     path: "/v1/people",
-    permission: "admin",
+    permission: "list",
     priority: "read",
-    summary: "Lists the people who have a history",
-    query: PageOptions,
+    summary: "Lists and searches the people who have a history",
+    query: PeopleOptions,
     response: json(pageOf(PersonInfo)),
-    handle: ({ engine, query }) => engine.people(query),
+    responseHeaders: { Warning: "Present while the entries of some people are still being built." },
+    async handle({ engine, admission: { caller }, exchange, query }) {
+      const page = await engine.directory.list(query, {
+        mayRead: caller.readsAll === true ? undefined : (name) => mayRead(caller, name),
+        waitMs: BUILD_WAIT_MS,
+        onIncomplete: () => warn(exchange, "The directory is still being built, so the list may lack people"),
+      });
+      return { ...page, items: page.items.map((info) => visibleTo(caller, info)) };
+    },
   }),
   route({
     id: "getPerson",
@@ -23,7 +44,7 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     priority: "read",
     summary: "Describes a person",
     response: json(PersonInfo),
-    handle: ({ delivery, names }) => delivery.takeovers.get(names.person),
+    handle: async ({ engine, admission, names }) => visibleTo(admission.caller, await engine.getPerson(names.person)),
   }),
   route({
     id: "updatePerson",
@@ -31,21 +52,32 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     path: "/v1/people/{person}",
     permission: "write",
     priority: "write",
-    summary: "Hands a person to a human, or back to the bots",
+    summary: "Sets a person's name, attributes and opt-out, and who handles them",
     body: PersonPatch,
     response: json(PersonInfo),
-    handle: ({ delivery, access, admission, names, body }) =>
-      access.audited(
+    async handle({ engine, access, admission, names, body }) {
+      const { caller } = admission;
+      const patch = body as PersonPatch;
+      const info = await access.audited(
         admission,
         async () => {
-          if (admission.caller.person === undefined) return delivery.takeovers.update(names.person, body);
+          if (caller.person === undefined) return engine.updatePerson(names.person, patch);
           throw new ConcordError(
             "CONCORD_PERMISSION_DENIED",
-            "A person's token cannot set handledBy. Use a user's token",
+            "A person's token cannot change a person. Use a user's token",
           );
         },
         undefined,
-        ({ handledBy }) => ({ handledBy }),
-      ),
+        // The log names the fields, because the values of the others are personal data.
+        () => ({ handledBy: patch.handledBy, optedOut: patch.optedOut, ...namedIn(patch) }),
+      );
+      const { name, changed, handledBy } = info;
+      return mayRead(caller, name) ? visibleTo(caller, info) : { name, changed, handledBy };
+    },
   }),
 ];
+
+function namedIn(patch: PersonPatch): { fields?: string[] } {
+  const fields = ["displayName", "attributes"].filter((field) => field in patch);
+  return fields.length === 0 ? {} : { fields };
+}

@@ -39,6 +39,9 @@ export const spellingRowsOf = (number: string): string[] => [`spelling 1 ${numbe
 export const isSpelled = ({ connector }: ActiveAccount, address: string): boolean =>
   connector.address === undefined && !/^\+?\w*$/.test(address) && /[+＋]/.test(address);
 
+/** See `placeholderAliasOf`. Such a name stands for a message, and is not an address. */
+const isPlaceholderAlias = (name: string): boolean => name.includes(":placeholder ");
+
 /** Maps each address of a person to their single history. */
 export class Directory {
   readonly #engine: Engine;
@@ -86,7 +89,7 @@ export class Directory {
   /** Maps the addresses to the person, except those that already belong to another history. */
   async link(account: ActiveAccount, person: string, addresses: readonly string[]): Promise<void> {
     for (const name of new Set(addresses.map((address) => personAt(account, address))))
-      if (name !== person && (await this.#known(name)) === undefined) await this.#save(name, person);
+      if (name !== person && (await this.#known(name)) === undefined) await this.#reveal(name, person);
     for (const address of addresses)
       if (isSpelled(account, address)) await this.#noteSpelling(account, person, address);
   }
@@ -101,7 +104,7 @@ export class Directory {
     if (first === undefined) return;
     const replying = await this.#known(personAt(account, first));
     if (replying !== undefined && replying.person !== person)
-      await this.#save(personAt(account, address), replying.person);
+      await this.#reveal(personAt(account, address), replying.person);
     await this.link(account, replying?.person ?? person, [first, ...others]);
   }
 
@@ -191,6 +194,12 @@ export class Directory {
 
   async #known(name: string): Promise<Resolved | undefined> {
     return (await this.alias(name)) ?? ((await this.#keyOf(name)) && { person: name });
+  }
+
+  /** The person's entry comes first, because a repeated event finds the alias and does nothing more. */
+  async #reveal(name: string, person: string): Promise<void> {
+    if (!isPlaceholderAlias(name)) await this.#engine.directory.addAlias(person, name);
+    await this.#save(name, person);
   }
 
   async #save(name: string, person: string, to?: string): Promise<void> {

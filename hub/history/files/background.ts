@@ -24,6 +24,7 @@ export async function runBackgroundJobs(
   people: People,
   flusher: Flusher,
   eraser: Eraser,
+  directory: { maintain(signal: AbortSignal): Promise<void> },
   signal: AbortSignal,
 ): Promise<void> {
   const { settings, logger, erasures, mentions, keys, hubs } = people.services;
@@ -83,6 +84,7 @@ export async function runBackgroundJobs(
   await Promise.all([
     hubs.isShared && repeat("check of the connections", TICK_MS, () => isolation.check()),
     repeat("flush", Math.max(10, Math.min(TICK_MS, flushAfterMs / 2, interruptAfterMs / 2)), () => flusher.tick()),
+    repeat("update of the directory", TICK_MS, () => directory.maintain(signal)),
     repeat("cleanup", UNFINISHED_MS, cleanUp),
     repeat("expiry of revocations", HOUR_MS, () => erasures.revocations.dropExpired()),
     keepHistoryMs < Infinity && repeatExpiry(),

@@ -1,22 +1,12 @@
 import { invalidArgument } from "../../../common/errors.ts";
-import type { Keys } from "../keys/keys.ts";
 import type { Within } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
-import { mapInParallel } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "./person.ts";
 import { newestRows, tallyAll } from "./reads.ts";
 import { isWithin, jsonWithRole, messageOf, type Row, withRole } from "../model/row.ts";
 import { personTurn } from "../model/turns.ts";
-import type {
-  Conversation,
-  ListOptions,
-  Message,
-  MessagePage,
-  Page,
-  PageOptions,
-  PersonInfo,
-} from "../model/schema.ts";
+import type { Conversation, ListOptions, Message, MessagePage, Page, PageOptions } from "../model/schema.ts";
 
 export const DEFAULT_LIMIT = 50;
 /** A long page lets other work run after this many bytes. */
@@ -90,23 +80,6 @@ export async function listConversations(
     }
   }
   return { items };
-}
-
-/** Lists people in the order of their pseudonyms, because their names are stored only in encrypted form. */
-export async function listPeople(
-  keys: Keys,
-  describe: (pseudonym: string) => Promise<PersonInfo[]>,
-  options: PageOptions,
-): Promise<Page<PersonInfo>> {
-  const { cursor = "", limit = DEFAULT_LIMIT } = options;
-  if (!/^([0-9a-f]{32})?$/.test(cursor)) throw unknownCursor();
-  const pseudonyms = await keys.pseudonyms(cursor, limit + 1);
-  const found = await mapInParallel(pseudonyms.slice(0, limit), async (pseudonym) => {
-    await personTurn("people");
-    return describe(pseudonym);
-  });
-  const last = pseudonyms.length > limit ? pseudonyms[limit - 1] : undefined;
-  return { items: found.flat(), ...(last === undefined ? {} : { cursor: last }) };
 }
 
 function positionOf(cursor: string | undefined): number {

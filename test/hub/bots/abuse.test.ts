@@ -147,9 +147,9 @@ describe("while turns wait for their retry", () => {
       const { rig, say, next, failNext } = await open();
       await say("ann", "one");
       await failNext();
-      await rig.delivery.takeovers.update("shop:ann", { handledBy: "human" });
+      await rig.engine.updatePerson("shop:ann", { handledBy: "human" });
       await say("ann", "to the human");
-      await rig.delivery.takeovers.update("shop:ann", { handledBy: "bot" });
+      await rig.engine.updatePerson("shop:ann", { handledBy: "bot" });
       await say("ann", "to the bot");
       if (crashes) await rig.crash();
       expect((await next()).text).toBe("to the bot");

@@ -83,11 +83,11 @@ test("an erasure ends the turn, and its reply does not bring the person back", a
   await say("one");
   const turn = (await next())!;
   await say("two");
-  await rig.delivery.takeovers.update("shop:ann", { handledBy: "human", lease: turn.lease });
+  await rig.engine.updatePerson("shop:ann", { handledBy: "human", lease: turn.lease });
   await rig.engine.erase("shop:ann");
   await expect(reply(turn)).rejects.toMatchObject(LOST);
   await expect(rig.delivery.turns.context("bot", { lease: turn.lease })).rejects.toMatchObject(LOST);
-  await expect(rig.delivery.takeovers.get("shop:ann")).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+  await expect(rig.engine.getPerson("shop:ann")).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
   expect((await rig.delivery.endpoints.get("bot")).waiting).toBe(0);
   await say("new");
   expect(await next()).toMatchObject({ text: "new", attempt: 1 });
@@ -107,11 +107,11 @@ test("a turn has the messages as they are now, and none if all were deleted", as
 test("a takeover survives a flush and a crash", async () => {
   const { rig, say, next } = await open();
   await say("one");
-  await Promise.all([rig.engine.flush(), rig.delivery.takeovers.update("shop:ann", { handledBy: "human" })]);
+  await Promise.all([rig.engine.flush(), rig.engine.updatePerson("shop:ann", { handledBy: "human" })]);
   await say("two");
   await rig.engine.flush();
   await rig.crash();
-  expect((await rig.delivery.takeovers.get("shop:ann")).handledBy).toBe("human");
+  expect((await rig.engine.getPerson("shop:ann")).handledBy).toBe("human");
   await until(async () => (await rig.delivery.endpoints.get("bot")).waiting).toBe(0);
   expect(await next(0)).toBeUndefined();
 });

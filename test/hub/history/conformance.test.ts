@@ -79,7 +79,7 @@ describe.each(Object.entries(WAYS))("%s", (_, open) => {
       { name: "b", count: 1 },
       { name: "a", count: 2, last: { text: "assistant" } },
     ]);
-    expect((await history.people()).items).toContainEqual({ name: "pages", changed: 3 });
+    expect((await history.people()).items).toContainEqual(expect.objectContaining({ name: "pages", changed: 3 }));
     expect(await history.append("pages", [])).toEqual([]);
     expect(await history.get("nobody", "m")).toBeUndefined();
   });
