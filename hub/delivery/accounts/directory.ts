@@ -86,10 +86,16 @@ export class Directory {
     return { person: name };
   }
 
-  /** Maps the addresses to the person, except those that already belong to another history. */
+  /** Maps the addresses of one person to their history. If they belong to several histories, it links those. */
   async link(account: ActiveAccount, person: string, addresses: readonly string[]): Promise<void> {
-    for (const name of new Set(addresses.map((address) => personAt(account, address))))
-      if (name !== person && (await this.#known(name)) === undefined) await this.#reveal(name, person);
+    const histories = new Set<string>();
+    for (const name of new Set(addresses.map((address) => personAt(account, address)))) {
+      const known: Resolved | undefined = name === person ? { person } : await this.#known(name);
+      if (known === undefined) await this.#reveal(name, person);
+      // A number that its person has given up may belong to someone else by now.
+      else if (known.movedTo === undefined) histories.add(known.person);
+    }
+    if (histories.delete(person)) for (const other of histories) await this.#engine.links.linkForChannel(person, other);
     for (const address of addresses)
       if (isSpelled(account, address)) await this.#noteSpelling(account, person, address);
   }
@@ -103,14 +109,16 @@ export class Directory {
     const [first, ...others] = aliases.filter((alias) => alias !== address);
     if (first === undefined) return;
     const replying = await this.#known(personAt(account, first));
-    if (replying !== undefined && replying.person !== person)
+    if (replying !== undefined && replying.person !== person) {
       await this.#reveal(personAt(account, address), replying.person);
+      if (replying.movedTo === undefined) await this.#engine.links.linkForChannel(person, replying.person);
+    }
     await this.link(account, replying?.person ?? person, [first, ...others]);
   }
 
   /** Redirects later messages for an address to another one. Without `to`, it removes the redirect. */
   async move(account: ActiveAccount, person: string, address: string, to?: string): Promise<void> {
-    if (to !== undefined) await this.link(account, person, [to]);
+    if (to !== undefined) await this.link(account, person, [address, to]);
     await this.#save(personAt(account, address), person, to);
   }
 

@@ -63,8 +63,8 @@ export interface StoredLink {
 export interface StoredLink {
   readonly pseudonym: string;
   readonly id: string;
-  /** Who has made the link. `nobody` records that a request has removed it, so that no channel makes it again. */
-  readonly by: "request" | "channel" | "nobody";
+  /** A request has removed the link, so no channel may make it again. */
+  readonly isRemoved: boolean;
 }
 
 /** The settings of a person. They are stored with the person's keys, so an erasure removes them. */

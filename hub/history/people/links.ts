@@ -39,8 +39,7 @@ interface HalfChange {
 
 const halfOf = ({ links }: Entry, { id }: Pick<Member, "id">): StoredLink | undefined =>
   links.find((half) => half.id === id);
-const holds = (half: StoredLink | undefined): boolean => half !== undefined && half.by !== "nobody";
-const isRequested = (half: StoredLink | undefined): boolean => half?.by === "request";
+const holds = (half: StoredLink | undefined): boolean => half?.isRemoved === false;
 const memberOf = ({ name, pseudonym, id }: Entry): Member => ({ name, pseudonym, id });
 const entryOf = (pseudonym: string, key: PersonKey | undefined): Entry | undefined =>
   key && { name: key.name, pseudonym, id: key.id, links: key.profile.links ?? [] };
@@ -61,7 +60,7 @@ export class Links {
   }
 
   async link(name: string, other: string): Promise<void> {
-    await this.#join(...(await this.#pair(name, other)), "request");
+    await this.#join(...(await this.#pair(name, other)));
   }
 
   /** Links two histories that a channel has called one person, unless a request has separated them or they cannot be. */
@@ -69,8 +68,8 @@ export class Links {
     try {
       const [first, second] = await this.#pair(name, other);
       const halves = [halfOf(first, second), halfOf(second, first)];
-      if (halves.every(holds) || halves.some((half) => half?.by === "nobody")) return;
-      await this.#join(first, second, "channel");
+      if (halves.every(holds) || halves.some((half) => half?.isRemoved === true)) return;
+      await this.#join(first, second);
     } catch (error) {
       // A message must be stored and sent even if its link cannot be. The channel's next event tries again.
       if (!ConcordError.is(error)) throw error;
@@ -85,8 +84,8 @@ export class Links {
       const message = "These histories are linked only through others. Remove the links that connect them";
       throw new ConcordError("CONCORD_CONDITION_FAILED", message);
     }
-    await this.#saveHalf(first, second, "nobody");
-    await this.#saveHalf(second, first, "nobody");
+    await this.#saveHalf(first, second, true);
+    await this.#saveHalf(second, first, true);
   }
 
   /** Returns the names of the rest of a history's group. */
@@ -105,14 +104,13 @@ export class Links {
     return group.filter((entry, at) => at === 0 || may(entry.name)).map(memberOf);
   }
 
-  /** Decides what an export or an erasure covers. Without `linked`, it follows only the links that requests have made. */
+  /** Decides what an export or an erasure covers. */
   async scopeOf(name: string, linked: boolean | undefined, { may, isByPerson }: Covering = {}): Promise<Scope> {
     const first = isByPerson === true ? undefined : await this.#find(this.#pseudonymOf(name));
     const group = (await this.#groupOf(first)).slice(1);
-    const reached = linked === undefined ? await this.#groupOf(first, isRequested) : linked ? group : [];
-    const covered = reached.filter((entry) => entry.name !== name && (may?.(entry.name) ?? true)).map(memberOf);
-    const others = group.filter(({ id }) => !covered.some((member) => member.id === id));
-    return { covered, others: others.map((entry) => entry.name) };
+    const covered = group.filter((entry) => linked !== false && (may?.(entry.name) ?? true));
+    const others = group.filter((entry) => !covered.includes(entry));
+    return { covered: covered.map(memberOf), others: others.map((entry) => entry.name) };
   }
 
   /** Returns whether a member's name still stands for the same history. */
@@ -125,12 +123,10 @@ export class Links {
     await mapInParallel(links, ({ pseudonym }) => this.#write(pseudonym, { otherId: erasedId }));
   }
 
-  async #join(first: Entry, second: Entry, by: StoredLink["by"]): Promise<void> {
+  async #join(first: Entry, second: Entry): Promise<void> {
     await this.#checkSize([first, second]);
-    // A channel's word adds nothing to a request's.
-    const kindAt = (own: Entry, other: Entry): StoredLink["by"] => (isRequested(halfOf(own, other)) ? "request" : by);
-    await this.#saveHalf(first, second, kindAt(first, second));
-    await this.#saveHalf(second, first, kindAt(second, first));
+    await this.#saveHalf(first, second, false);
+    await this.#saveHalf(second, first, false);
     try {
       // An erasure or another link may have run between the check and the writes.
       const now = await this.#pair(first.name, second.name);
@@ -138,8 +134,8 @@ export class Links {
         throw new ConcordError("CONCORD_NOT_FOUND", "One of the histories was erased while they were linked");
       await this.#checkSize(now);
     } catch (error) {
-      await this.#saveHalf(first, second, halfOf(first, second)?.by).catch(ignore);
-      await this.#saveHalf(second, first, halfOf(second, first)?.by).catch(ignore);
+      await this.#saveHalf(first, second, halfOf(first, second)?.isRemoved).catch(ignore);
+      await this.#saveHalf(second, first, halfOf(second, first)?.isRemoved).catch(ignore);
       throw error;
     }
   }
@@ -152,8 +148,10 @@ export class Links {
     throw new ConcordError("CONCORD_CONDITION_FAILED", message);
   }
 
-  #saveHalf(own: Member, { pseudonym, id }: Member, by: StoredLink["by"] | undefined): Promise<void> {
-    return this.#write(own.pseudonym, { id: own.id, otherId: id, half: by && { pseudonym, id, by } });
+  /** @param isRemoved - is undefined to delete the half */
+  #saveHalf(own: Member, { pseudonym, id }: Member, isRemoved: boolean | undefined): Promise<void> {
+    const half = isRemoved === undefined ? undefined : { pseudonym, id, isRemoved };
+    return this.#write(own.pseudonym, { id: own.id, otherId: id, half });
   }
 
   async #pair(name: string, other: string): Promise<[Entry, Entry]> {
@@ -168,13 +166,13 @@ export class Links {
   }
 
   /** Returns an entry and all that its links reach, nearest first. */
-  async #groupOf(first: Entry | undefined, follows = holds): Promise<Entry[]> {
+  async #groupOf(first: Entry | undefined): Promise<Entry[]> {
     if (first === undefined) return [];
     const group = new Map([[first.id, first]]);
     for (const entry of group.values()) {
-      const halves = entry.links.filter((half) => follows(half) && !group.has(half.id));
+      const halves = entry.links.filter((half) => holds(half) && !group.has(half.id));
       for (const other of await mapInParallel(halves, ({ pseudonym }) => this.#find(pseudonym)))
-        if (other !== undefined && follows(halfOf(entry, other)) && follows(halfOf(other, entry)))
+        if (other !== undefined && holds(halfOf(entry, other)) && holds(halfOf(other, entry)))
           group.set(other.id, other);
     }
     return [...group.values()];
@@ -200,7 +198,7 @@ async function saveHalf(person: Person, { id, otherId, half }: HalfChange): Prom
   const { key } = person;
   if (key === undefined || key.id !== (id ?? key.id)) return;
   const old = key.profile.links ?? [];
-  if (old.find((each) => each.id === otherId)?.by === half?.by) return;
+  if (old.find((each) => each.id === otherId)?.isRemoved === half?.isRemoved) return;
   const all = [...old.filter((each) => each.id !== otherId), ...(half === undefined ? [] : [half])];
   // The records of removed links would otherwise let an entry grow without bound.
   const dropped = all.filter((each) => !holds(each)).slice(0, -LIMITS.linkedHistories);
