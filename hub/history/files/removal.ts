@@ -53,9 +53,13 @@ export async function expire(person: Person, flusher: Flusher): Promise<number> 
     }
   };
   const expired = await deleteMatching(person, flusher, skips, (row) => {
-    const { time, status, files: attachments = [] } = messageOf(row);
-    // A message that waits to be sent, or for its download, ends by itself within days, and expires after that.
-    return Date.parse(time) < beforeMs && status !== "accepted" && !attachments.some(({ pending }) => pending);
+    const { time, sendAt = time, status, files: attachments = [] } = messageOf(row);
+    // A message that waits to be sent, or for its download, expires after that has ended.
+    return (
+      Math.max(Date.parse(time), Date.parse(sendAt)) < beforeMs &&
+      status !== "accepted" &&
+      !attachments.some(({ pending }) => pending)
+    );
   });
   if (expired > 0) await flusher.flush(person);
   return expired;
