@@ -1,4 +1,4 @@
-import { ConsoleFiles, PAGE } from "../../node/api/http/console-files.ts";
+import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../node/api/http/console-files.ts";
 import { packagePath, VERSION } from "../../common/package.ts";
 import type { About, Setting } from "../console/about.ts";
 import { AccountRequest } from "../delivery/schema.ts";
@@ -6,6 +6,8 @@ import type { Exchange } from "./exchange.ts";
 import type { PublicRoute } from "./route.ts";
 
 const files = new ConsoleFiles(packagePath("dist/hub-console"));
+/** Photos and voice notes are shown from blobs, which only the console's own script can create. */
+const POLICY = CONSOLE_HEADERS["content-security-policy"].replace("img-src", "media-src blob:; img-src blob:");
 
 /** The routes of the console's files. They hold no data and need no token, and the OpenAPI document omits them. */
 export const CONSOLE_ROUTES: readonly PublicRoute[] = Object.entries<PublicRoute["handle"]>({
@@ -33,7 +35,7 @@ function redirect({ exchange }: { exchange: Exchange }): void {
 
 async function sendFile({ request, response }: Exchange, name: string): Promise<void> {
   const { status, headers, body } = await files.respond(name, request.headers);
-  response.writeHead(status, { ...headers, "content-length": body.length }).end(body);
+  response.writeHead(status, { ...headers, "content-security-policy": POLICY, "content-length": body.length }).end(body);
 }
 
 interface FieldSchema {
@@ -45,8 +47,8 @@ interface FieldSchema {
 
 /** Lists the fields of an account's form, without defaults and examples, which a loaded connector may keep private. */
 function formOf(settings: { properties?: object; required?: string[] }): Setting[] {
-  const { headers, perSecond, perSecondInConversation } = AccountRequest.properties;
-  return Object.entries<FieldSchema>({ ...settings.properties, headers, perSecond, perSecondInConversation })
+  const { type: _, ...common } = AccountRequest.properties;
+  return Object.entries<FieldSchema>({ ...settings.properties, ...common })
     .filter(([, { readOnly }]) => readOnly !== true)
     .map(([name, { type = "JSON", description = "", writeOnly = false, ...rest }]) => {
       const isRequired = settings.required?.includes(name) === true && !("default" in rest);

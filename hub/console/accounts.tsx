@@ -9,19 +9,10 @@ import { parameter } from "../../common/console/route.ts";
 import { ChangeDialog } from "../../common/console/saving.tsx";
 import { visible } from "../../common/console/text/bytes.ts";
 import type { AccountInfo } from "../delivery/schema.ts";
-import type { Message } from "../history/model/schema.ts";
 import type { About, Setting } from "./about.ts";
 import { call } from "./api.ts";
-import { Failures, healthColumns, problemOf, withCode } from "./health.tsx";
+import { FAILED_MESSAGES, Failures, healthColumns, problemOf, withCode } from "./health.tsx";
 import { announce, create, Paged, RemoveDialog } from "./lists.tsx";
-import { failureText } from "./message.tsx";
-
-const FAILURES = {
-  title: "Failed messages",
-  path: "v1/accounts/-/failed",
-  messageOf: (message: Message) => message,
-  columns: [{ name: "Reason", cell: ({ error }: Message) => error && withCode(failureText(error)) }],
-};
 
 export function Accounts({ about }: { about: About }): VNode {
   const [dialog, setDialog] = useState<VNode>();
@@ -51,7 +42,7 @@ export function Accounts({ about }: { about: About }): VNode {
           {(rows) => <Table label="Accounts" {...{ columns, rows }} idOf={(row) => row.name} details={problemOf} />}
         </Paged>
       </Panel>
-      {name !== "" && <Failures key={name} name={name} {...FAILURES} />}
+      {name !== "" && <Failures key={name} name={name} path="v1/accounts/-/failed" {...FAILED_MESSAGES} />}
       {dialog}
     </Page>
   );
@@ -90,7 +81,7 @@ function AccountDialog(props: { about: About; old: AccountInfo | undefined; onCl
     <Field
       key={each.name}
       label={each.name}
-      hint={withCode(each.type === "object" ? `${each.description} Enter a JSON object.` : each.description)}
+      hint={withCode(/^(object|array)$/.test(each.type) ? `${each.description} Enter a JSON ${each.type}.` : each.description)}
       // Otherwise a password manager would fill in the token of the console.
       autocomplete={each.isSecret ? "new-password" : "off"}
       type={each.isSecret ? "password" : "text"}

@@ -11,6 +11,8 @@ import { ConcordError } from "../../common/errors.ts";
 import type { HistoryEvent } from "../history/model/schema.ts";
 
 const TIMEOUT_MS = 15_000;
+/** The timeout of uploads, queries and other long jobs. */
+export const LONG_TIMEOUT_MS = 300_000;
 /** The hub sends a heartbeat every 15 seconds. */
 const SILENT_STREAM_MS = 45_000;
 
@@ -26,9 +28,13 @@ export const rejectedToken = signal<string | undefined>(undefined);
 interface Options {
   /** Names go here, with `-` in the path, because browsers and proxies rewrite paths such as `..`. */
   readonly query?: Parameters;
+  /** A blob is sent as it is, and anything else as JSON. */
   readonly body?: unknown;
   readonly signal?: AbortSignal;
   readonly token?: string;
+  readonly timeoutMs?: number;
+  /** Receives the text of the response's `Warning` header, or undefined. */
+  readonly onWarning?: (text: string | undefined) => void;
 }
 
 function failure(method: string, cause: unknown): ConcordError {
@@ -38,11 +44,12 @@ function failure(method: string, cause: unknown): ConcordError {
 /** Resolves with a successful response, and tracks whether the hub is reachable. */
 export async function request(method: string, path: string, options: Options = {}): Promise<Response> {
   const { query = {}, body, signal = null, token: secret = token.peek() } = options;
-  const headers = new Headers(body === undefined ? {} : { "content-type": "application/json" });
+  const isJson = body !== undefined && !(body instanceof Blob);
+  const headers = new Headers(isJson ? { "content-type": "application/json" } : {});
   if (secret !== undefined) headers.set("authorization", `Bearer ${secret}`);
   const sentAt = Date.now();
   try {
-    const init = { method, headers, signal, body: body === undefined ? null : JSON.stringify(body) };
+    const init = { method, headers, signal, body: isJson ? JSON.stringify(body) : (body ?? null) };
     const response = await fetch(urlOf(path + queryText(query)), init);
     setClockBy(response, sentAt);
     if (!response.ok) throw problemError(response.status, await response.text(), "") ?? new Error(response.statusText);
@@ -62,8 +69,9 @@ export async function request(method: string, path: string, options: Options = {
 }
 
 export async function call<Result>(method: string, path: string, options: Options = {}): Promise<Result> {
-  const signals = [AbortSignal.timeout(TIMEOUT_MS), ...(options.signal === undefined ? [] : [options.signal])];
+  const signals = [AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS), ...(options.signal === undefined ? [] : [options.signal])];
   const response = await request(method, path, { ...options, signal: AbortSignal.any(signals) });
+  options.onWarning?.(/"(.*)"/.exec(response.headers.get("warning") ?? "")?.[1]);
   const json = response.status === 204 || response.headers.get("content-length") === "0" ? undefined : response.json();
   return (await json?.catch((cause: unknown) => Promise.reject(failure(method, cause)))) as Result;
 }

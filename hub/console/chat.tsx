@@ -13,7 +13,7 @@ import { describeError } from "../../common/console/text/failures.ts";
 import { ChatMessages } from "../client/chat-messages.ts";
 import type { MessagePage } from "../history/model/schema.ts";
 import { call, follow } from "./api.ts";
-import { Bubble, type OnChoice } from "./message.tsx";
+import { Bubble, type MessageActions } from "./message.tsx";
 
 const RECONNECT_MS = 1000;
 
@@ -51,14 +51,14 @@ export function useChat(person: string, conversation: string): Chat {
   return { ...loaded, loadOlder };
 }
 
-export function Messages({ chat, empty, onChoice }: { chat: Chat; empty: string; onChoice?: OnChoice }): VNode {
+export function Messages({ chat, empty, ...actions }: { chat: Chat; empty: string } & MessageActions): VNode {
   const show = (transcript: ChatMessages): VNode => (
-    <div class={onChoice ? "chat customer" : "chat"} role="log" aria-label="Messages" tabIndex={0}>
+    <div class={actions.onChoice ? "chat customer" : "chat"} role="log" aria-label="Messages" tabIndex={0}>
       <div>
         {transcript.cursor !== undefined && <button onClick={() => void chat.loadOlder()}>Show older messages</button>}
         {transcript.messages.length === 0 && <p class="muted">{empty}</p>}
         {transcript.messages.map((each) => (
-          <Bubble key={each.id} message={each} original={transcript.get(each.replyTo ?? "")} onChoice={onChoice} />
+          <Bubble key={each.id} message={each} original={transcript.get(each.replyTo ?? "")} {...actions} />
         ))}
       </div>
     </div>

@@ -9,9 +9,8 @@ import { visible } from "../../common/console/text/bytes.ts";
 import { formatInteger } from "../../common/console/text/numbers.ts";
 import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { Message } from "../history/model/schema.ts";
-import { chatLink } from "./conversations.tsx";
 import { Paged } from "./lists.tsx";
-import { summary } from "./message.tsx";
+import { chatLink, explain, failureText, summary } from "./text.ts";
 
 const STATES = {
   active: ["good", "Active"],
@@ -52,11 +51,28 @@ export const withCode = (text: string): VNode => (
   </span>
 );
 
+function reasonOf({ error }: Message): VNode | undefined {
+  if (error === undefined) return undefined;
+  return (
+    <>
+      <b>{explain(error.reason)[0]}.</b> {explain(error.reason)[1]}
+      {(error.code ?? error.detail) !== undefined && <p class="muted small">{withCode(failureText(error))}</p>}
+    </>
+  );
+}
+
+/** The properties of `Failures` that accounts and campaigns have in common. */
+export const FAILED_MESSAGES = {
+  title: "Failed messages",
+  messageOf: (message: Message): Message => message,
+  columns: [{ name: "Reason", cell: reasonOf }],
+};
+
 export function problemOf({ problem }: AccountInfo | EndpointInfo): VNode | undefined {
   return problem === undefined ? undefined : <Note tone="warn">{withCode(problem)}</Note>;
 }
 
-/** Lists the failed messages or events of one account or endpoint. */
+/** Lists the failed messages or events of one account, campaign or endpoint. */
 export function Failures<Row>(props: {
   title: string;
   path: string;

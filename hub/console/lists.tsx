@@ -4,6 +4,7 @@ import { generation } from "../../common/console/requests/connection.ts";
 import { useLoad } from "../../common/console/requests/load.ts";
 import { useSave } from "../../common/console/requests/save.ts";
 import { notify } from "../../common/console/parts/notices.tsx";
+import { Note } from "../../common/console/parts/state.tsx";
 import { Loading } from "../../common/console/loading.tsx";
 import { ConfirmDialog } from "../../common/console/saving.tsx";
 import type { Parameters } from "../../common/console/text/address.ts";
@@ -15,22 +16,32 @@ import { call } from "./api.ts";
 export const REFRESH_MS = 3000;
 
 /** Shows one page of a list at a time, and keeps it up to date. Give it a `key` if its query can change. */
-// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- The caller knows the route's schema.
 export function Paged<Item>(props: {
   path: string;
   query?: Parameters;
   what: string;
   empty: ComponentChildren;
+  /** Replaces the error for a token that lacks the permission. */
+  denied?: string;
+  /** The list ends before the first item for which this is true. */
+  endsAt?: (item: Item) => boolean;
   children: (items: Item[]) => ComponentChildren;
 }): VNode {
   const { path, query, what, empty, children } = props;
   const [cursors, setCursors] = useState<string[]>([]);
   const cursor = cursors.at(-1);
-  const load = (signal: AbortSignal) => call<Page<Item>>("GET", path, { query: { ...query, cursor }, signal });
+  const [warning, onWarning] = useState<string>();
+  const load = async (signal: AbortSignal): Promise<Page<Item>> => {
+    const page = await call<Page<Item>>("GET", path, { query: { ...query, cursor }, signal, onWarning });
+    const end = page.items.findIndex((item) => props.endsAt?.(item));
+    return end === -1 ? page : { items: page.items.slice(0, end) };
+  };
   const loaded = useLoad(load, [cursor], REFRESH_MS);
   const next = loaded.data?.cursor;
+  if (props.denied !== undefined && loaded.error?.code === "CONCORD_PERMISSION_DENIED") return <Note>{props.denied}</Note>;
   return (
     <>
+      {warning !== undefined && <Note>{visible(warning)}</Note>}
       <Loading loaded={loaded} what={what} children={({ items }) => (items.length === 0 ? empty : children(items))} />
       {(cursor ?? next) !== undefined && (
         <footer class="row">

@@ -6,6 +6,7 @@ import { token } from "../../common/console/requests/token.ts";
 import { Logo } from "../../common/console/brand.tsx";
 import * as chrome from "../../common/console/chrome.tsx";
 import { Dialog } from "../../common/console/parts/dialog.tsx";
+import { Field } from "../../common/console/parts/form.tsx";
 import { Icon } from "../../common/console/parts/icon.tsx";
 import { Notices } from "../../common/console/parts/notices.tsx";
 import { State } from "../../common/console/parts/state.tsx";
@@ -14,15 +15,21 @@ import { Loading } from "../../common/console/loading.tsx";
 import type { About } from "./about.ts";
 import { Accounts } from "./accounts.tsx";
 import { call } from "./api.ts";
-import { Conversations } from "./conversations.tsx";
+import { authorName } from "./author.ts";
+import { Campaigns } from "./campaigns.tsx";
 import { Endpoints } from "./endpoints.tsx";
+import { Conversations } from "./inbox/page.tsx";
 import { REFRESH_MS } from "./lists.tsx";
+import { Overview } from "./overview.tsx";
 import { Sandbox } from "./sandbox.tsx";
 import { hasValidToken, SignInForm, signOut } from "./sign-in.tsx";
 
 const PAGES = [
   { id: "sandbox", name: "Sandbox", icon: "chat", Content: Sandbox },
   { id: "conversations", name: "Conversations", icon: "changes", Content: Conversations },
+  // An address without a page has the id `overview`, and opens the sandbox.
+  { id: "activity", name: "Overview", icon: "overview", Content: Overview },
+  { id: "campaigns", name: "Campaigns", icon: "send", Content: Campaigns },
   { id: "accounts", name: "Accounts", icon: "settings", Content: Accounts },
   { id: "endpoints", name: "Endpoints", icon: "outside", Content: Endpoints },
 ] as const;
@@ -82,6 +89,7 @@ function Frame({ about }: { about: About }): VNode {
       </nav>
       {isOpen && (
         <Dialog title="Preferences" onClose={() => setOpen(false)}>
+          <Field label="Your name" hint="It is stored with your replies. The default is your user name." value={authorName.value} onInput={(text) => (authorName.value = text)} />
           <chrome.PreferenceFields />
           <div class="row end">
             {about.auth === "on" && <button onClick={signOut}>Sign out</button>}

@@ -1,62 +1,56 @@
-import type { ComponentChildren, VNode } from "preact";
+import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
-import { failureOf } from "../../common/console/requests/api.ts";
-import { download } from "../../common/console/parts/download.ts";
-import { notify } from "../../common/console/parts/notices.tsx";
+import { useSave } from "../../common/console/requests/save.ts";
 import { Tag } from "../../common/console/parts/state.tsx";
+import { SaveNote } from "../../common/console/saving.tsx";
 import { Time } from "../../common/console/time.tsx";
 import { visible, visibleLines } from "../../common/console/text/bytes.ts";
-import { describeError } from "../../common/console/text/failures.ts";
-import { size } from "../../common/console/text/numbers.ts";
-import type { Failure, Message, MessageFile } from "../history/model/schema.ts";
-import { request } from "./api.ts";
+import type { Failure, Message } from "../history/model/schema.ts";
+import { call } from "./api.ts";
+import { Attachment, Link } from "./attachment.tsx";
+import { explain, failureText, isOutgoing, readable, summary } from "./text.ts";
 
-export type OnChoice = ((choice: { id: string; text: string }) => void) | undefined;
+export interface MessageActions {
+  /** Lets the viewer press a message's buttons, as the customer. */
+  readonly onChoice?: ((choice: { id: string; text: string }) => void) | undefined;
+  readonly onTemplate?: (() => void) | undefined;
+}
 
 const TONES: Partial<Record<Message["status"], "good" | "warn" | "bad">> = { read: "good", failed: "bad" };
 const URL_IN_TEXT = /(https?:\/\/[^\s<>"\\]*[^\s<>"\\.,;:!?)'])/;
 
-/** Escapes control characters and bidi overrides, but keeps the marks that right-to-left text and flags need. */
-const readable = (text: string): string =>
-  text.replaceAll("\r\n", "\n").replace(/[^\u200e\u200f\u061c\u{e0020}-\u{e007f}]+/gu, visibleLines);
-
-/** Renders plain text unless the URL is http or https. */
-function Link({ url, children }: { url: string; children: ComponentChildren }): VNode {
-  if (!/^https?:\/\//i.test(url)) return <span>{children}</span>;
+function Advice({ error, onTemplate }: { error: Failure } & MessageActions): VNode {
+  const [title, advice] = explain(error.reason);
   return (
-    <a href={url} title={visible(url)} target="_blank" rel="noreferrer">
-      {children}
-    </a>
+    <div class="failure small">
+      <p>
+        <b>{title}.</b> {advice}
+      </p>
+      {(error.code ?? error.detail) !== undefined && <p class="muted">{failureText(error)}</p>}
+      {error.reason === "window_closed" && onTemplate && <button onClick={onTemplate}>Send a template …</button>}
+    </div>
   );
 }
 
-export const failureText = ({ reason, code, detail }: Failure): string =>
-  visible(`${reason}${code === undefined ? "" : ` (${code})`}${detail === undefined ? "" : `: ${detail}`}`);
-
-/** Describes a message in one line. */
-export const summary = ({ text, reaction, template, files, location }: Message): string =>
-  readable(text ?? reaction ?? template?.name ?? files?.[0]?.name ?? (location ? "Location" : "No text"));
-
-function Attachment({ person, file }: { person: string; file: MessageFile }): VNode {
-  const { id, url, bytes, pending, error } = file;
-  const name = visible(file.name ?? url ?? "File");
-  const save = (): void =>
-    void request("GET", "v1/people/-/files/-", { query: { person, id } })
-      .then(async (response) => download(name, [await response.blob()]))
-      .catch((thrown: unknown) => notify({ text: `Could not download ${name}. ${describeError(failureOf(thrown))}` }));
+function Scheduled({ message: { person, id }, sendAt }: { message: Message; sendAt: string }): VNode {
+  const saving = useSave();
+  const cancel = (): void => void saving.run(() => call("POST", "v1/people/-/messages/-/cancel", { query: { person, id } }));
   return (
-    <p>
-      {id === undefined ? <Link url={url ?? ""}>{name}</Link> : <button onClick={save}>Download {name}</button>}{" "}
-      <small class="muted">{pending === true ? "downloading" : bytes !== undefined && size(bytes)}</small>{" "}
-      {error !== undefined && <small class="invalid">{visible(error)}</small>}
-    </p>
+    <div class="row wrap small">
+      <b>
+        Scheduled for <Time ms={Date.parse(sendAt)} />
+      </b>
+      <button onClick={cancel}>Cancel message</button>
+      {saving.error && <SaveNote saving={saving} done="cancelled" />}
+    </div>
   );
 }
 
-export function Bubble(props: { message: Message; original: Message | undefined; onChoice: OnChoice }): VNode {
-  const { message, original, onChoice } = props;
-  const { direction, role, status, text, reaction, location: place, template, choice, error } = message;
-  const side = direction ?? (role === "assistant" ? "out" : "in");
+export function Bubble(props: { message: Message; original: Message | undefined } & MessageActions): VNode {
+  const { message, original, onChoice, onTemplate } = props;
+  const { direction, role, status, text, reaction, location: place, template, choice, error, sendAt } = message;
+  const isScheduled = status === "accepted" && sendAt !== undefined;
+  const side = isOutgoing(message) ? "out" : "in";
   const sender = message.senderName ?? message.sender ?? (direction && (side === "in" ? "Customer" : "Application"));
   const quoted = message.quote?.text ? { ...message, text: message.quote.text } : original;
   const quote = quoted && quoted.status !== "deleted" ? <q dir="auto">{summary(quoted)}</q> : "an earlier message";
@@ -109,14 +103,18 @@ export function Bubble(props: { message: Message; original: Message | undefined;
             </details>
           ),
       )}
-      {error && <p class="invalid small">{failureText(error)}</p>}
+      {error && error.reason !== "cancelled" && <Advice error={error} onTemplate={onTemplate} />}
+      {isScheduled && <Scheduled message={message} sendAt={sendAt} />}
       <div class="row wrap muted small">
         <bdi>{readable((role === "system" ? "Notice" : (sender ?? role)) ?? "")}</bdi>
         {message.senderUsername !== undefined && <bdi>@{readable(message.senderUsername)}</bdi>}
         <Time ms={Date.parse(message.time)} />
         {message.edited !== undefined && <span>edited</span>}
         {choice !== undefined && <code>choice: {visible(choice)}</code>}
-        {status !== "complete" && status !== "received" && <Tag tone={TONES[status] ?? "idle"}>{status}</Tag>}
+        {message.campaign !== undefined && <span>Campaign {visible(message.campaign)}</span>}
+        {status !== "complete" && status !== "received" && !isScheduled && (
+          <Tag tone={TONES[status] ?? "idle"}>{error?.reason === "cancelled" ? "cancelled" : status}</Tag>
+        )}
       </div>
     </article>
   );

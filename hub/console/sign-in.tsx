@@ -10,6 +10,7 @@ import { Note } from "../../common/console/parts/state.tsx";
 import { describeError } from "../../common/console/text/failures.ts";
 import { ConcordError } from "../../common/errors.ts";
 import { call, rejectedToken } from "./api.ts";
+import { authorName } from "./author.ts";
 
 export const PRINT_ROOT_TOKEN = "cat .concord/hub/store/root-token";
 
@@ -33,6 +34,7 @@ async function signIn(token: string): Promise<void> {
 /** A reload leaves no message in memory for the next user. */
 function forget(): void {
   tabs.setToken(undefined);
+  authorName.value = "";
   location.reload();
 }
 

@@ -1,0 +1,104 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { useSave } from "../../common/console/requests/save.ts";
+import { Command } from "../../common/console/parts/command.tsx";
+import { Empty, Page, Panel } from "../../common/console/parts/layout.tsx";
+import { Meter, State } from "../../common/console/parts/state.tsx";
+import { type Column, Table } from "../../common/console/parts/table.tsx";
+import { linkWith, parameter } from "../../common/console/route.ts";
+import { ConfirmDialog, SaveNote } from "../../common/console/saving.tsx";
+import { Time } from "../../common/console/time.tsx";
+import { visible } from "../../common/console/text/bytes.ts";
+import { formatCount, formatInteger } from "../../common/console/text/numbers.ts";
+import type { CampaignInfo } from "../delivery/campaign-schema.ts";
+import type { RetryReport } from "../delivery/schema.ts";
+import { call, LONG_TIMEOUT_MS } from "./api.ts";
+import { FAILED_MESSAGES, Failures } from "./health.tsx";
+import { announce, Paged } from "./lists.tsx";
+import { explain } from "./text.ts";
+
+const DONE = { pause: "Paused", resume: "Resumed", cancel: "Cancelled" } as const;
+
+function stateOf({ state, counts }: CampaignInfo): VNode {
+  if (state === "cancelled") return <State tone="bad">Cancelled</State>;
+  if (state === "paused") return <State tone="warn">Paused</State>;
+  return counts.accepted > 0 ? <State tone="good">Sending</State> : <State tone="idle">Finished</State>;
+}
+
+function progressOf({ counts: { accepted, sent, failed } }: CampaignInfo): VNode {
+  return (
+    <span class="progress">
+      <Meter used={sent} limit={accepted + sent + failed} />
+      {formatInteger(sent)} of {formatInteger(accepted + sent + failed)}
+    </span>
+  );
+}
+
+function failuresOf({ name, counts, reasons }: CampaignInfo): VNode {
+  const parts = Object.entries(reasons).map(([reason, count]) => `${explain(reason)[0]}: ${formatInteger(count)}`);
+  if (counts.failed === 0) return <span class="muted">None</span>;
+  return (
+    <>
+      <a href={linkWith({ failed: name })}>{formatCount(counts.failed, "recipient")}</a>
+      <p class="muted small">{parts.join(" · ")}</p>
+    </>
+  );
+}
+
+export function Campaigns(): VNode {
+  const [saving, failed] = [useSave(), parameter("failed")];
+  const [cancelling, setCancelling] = useState<string>();
+  const close = (): void => setCancelling(undefined);
+  const act = async (action: keyof typeof DONE, name: string): Promise<void> => {
+    if ((await saving.run(() => call("POST", `v1/campaigns/-/${action}`, { query: { name } }))).state !== "saved") return;
+    close();
+    announce(`${DONE[action]} the campaign ${visible(name)}.`);
+  };
+  const retry = async (): Promise<void> => {
+    const post = (): Promise<RetryReport> => call("POST", "v1/campaigns/-/retry", { query: { name: failed }, body: {}, timeoutMs: LONG_TIMEOUT_MS });
+    const outcome = await saving.run(post, { once: true });
+    if (outcome.state === "saved") announce(`Queued ${formatCount(outcome.result.retried, "message")} again.`);
+  };
+  const actions = ({ name, state, counts }: CampaignInfo): VNode | undefined => {
+    if (state === "cancelled" || (state === "active" && counts.accepted === 0)) return undefined;
+    const [action, text] = state === "paused" ? (["resume", "Resume"] as const) : (["pause", "Pause"] as const);
+    return (
+      <>
+        <button aria-label={`${text} ${name}`} onClick={() => void act(action, name)} children={text} />
+        <button aria-label={`Cancel ${name}`} onClick={() => setCancelling(name)} children="Cancel …" />
+      </>
+    );
+  };
+  const columns: Column<CampaignInfo>[] = [
+    { name: "Name", cell: ({ name }) => <b>{visible(name)}</b> },
+    { name: "State", cell: stateOf },
+    { name: "Created", cell: ({ created }) => <Time ms={Date.parse(created)} /> },
+    { name: "Sent", cell: progressOf },
+    { name: "Failed", cell: failuresOf },
+    { name: "Actions", kind: "actions", cell: actions },
+  ];
+  const empty = (
+    <Empty title="No campaigns yet">
+      <p>A send request with a campaign's name starts it. To send to a customer list, see:</p>
+      <Command text="concord hub send --help" />
+    </Empty>
+  );
+  const retryAll = <button onClick={() => void retry()}>Retry, except opted out and cancelled</button>;
+  const dialog = { title: "Cancel the campaign?", action: "Cancel campaign", done: "cancelled", saving, onClose: close };
+  return (
+    <Page title="Campaigns">
+      {saving.error && cancelling === undefined && <SaveNote saving={saving} done="changed" />}
+      <Panel title="Progress">
+        <Paged<CampaignInfo> path="v1/campaigns" what="the campaigns" empty={empty}>
+          {(rows) => <Table label="Campaigns" {...{ columns, rows }} idOf={(row) => row.name} />}
+        </Paged>
+      </Panel>
+      {failed !== "" && <Failures key={failed} {...FAILED_MESSAGES} path="v1/campaigns/-/failed" name={failed} actions={retryAll} />}
+      {cancelling !== undefined && (
+        <ConfirmDialog {...dialog} name={cancelling} onSubmit={() => act("cancel", cancelling)}>
+          <p>Its waiting messages are not sent, and it cannot be resumed. Replies are not affected.</p>
+        </ConfirmDialog>
+      )}
+    </Page>
+  );
+}

@@ -1,0 +1,109 @@
+import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { now } from "../../../common/console/requests/clock.ts";
+import { Field, Form, Segments } from "../../../common/console/parts/form.tsx";
+import { Icon } from "../../../common/console/parts/icon.tsx";
+import { Empty } from "../../../common/console/parts/layout.tsx";
+import { Tag } from "../../../common/console/parts/state.tsx";
+import { go } from "../../../common/console/route.ts";
+import { Ago } from "../../../common/console/time.tsx";
+import { visible } from "../../../common/console/text/bytes.ts";
+import { duration } from "../../../common/console/text/times.ts";
+import type { Page, PersonInfo } from "../../history/model/schema.ts";
+import { call } from "../api.ts";
+import { Paged } from "../lists.tsx";
+import { chatLink, isOutgoing, nameOf, summary } from "../text.ts";
+
+const TYPING_MS = 200;
+const FILTERS = [
+  ["all", "All"],
+  ["waiting", "Waiting"],
+] as const;
+
+/** The list is polled. The stream of all events would bring several for each message of a campaign. */
+export function PeopleList({ current }: { current: string }): VNode {
+  const [typed, setTyped] = useState("");
+  const [search, setSearch] = useState("");
+  const [filter, setFilter] = useState<"all" | "waiting">("all");
+  useEffect(() => {
+    const timer = setTimeout(() => setSearch(typed.trim()), TYPING_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  const query = { sort: "active", last: "true", search, waiting: filter === "waiting" ? "true" : undefined };
+  const empty =
+    search !== "" ? (
+      <Empty title="Nobody found" children={<p>Try the beginning of a name, or a whole phone number.</p>} />
+    ) : filter === "waiting" ? (
+      <Empty title="Nobody is waiting" />
+    ) : (
+      <Empty title="No conversations yet" children={<a href="#/sandbox">Try the sandbox</a>} />
+    );
+  // People who have only had bulk messages come last, and have no conversation yet.
+  const endsAt = ({ lastActive }: PersonInfo): boolean => search === "" && lastActive === undefined;
+  const denied = "This token cannot list people. Type a person's exact name or number above, and press Enter.";
+  return (
+    <section class="people" aria-label="People">
+      <Form class="row" onSubmit={() => open(typed)}>
+        <Field label="Search" placeholder="Name or number" bare required value={typed} onInput={setTyped} />
+        <Segments label="Show" value={filter} choices={FILTERS} onChange={setFilter} />
+      </Form>
+      <Paged<PersonInfo> key={filter + search} path="v1/people" what="the people" {...{ query, empty, denied, endsAt }}>
+        {(people) => (
+          <nav aria-label="People list" onKeyDown={moveFocus}>
+            {people.map((person) => (
+              <Row key={person.name} person={person} isCurrent={person.name === current} />
+            ))}
+          </nav>
+        )}
+      </Paged>
+    </section>
+  );
+}
+
+/** Opens the only match, or else the person with exactly this name, which needs no permission to list people. */
+async function open(search: string): Promise<void> {
+  const { items } = await call<Page<PersonInfo>>("GET", "v1/people", { query: { search } }).catch(() => ({
+    items: [],
+  }));
+  if (items.length === 0 || items.some(({ name }) => name === search)) go(chatLink(search));
+  else if (items.length === 1) go(chatLink(items[0]?.name ?? search));
+  else document.querySelector<HTMLElement>(".people nav a")?.focus();
+}
+
+function moveFocus(event: KeyboardEvent): void {
+  const { previousElementSibling: ArrowUp, nextElementSibling: ArrowDown } = event.target as Element;
+  const next = { ArrowUp, ArrowDown }[event.key];
+  if (!(next instanceof HTMLElement)) return;
+  event.preventDefault();
+  next.focus();
+}
+
+function Row({ person, isCurrent }: { person: PersonInfo; isCurrent: boolean }): VNode {
+  const { name, last, lastActive, waitingSince } = person;
+  return (
+    <a href={chatLink(name, last?.conversation)} aria-current={isCurrent || undefined}>
+      <Avatar person={person} />
+      <b class="line" children={<bdi>{nameOf(person)}</bdi>} />
+      <small class="muted">{lastActive !== undefined && <Ago ms={Date.parse(lastActive)} />}</small>
+      <span class={waitingSince === undefined ? "line muted" : "line"}>
+        {last && isOutgoing(last) && "You: "}
+        <bdi>{last && summary(last)}</bdi>
+      </span>
+      <small class="row muted">
+        <span class="line">{visible(last?.account ?? last?.conversation ?? "")}</span>
+        {person.handledBy === "human" && <Tag tone="accent">Human</Tag>}
+        {person.optedOut === true && <Tag>Opted out</Tag>}
+        {waitingSince !== undefined && <Waiting since={waitingSince} />}
+      </small>
+    </a>
+  );
+}
+
+function Waiting({ since }: { since: string }): VNode {
+  return <Tag tone="warn">Waiting {duration(now.value - Date.parse(since))}</Tag>;
+}
+
+export function Avatar({ person }: { person: Pick<PersonInfo, "displayName"> }): VNode {
+  const initials = person.displayName?.match(/(?<=^|\s)\p{L}/gu)?.slice(0, 2);
+  return <span class="avatar" aria-hidden="true" children={initials?.join("") ?? <Icon name="user" />} />;
+}

@@ -1,0 +1,117 @@
+import { signal } from "@preact/signals";
+import type { VNode } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { Icon } from "../../../common/console/parts/icon.tsx";
+import { Empty, Page, Tabs } from "../../../common/console/parts/layout.tsx";
+import { useLoad } from "../../../common/console/requests/load.ts";
+import { useSave } from "../../../common/console/requests/save.ts";
+import { SaveNote } from "../../../common/console/saving.tsx";
+import { parameter, setParameters } from "../../../common/console/route.ts";
+import { visible } from "../../../common/console/text/bytes.ts";
+import { formatInteger } from "../../../common/console/text/numbers.ts";
+import type { Conversation, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
+import { call } from "../api.ts";
+import { Messages, useChat } from "../chat.tsx";
+import { Paged, REFRESH_MS } from "../lists.tsx";
+import { chatLink, nameOf } from "../text.ts";
+import { PersonDetails } from "./details.tsx";
+import { FailedTurn } from "./failed-turn.tsx";
+import { Avatar, PeopleList } from "./list.tsx";
+import { Reply } from "./reply.tsx";
+import { TemplateDialog } from "./template.tsx";
+
+const showsDetails = signal(innerWidth >= 1400);
+
+export function Conversations(): VNode {
+  const person = parameter("person");
+  return (
+    <Page title="Conversations">
+      <div class={person === "" ? "panel inbox" : "panel inbox selected"}>
+        <PeopleList current={person} />
+        {person === "" ? <Empty title="Select a conversation" /> : <Person key={person} name={person} />}
+      </div>
+    </Page>
+  );
+}
+
+function Person({ name }: { name: string }): VNode {
+  const conversation = parameter("conversation");
+  const query = { person: name };
+  const loaded = useLoad((stop) => call<PersonInfo>("GET", "v1/people/-", { query, signal: stop }), [], REFRESH_MS);
+  const { data: person } = loaded;
+  const saving = useSave();
+  const change = (body: PersonPatch): void =>
+    void saving.run(() => call("PATCH", "v1/people/-", { query, body })).then(loaded.reload);
+  // Otherwise the keyboard would have to pass the rest of the list.
+  const heading = useRef<HTMLHeadingElement>(null);
+  useEffect(() => heading.current?.focus({ preventScroll: true }), []);
+  const isHuman = person?.handledBy === "human";
+  const advice = "This person has no history. Search for their name or number.";
+  const empty = <Empty title="No messages" children={<p>{advice}</p>} />;
+  const toggleDetails = (): void => void (showsDetails.value = !showsDetails.value);
+  return (
+    <section class="person" aria-label="Conversation">
+      <header class="row">
+        <a class="button square back" href="#/conversations" aria-label="All people" children={<Icon name="left" />} />
+        <Avatar person={person ?? {}} />
+        <div>
+          <h2 class="line" ref={heading} tabIndex={-1} children={<bdi>{nameOf(person ?? { name })}</bdi>} />
+          {person && <p class="line muted small">{isHuman ? "A human answers. Bots are silent." : "Bots may answer."}</p>}
+        </div>
+        {person && (
+          <>
+            <button onClick={() => change({ handledBy: isHuman ? "bot" : "human" })}>
+              {isHuman ? "Hand back" : "Take over"}
+            </button>
+            <button class="square" aria-label="Details" title="Details" aria-pressed={showsDetails.value} onClick={toggleDetails}>
+              <Icon name="index" />
+            </button>
+          </>
+        )}
+      </header>
+      {saving.error && <SaveNote saving={saving} />}
+      <div class="thread">
+        <Paged<Conversation> path="v1/people/-/conversations" query={query} what="the conversations" empty={empty}>
+          {(items) => <ConversationTabs person={name} current={conversation} items={items} />}
+        </Paged>
+        {conversation !== "" && <Thread key={conversation} {...{ name, conversation, person }} />}
+      </div>
+      {person && showsDetails.value && <PersonDetails person={person} change={change} />}
+    </section>
+  );
+}
+
+function ConversationTabs(props: { person: string; current: string; items: Conversation[] }): VNode | null {
+  const { person, current, items } = props;
+  // The newest conversation goes into the address, so that a new message elsewhere cannot switch the view.
+  // So does the person's name, which the hub may have found by another address.
+  useEffect(() => {
+    if (current === "") setParameters({ person: items[0]?.last.person ?? person, conversation: items[0]?.name });
+  }, [current]);
+  const tabs = items.map(({ name, count }) => ({
+    name: `${visible(name)} (${formatInteger(count)})`,
+    href: chatLink(person, name),
+    isCurrent: name === current,
+  }));
+  return tabs.length === 1 && tabs[0]?.isCurrent === true ? null : <Tabs label="Conversations" tabs={tabs} />;
+}
+
+function Thread(props: { name: string; conversation: string; person: PersonInfo | undefined }): VNode {
+  const { name, conversation, person } = props;
+  const chat = useChat(name, conversation);
+  const [isChoosing, setChoosing] = useState(false);
+  // A copy from a group has the group's address, and a reply to the person must not go there.
+  const { account, address: to } = chat.data?.messages.findLast((each) => each.address && !each.group) ?? {};
+  const target = { person: name, conversation, account, to };
+  const onTemplate = account === undefined ? undefined : () => setChoosing(true);
+  return (
+    <>
+      <Messages chat={chat} empty="This conversation has no messages." onTemplate={onTemplate} />
+      {person?.waitingSince !== undefined && person.handledBy !== "human" && (
+        <FailedTurn person={person.name} since={person.waitingSince} />
+      )}
+      {chat.data && <Reply target={target} onTemplate={onTemplate} />}
+      {isChoosing && <TemplateDialog target={target} onClose={() => setChoosing(false)} />}
+    </>
+  );
+}

@@ -1,0 +1,66 @@
+import type { VNode } from "preact";
+import { useState } from "preact/hooks";
+import { Loading } from "../../../common/console/loading.tsx";
+import { Field, Select } from "../../../common/console/parts/form.tsx";
+import { useLoad } from "../../../common/console/requests/load.ts";
+import { ChangeDialog } from "../../../common/console/saving.tsx";
+import { visible } from "../../../common/console/text/bytes.ts";
+import type { Page, TemplateInfo } from "../../history/model/schema.ts";
+import { call } from "../api.ts";
+import { readable } from "../text.ts";
+import { type Target, useSend } from "./reply.tsx";
+
+/** Lists the approved templates, except for those with a map, which the form cannot fill. */
+async function usableTemplates(name: string | undefined, cursor?: string): Promise<TemplateInfo[]> {
+  const page = await call<Page<TemplateInfo>>("GET", "v1/accounts/-/templates", { query: { name, cursor } });
+  const usable = page.items.filter(({ status, header }) => status === "approved" && header !== "location");
+  return page.cursor === undefined ? usable : [...usable, ...(await usableTemplates(name, page.cursor))];
+}
+
+const labelOf = ({ name, language }: TemplateInfo): string => visible(`${name} (${language})`);
+
+export function TemplateDialog({ target, onClose }: { target: Target; onClose: () => void }): VNode {
+  const loaded = useLoad(() => usableTemplates(target.account), []);
+  const [label, setLabel] = useState("");
+  const [typed, setTyped] = useState(new Map<string, string>());
+  const [heading, setHeading] = useState("");
+  const [files, setFiles] = useState<File[]>([]);
+  const { saving, send } = useSend(target);
+  const chosen = loaded.data?.find((each) => labelOf(each) === label) ?? loaded.data?.[0];
+  const valueOf = (key: string): string => typed.get(key) ?? "";
+  const submit = async ({ name, language, placeholders, header: type }: TemplateInfo): Promise<void> => {
+    const byName = Object.fromEntries(placeholders.map((key) => [key, valueOf(key)]));
+    // An object lists its integer keys in ascending order.
+    const values = placeholders.every((key) => /^\d+$/.test(key)) ? Object.values(byName) : byName;
+    const header = type && { type, values: type === "text" ? [heading] : undefined };
+    const template = { name, language, header, values: placeholders[0] && values };
+    if (await send({ template }, type === "file" ? files : [])) onClose();
+  };
+  const form = (all: TemplateInfo[]): VNode =>
+    chosen === undefined ? (
+      <p>This account has no approved templates. WhatsApp accounts get them from Meta's WhatsApp Manager.</p>
+    ) : (
+      <>
+        <Select label="Template" value={labelOf(chosen)} choices={all.map((each) => [labelOf(each), labelOf(each)])} onChange={setLabel} />
+        {chosen.header === "text" && <Field label="Header" value={heading} onInput={setHeading} required />}
+        {chosen.header === "file" && (
+          <label class="field">
+            <b>File for the header</b>
+            <input type="file" required onChange={(event) => setFiles([...(event.currentTarget.files ?? [])])} />
+          </label>
+        )}
+        {chosen.placeholders.map((key) => (
+          <Field label={visible(`{{${key}}}`)} value={valueOf(key)} onInput={(text) => setTyped(new Map(typed).set(key, text))} required />
+        ))}
+        <figure class="bubble out" aria-label="Preview">
+          <p dir="auto">{readable(chosen.text?.replace(/{{\s*(\w+)\s*}}/g, (whole, key: string) => valueOf(key) || whole) ?? "No preview")}</p>
+        </figure>
+      </>
+    );
+  const dialog = { title: "Send a template", action: "Send template", done: "sent", saving, onClose };
+  return (
+    <ChangeDialog {...dialog} disabled={chosen === undefined} onSubmit={() => chosen && submit(chosen)}>
+      <Loading loaded={loaded} what="the templates" children={form} />
+    </ChangeDialog>
+  );
+}

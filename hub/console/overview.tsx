@@ -1,0 +1,124 @@
+import type { VNode } from "preact";
+import { Loading, NotAllowed } from "../../common/console/loading.tsx";
+import { Chart } from "../../common/console/parts/chart.tsx";
+import { Segments } from "../../common/console/parts/form.tsx";
+import { Empty, Page, Panel } from "../../common/console/parts/layout.tsx";
+import { type Column, Table } from "../../common/console/parts/table.tsx";
+import { clusterTime } from "../../common/console/requests/clock.ts";
+import { useLoad } from "../../common/console/requests/load.ts";
+import { parameter, setParameters } from "../../common/console/route.ts";
+import { visible } from "../../common/console/text/bytes.ts";
+import { describeError } from "../../common/console/text/failures.ts";
+import { formatInteger } from "../../common/console/text/numbers.ts";
+import type { Point } from "../../common/console/text/series.ts";
+import { date, duration } from "../../common/console/text/times.ts";
+import { call, LONG_TIMEOUT_MS } from "./api.ts";
+import { explain } from "./text.ts";
+
+const DAY_MS = 86_400_000;
+const RANGES = [["1", "Today"], ["7", "7 days"], ["30", "30 days"]] as const;
+
+/** A row without a day is the total of the range, and one without a name that of all names. */
+interface Row {
+  readonly figure: "messages" | "reply" | "failures";
+  readonly name: string | null;
+  readonly day: string | null;
+  readonly value: number | null;
+}
+
+/** A wait lasts from the first received message after a reply to the next reply. */
+const SQL = `
+  with known as (
+    select person, conversation, position, time, time::date as day, direction, status, coalesce(account, '') as channel,
+      message ->> '$.error.reason' as reason, coalesce(message.bulk::boolean, message.sendAt is not null) as is_planned
+    from messages where reason is distinct from 'cancelled' and status <> 'accepted' and role is distinct from 'system'
+  ), turns as (
+    select *, count(*) filter (direction = 'out') over (
+      partition by person, conversation order by position rows between unbounded preceding and 1 preceding) as replies
+    from known where direction = 'in' or (direction = 'out' and status <> 'failed' and not is_planned)
+  ), waits as (
+    select min(time) filter (direction = 'in') as asked, min(time) filter (direction = 'out') - asked as wait
+    from turns group by person, conversation, replies
+  )
+  select 'messages' as figure, channel as name, day, count(*) as value from known group by cube (channel, day)
+  union all select 'failures', reason, day, count(*) from known where reason is not null group by cube (reason, day)
+  union all select 'reply', null, asked::date, median(epoch_ms(wait)) from waits where wait is not null
+    group by rollup (asked::date)
+  order by value desc`;
+
+const FAILURE_COLUMNS: Column<Row>[] = [
+  { name: "Reason", cell: ({ name }) => <b>{explain(name ?? "")[0]}</b> },
+  { name: "Messages", kind: "number", cell: ({ value }) => formatInteger(value ?? 0) },
+  { name: "Next step", cell: ({ name }) => explain(name ?? "")[1] },
+];
+
+export function Overview(): VNode {
+  const [days] = RANGES.find(([each]) => each === parameter("days")) ?? RANGES[1];
+  const load = async (signal: AbortSignal): Promise<{ rows: Row[]; fromMs: number; days: number }> => {
+    const fromMs = (Math.floor(clusterTime() / DAY_MS) + 1 - Number(days)) * DAY_MS;
+    const request = { body: { sql: SQL, since: new Date(fromMs) }, signal, timeoutMs: LONG_TIMEOUT_MS };
+    return { ...(await call<{ rows: Row[] }>("POST", "v1/sql", request)), fromMs, days: Number(days) };
+  };
+  const loaded = useLoad(load, [days]);
+  const { error } = loaded;
+  const actions = (
+    <>
+      <Segments label="Range" value={days} choices={RANGES} onChange={(each) => setParameters({ days: each })} />
+      <button onClick={loaded.reload}>Refresh</button>
+    </>
+  );
+  return (
+    <Page title="Overview" detail="Days are in UTC." actions={actions}>
+      {error?.code === "CONCORD_PERMISSION_DENIED" ? (
+        <NotAllowed missing="permission to read all people" />
+      ) : error?.code === "CONCORD_UNIMPLEMENTED" ? (
+        <Empty title="The overview needs SQL" children={<p>{describeError(error)}</p>} />
+      ) : error?.code === "CONCORD_TOO_LARGE" ? (
+        <Empty title="Too many messages. Choose a shorter range" children={<p>{describeError(error)}</p>} />
+      ) : (
+        <Loading loaded={loaded} what="the overview" children={(data) => <Figures {...data} />} />
+      )}
+    </Page>
+  );
+}
+
+function Figures({ rows, fromMs, days }: { rows: readonly Row[]; fromMs: number; days: number }): VNode {
+  const totals = (figure: Row["figure"]): Row[] =>
+    rows.filter((row) => row.figure === figure && row.name !== null && row.day === null);
+  const timeText = (ms: number): string => date(ms, "UTC").slice(0, -5);
+  const chart = (title: string, figure: Row["figure"], name: string | null = null): VNode => {
+    const own = rows.filter((row) => row.figure === figure && row.name === name);
+    const valueOn = (day: string | null): number | undefined => own.find((row) => row.day === day)?.value ?? undefined;
+    const points = Array.from({ length: days }, (_, at): Point => {
+      const endMs = fromMs + (at + 1) * DAY_MS - 1;
+      return [endMs, valueOn(new Date(endMs).toISOString().slice(0, 10))];
+    });
+    const [total, valueText] = [valueOn(null), figure === "reply" ? duration : formatInteger];
+    const span = { fromMs, toMs: fromMs + days * DAY_MS - 1, gapMs: DAY_MS, barMs: DAY_MS };
+    return (
+      <div class="panel pad stack tight">
+        <h2 class="muted line">{title}</h2>
+        <b class="total">{total === undefined ? "–" : valueText(total)}</b>
+        <Chart name={title} {...{ points, valueText, timeText }} {...span} />
+      </div>
+    );
+  };
+  const [channels, reasons] = [totals("messages"), totals("failures")];
+  if (channels.length === 0) return <Empty title="No messages in this range" />;
+  return (
+    <>
+      <div class="figures">
+        {chart("Messages", "messages")}
+        {chart("Median time to the first reply", "reply")}
+        {chart("Failed messages", "failures")}
+      </div>
+      <h2>Messages by channel</h2>
+      <div class="figures">{channels.map(({ name }) => chart(name ? visible(name) : "No channel", "messages", name))}</div>
+      {reasons.length > 0 && (
+        <Panel title="Failures by reason">
+          <Table label="Failures" columns={FAILURE_COLUMNS} rows={reasons} idOf={({ name }) => name ?? ""} />
+        </Panel>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,48 @@
+import { link } from "../../common/console/text/address.ts";
+import { visible, visibleLines } from "../../common/console/text/bytes.ts";
+import type { Failure, Message, MessageFile, PersonInfo } from "../history/model/schema.ts";
+
+type Reason = Failure["reason"];
+
+/** Each reason for a failure has a title and the next step. */
+const REASONS: Readonly<Record<Reason, readonly [title: string, advice: string]>> = {
+  window_closed: ["Reply window closed", "The person has not written for too long. Send a template, or wait for them."],
+  unreachable: ["Unreachable", "Check the address. If the person has blocked the account, use another channel."],
+  opted_out: ["Opted out", "The person wants no marketing. Do not send it again. Replies still reach them."],
+  held_back: ["Held back", "The channel limits messages to this person. Wait at least a day before you try again."],
+  template: ["Template rejected", "Check that the template is approved in this language, and check its values."],
+  content: ["Content rejected", "Shorten the text or use another type of file, and send it again."],
+  channel: ["Channel error", "Check the account for a problem, and send it again."],
+  expired: ["Expired", "It waited too long. Check the account for a problem, and send it again."],
+  account_removed: ["Account removed", "Add the account again, or use another one."],
+  cancelled: ["Cancelled", "It was not sent."],
+};
+
+/** A newer hub of the same cluster can report a reason that this console does not know. */
+export const explain = (reason: string): readonly [title: string, advice: string] =>
+  Object.hasOwn(REASONS, reason) ? REASONS[reason as Reason] : [visible(reason), ""];
+
+export const failureText = ({ reason, code, detail }: Failure): string =>
+  visible(`${reason}${code === undefined ? "" : ` (${code})`}${detail === undefined ? "" : `: ${detail}`}`);
+
+/** Escapes control characters and bidi overrides, but keeps the marks that right-to-left text and flags need. */
+export const readable = (text: string): string =>
+  text.replaceAll("\r\n", "\n").replace(/[^\u200e\u200f\u061c\u{e0020}-\u{e007f}]+/gu, visibleLines);
+
+export const nameOf = ({ displayName, name }: Pick<PersonInfo, "displayName" | "name">): string =>
+  displayName?.trim() ? readable(displayName) : visible(name);
+
+const fileText = ({ type = "", name = "File" }: MessageFile): string =>
+  type.startsWith("image/") ? "Photo" : type.startsWith("audio/") ? "Voice note" : name;
+
+/** Describes a message in one line. */
+export function summary({ text, reaction, template, files: [file] = [], location }: Message): string {
+  const other = template?.name ?? (file ? fileText(file) : location ? "Location" : "No text");
+  return readable((text ?? reaction ?? other).slice(0, 300));
+}
+
+export const isOutgoing = ({ direction, role }: Message): boolean =>
+  direction === undefined ? role === "assistant" : direction === "out";
+
+export const chatLink = (person: string, conversation?: string): string =>
+  link("conversations", "", { person, conversation });
