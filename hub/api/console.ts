@@ -35,7 +35,9 @@ function redirect({ exchange }: { exchange: Exchange }): void {
 
 async function sendFile({ request, response }: Exchange, name: string): Promise<void> {
   const { status, headers, body } = await files.respond(name, request.headers);
-  response.writeHead(status, { ...headers, "content-security-policy": POLICY, "content-length": body.length }).end(body);
+  response
+    .writeHead(status, { ...headers, "content-security-policy": POLICY, "content-length": body.length })
+    .end(body);
 }
 
 interface FieldSchema {

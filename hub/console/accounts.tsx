@@ -81,7 +81,9 @@ function AccountDialog(props: { about: About; old: AccountInfo | undefined; onCl
     <Field
       key={each.name}
       label={each.name}
-      hint={withCode(/^(object|array)$/.test(each.type) ? `${each.description} Enter a JSON ${each.type}.` : each.description)}
+      hint={withCode(
+        /^(object|array)$/.test(each.type) ? `${each.description} Enter a JSON ${each.type}.` : each.description,
+      )}
       // Otherwise a password manager would fill in the token of the console.
       autocomplete={each.isSecret ? "new-password" : "off"}
       type={each.isSecret ? "password" : "text"}

@@ -69,7 +69,10 @@ export async function request(method: string, path: string, options: Options = {
 }
 
 export async function call<Result>(method: string, path: string, options: Options = {}): Promise<Result> {
-  const signals = [AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS), ...(options.signal === undefined ? [] : [options.signal])];
+  const signals = [
+    AbortSignal.timeout(options.timeoutMs ?? TIMEOUT_MS),
+    ...(options.signal === undefined ? [] : [options.signal]),
+  ];
   const response = await request(method, path, { ...options, signal: AbortSignal.any(signals) });
   options.onWarning?.(/"(.*)"/.exec(response.headers.get("warning") ?? "")?.[1]);
   const json = response.status === 204 || response.headers.get("content-length") === "0" ? undefined : response.json();

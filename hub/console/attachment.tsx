@@ -28,7 +28,8 @@ export function Attachment({ person, file }: { person: string; file: MessageFile
   const { id, url, bytes, pending, error } = file;
   const name = visible(file.name ?? url ?? "File");
   const type = id === undefined || (bytes ?? 0) > PREVIEW_BYTES ? undefined : PLAYABLE.exec(file.type ?? "")?.[0];
-  const load = async (): Promise<Blob> => (await request("GET", "v1/people/-/files/-", { query: { person, id } })).blob();
+  const load = async (): Promise<Blob> =>
+    (await request("GET", "v1/people/-/files/-", { query: { person, id } })).blob();
   const save = (): void =>
     void load()
       .then((content) => download(name, [content]))

@@ -50,12 +50,14 @@ export function Campaigns(): VNode {
   const [cancelling, setCancelling] = useState<string>();
   const close = (): void => setCancelling(undefined);
   const act = async (action: keyof typeof DONE, name: string): Promise<void> => {
-    if ((await saving.run(() => call("POST", `v1/campaigns/-/${action}`, { query: { name } }))).state !== "saved") return;
+    if ((await saving.run(() => call("POST", `v1/campaigns/-/${action}`, { query: { name } }))).state !== "saved")
+      return;
     close();
     announce(`${DONE[action]} the campaign ${visible(name)}.`);
   };
   const retry = async (): Promise<void> => {
-    const post = (): Promise<RetryReport> => call("POST", "v1/campaigns/-/retry", { query: { name: failed }, body: {}, timeoutMs: LONG_TIMEOUT_MS });
+    const post = (): Promise<RetryReport> =>
+      call("POST", "v1/campaigns/-/retry", { query: { name: failed }, body: {}, timeoutMs: LONG_TIMEOUT_MS });
     const outcome = await saving.run(post, { once: true });
     if (outcome.state === "saved") announce(`Queued ${formatCount(outcome.result.retried, "message")} again.`);
   };
@@ -84,7 +86,13 @@ export function Campaigns(): VNode {
     </Empty>
   );
   const retryAll = <button onClick={() => void retry()}>Retry, except opted out and cancelled</button>;
-  const dialog = { title: "Cancel the campaign?", action: "Cancel campaign", done: "cancelled", saving, onClose: close };
+  const dialog = {
+    title: "Cancel the campaign?",
+    action: "Cancel campaign",
+    done: "cancelled",
+    saving,
+    onClose: close,
+  };
   return (
     <Page title="Campaigns">
       {saving.error && cancelling === undefined && <SaveNote saving={saving} done="changed" />}
@@ -93,7 +101,9 @@ export function Campaigns(): VNode {
           {(rows) => <Table label="Campaigns" {...{ columns, rows }} idOf={(row) => row.name} />}
         </Paged>
       </Panel>
-      {failed !== "" && <Failures key={failed} {...FAILED_MESSAGES} path="v1/campaigns/-/failed" name={failed} actions={retryAll} />}
+      {failed !== "" && (
+        <Failures key={failed} {...FAILED_MESSAGES} path="v1/campaigns/-/failed" name={failed} actions={retryAll} />
+      )}
       {cancelling !== undefined && (
         <ConfirmDialog {...dialog} name={cancelling} onSubmit={() => act("cancel", cancelling)}>
           <p>Its waiting messages are not sent, and it cannot be resumed. Replies are not affected.</p>

@@ -38,7 +38,8 @@ export function Paged<Item>(props: {
   };
   const loaded = useLoad(load, [cursor], REFRESH_MS);
   const next = loaded.data?.cursor;
-  if (props.denied !== undefined && loaded.error?.code === "CONCORD_PERMISSION_DENIED") return <Note>{props.denied}</Note>;
+  if (props.denied !== undefined && loaded.error?.code === "CONCORD_PERMISSION_DENIED")
+    return <Note>{props.denied}</Note>;
   return (
     <>
       {warning !== undefined && <Note>{visible(warning)}</Note>}

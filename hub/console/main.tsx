@@ -89,7 +89,12 @@ function Frame({ about }: { about: About }): VNode {
       </nav>
       {isOpen && (
         <Dialog title="Preferences" onClose={() => setOpen(false)}>
-          <Field label="Your name" hint="It is stored with your replies. The default is your user name." value={authorName.value} onInput={(text) => (authorName.value = text)} />
+          <Field
+            label="Your name"
+            hint="It is stored with your replies. The default is your user name."
+            value={authorName.value}
+            onInput={(text) => (authorName.value = text)}
+          />
           <chrome.PreferenceFields />
           <div class="row end">
             {about.auth === "on" && <button onClick={signOut}>Sign out</button>}

@@ -34,7 +34,8 @@ function Advice({ error, onTemplate }: { error: Failure } & MessageActions): VNo
 
 function Scheduled({ message: { person, id }, sendAt }: { message: Message; sendAt: string }): VNode {
   const saving = useSave();
-  const cancel = (): void => void saving.run(() => call("POST", "v1/people/-/messages/-/cancel", { query: { person, id } }));
+  const cancel = (): void =>
+    void saving.run(() => call("POST", "v1/people/-/messages/-/cancel", { query: { person, id } }));
   return (
     <div class="row wrap small">
       <b>

@@ -16,7 +16,11 @@ import { call, LONG_TIMEOUT_MS } from "./api.ts";
 import { explain } from "./text.ts";
 
 const DAY_MS = 86_400_000;
-const RANGES = [["1", "Today"], ["7", "7 days"], ["30", "30 days"]] as const;
+const RANGES = [
+  ["1", "Today"],
+  ["7", "7 days"],
+  ["30", "30 days"],
+] as const;
 
 /** A row without a day is the total of the range, and one without a name that of all names. */
 interface Row {
@@ -73,7 +77,7 @@ export function Overview(): VNode {
         <NotAllowed missing="permission to read all people" />
       ) : error?.code === "CONCORD_UNIMPLEMENTED" ? (
         <Empty title="The overview needs SQL" children={<p>{describeError(error)}</p>} />
-      ) : error?.code === "CONCORD_TOO_LARGE" ? (
+      ) : error?.code === "CONCORD_REQUEST_TOO_LARGE" ? (
         <Empty title="Too many messages. Choose a shorter range" children={<p>{describeError(error)}</p>} />
       ) : (
         <Loading loaded={loaded} what="the overview" children={(data) => <Figures {...data} />} />
@@ -113,7 +117,9 @@ function Figures({ rows, fromMs, days }: { rows: readonly Row[]; fromMs: number;
         {chart("Failed messages", "failures")}
       </div>
       <h2>Messages by channel</h2>
-      <div class="figures">{channels.map(({ name }) => chart(name ? visible(name) : "No channel", "messages", name))}</div>
+      <div class="figures">
+        {channels.map(({ name }) => chart(name ? visible(name) : "No channel", "messages", name))}
+      </div>
       {reasons.length > 0 && (
         <Panel title="Failures by reason">
           <Table label="Failures" columns={FAILURE_COLUMNS} rows={reasons} idOf={({ name }) => name ?? ""} />

@@ -14,7 +14,7 @@ const ROOT = join(import.meta.dirname, "../..");
 const FOLDER = join(ROOT, "coverage/console");
 const IN_MANUAL: Record<string, string> = {
   "overview-member-down-1440-light.png": "docs/operate/console.png",
-  "hub-sandbox-1440-light.png": "docs/hub/console.png",
+  "hub-inbox-1440-light.png": "docs/hub/console.png",
 };
 
 const { values, positionals } = parseArgs({ options: { readme: { type: "boolean" } }, allowPositionals: true });

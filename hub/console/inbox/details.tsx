@@ -26,7 +26,11 @@ export function PersonDetails({ person, change }: { person: PersonInfo; change: 
       <h3>Campaigns</h3>
       <div class="row wrap">
         <State tone={optedOut ? "warn" : "good"}>{optedOut ? "Opted out" : "Not opted out"}</State>
-        <button class="end" onClick={() => change({ optedOut: !optedOut })} children={optedOut ? "Opt in" : "Opt out"} />
+        <button
+          class="end"
+          onClick={() => change({ optedOut: !optedOut })}
+          children={optedOut ? "Opt in" : "Opt out"}
+        />
       </div>
     </section>
   );

@@ -20,7 +20,7 @@ import { Avatar, PeopleList } from "./list.tsx";
 import { Reply } from "./reply.tsx";
 import { TemplateDialog } from "./template.tsx";
 
-const showsDetails = signal(innerWidth >= 1400);
+const showsDetails = signal(false);
 
 export function Conversations(): VNode {
   const person = parameter("person");
@@ -56,14 +56,22 @@ function Person({ name }: { name: string }): VNode {
         <Avatar person={person ?? {}} />
         <div>
           <h2 class="line" ref={heading} tabIndex={-1} children={<bdi>{nameOf(person ?? { name })}</bdi>} />
-          {person && <p class="line muted small">{isHuman ? "A human answers. Bots are silent." : "Bots may answer."}</p>}
+          {person && (
+            <p class="line muted small">{isHuman ? "A human answers. Bots are silent." : "Bots may answer."}</p>
+          )}
         </div>
         {person && (
           <>
             <button onClick={() => change({ handledBy: isHuman ? "bot" : "human" })}>
               {isHuman ? "Hand back" : "Take over"}
             </button>
-            <button class="square" aria-label="Details" title="Details" aria-pressed={showsDetails.value} onClick={toggleDetails}>
+            <button
+              class="square"
+              aria-label="Details"
+              title="Details"
+              aria-pressed={showsDetails.value}
+              onClick={toggleDetails}
+            >
               <Icon name="index" />
             </button>
           </>

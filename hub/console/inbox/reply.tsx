@@ -80,7 +80,11 @@ export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() 
       />
       <div class="row wrap">
         {files.map((file) => (
-          <button type="button" aria-label={`Remove ${file.name}`} onClick={() => setFiles(files.filter((each) => each !== file))}>
+          <button
+            type="button"
+            aria-label={`Remove ${file.name}`}
+            onClick={() => setFiles(files.filter((each) => each !== file))}
+          >
             <span class="line">{visible(file.name)}</span> <Icon name="close" />
           </button>
         ))}

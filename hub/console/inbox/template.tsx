@@ -41,7 +41,12 @@ export function TemplateDialog({ target, onClose }: { target: Target; onClose: (
       <p>This account has no approved templates. WhatsApp accounts get them from Meta's WhatsApp Manager.</p>
     ) : (
       <>
-        <Select label="Template" value={labelOf(chosen)} choices={all.map((each) => [labelOf(each), labelOf(each)])} onChange={setLabel} />
+        <Select
+          label="Template"
+          value={labelOf(chosen)}
+          choices={all.map((each) => [labelOf(each), labelOf(each)])}
+          onChange={setLabel}
+        />
         {chosen.header === "text" && <Field label="Header" value={heading} onInput={setHeading} required />}
         {chosen.header === "file" && (
           <label class="field">
@@ -50,10 +55,19 @@ export function TemplateDialog({ target, onClose }: { target: Target; onClose: (
           </label>
         )}
         {chosen.placeholders.map((key) => (
-          <Field label={visible(`{{${key}}}`)} value={valueOf(key)} onInput={(text) => setTyped(new Map(typed).set(key, text))} required />
+          <Field
+            label={visible(`{{${key}}}`)}
+            value={valueOf(key)}
+            onInput={(text) => setTyped(new Map(typed).set(key, text))}
+            required
+          />
         ))}
         <figure class="bubble out" aria-label="Preview">
-          <p dir="auto">{readable(chosen.text?.replace(/{{\s*(\w+)\s*}}/g, (whole, key: string) => valueOf(key) || whole) ?? "No preview")}</p>
+          <p dir="auto">
+            {readable(
+              chosen.text?.replace(/{{\s*(\w+)\s*}}/g, (whole, key: string) => valueOf(key) || whole) ?? "No preview",
+            )}
+          </p>
         </figure>
       </>
     );

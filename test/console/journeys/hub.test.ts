@@ -54,7 +54,7 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   await sees(log(page), `It's "$HOME" $(date)`);
   await page.getByRole("link", { name: "unreachable" }).click();
   await button(page, "Send reply").click();
-  await sees(log(page), /unreachable: .*failed$/s);
+  await sees(log(page), /Unreachable\. Check the address.*failed$/s);
 
   const second = await profile.context.newPage();
   await second.goto(`${url}/console`);
@@ -76,7 +76,7 @@ test("hub: needs no sign-in without auth, and updates a conversation on every ki
   await expect.poll(() => people.count()).toBe(50);
   await button(page, "Next").click();
   await expect.poll(() => people.count()).toBe(1);
-  await field(page, "Open by name").fill("ann");
+  await field(page, "Search").fill("ann");
   await page.keyboard.press("Enter");
   await sees(log(page), /^Show older messages\s+Number 10\./);
 
@@ -223,6 +223,7 @@ test("hub: a bot's failed turn is shown with its error, and an agent takes the p
   await sees(main(page), /Pulled by workers.*sandbox:ann.*The model is down/s);
 
   await page.getByRole("link", { name: "sandbox:ann" }).click();
+  await sees(main(page), /The bot bot could not answer.*The model is down/s);
   for (const [label, handledBy] of Object.entries({ "Take over": "human", "Hand back": "bot" })) {
     await button(page, label).click();
     await expect.poll(() => call("GET /v1/people/sandbox:ann")).toMatchObject({ handledBy });

@@ -14,7 +14,10 @@ test("the hub serves its console without a token, and reveals no default of a co
   for (const path of ["/", "/console"]) expect((await get(path)).headers.get("location")).toBe("console/");
   const page = await get("/console/");
   expect(await page.text()).toContain("<title>Concord hub</title>");
-  expect(Object.fromEntries(page.headers)).toMatchObject(CONSOLE_HEADERS);
+  const { "content-security-policy": policy, ...others } = CONSOLE_HEADERS;
+  expect(Object.fromEntries(page.headers)).toMatchObject(others);
+  const added = "media-src blob:; img-src blob: ";
+  expect(page.headers.get("content-security-policy")?.replace(added, "img-src ")).toBe(policy);
   expect((await get("/console/", { "if-none-match": page.headers.get("etag") })).status).toBe(304);
   expect((await get("/console/..%2F..%2Fpackage.json")).status).toBe(404);
   const about = await (await get("/console/about.json")).text();
