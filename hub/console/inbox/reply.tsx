@@ -46,7 +46,7 @@ export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() 
   const { account } = target;
   const key = JSON.stringify([target.person, target.conversation]);
   const [text, setText] = useState(drafts.get(key) ?? "");
-  useEffect(() => void (text === "" ? drafts.delete(key) : drafts.set(key, text)), [text]);
+  useEffect(() => void drafts.set(key, text), [text]);
   const [files, setFiles] = useState<File[]>([]);
   const picker = useRef<HTMLInputElement>(null);
   const { saving, sender, send } = useSend(target);
