@@ -5,6 +5,7 @@ import { Diagnosis, Message, pageOf, PageOptions } from "../history/model/schema
 import { accountKey, personKey } from "./access/caller.ts";
 import { addMessages, addsMessages, namesIn } from "./batches.ts";
 import { coveringOf } from "./people/link-routes.ts";
+import { checkCampaigns } from "./outgoing/campaign-routes.ts";
 import { json, type Route, route } from "./route.ts";
 
 const ACCOUNT = "/v1/accounts/{name}";
@@ -27,8 +28,9 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     status: 202,
     ...addsMessages(schema.SendRequest),
     handle: (call) =>
-      addMessages(call, (given, idempotencyKey) => {
+      addMessages(call, async (given, idempotencyKey) => {
         call.access.checkAccounts(call.admission, namesIn(given, "account"));
+        await checkCampaigns(call, given);
         return call.delivery.send(given, { idempotencyKey, traceparent: call.exchange.observation.traceparent });
       }),
   }),

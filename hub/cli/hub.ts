@@ -5,6 +5,7 @@ import { type ErrorCode, usageError } from "../../common/errors.ts";
 import { HUB_DESCRIPTION } from "../../node/main.ts";
 import { registerCancel } from "./cancel.ts";
 import { registerBackups } from "./backup.ts";
+import { registerCampaigns } from "./campaigns.ts";
 import { separateClusterFlags } from "./cluster-options.ts";
 import { registerCommands } from "./commands.ts";
 import { registerMessages } from "./messages.ts";
@@ -24,6 +25,7 @@ const registerHub: Registration = (program, io, setStatus) => {
   registerRegistries(hub, io, setStatus);
   registerCancel(hub, io);
   registerPeople(hub, io);
+  registerCampaigns(hub, io);
   registerCommands(hub, io);
   registerBackups(hub, io);
   registerMigrate(hub, io);

@@ -3,6 +3,7 @@ import type { Logger } from "../../common/observability/log.ts";
 import type { Retry } from "../connectors/connector.ts";
 import { type Engine, type ForPerson, isLive, type Person, type Row, rowAt, rowInMemory } from "../history/internal.ts";
 import type { Accounts, ActiveAccount } from "./accounts/accounts.ts";
+import type { CampaignStates } from "./campaigns/states.ts";
 import type { Task } from "./queue/backlog.ts";
 import type { Backlogs } from "./queue/backlogs.ts";
 import type { Directory } from "./accounts/directory.ts";
@@ -46,6 +47,7 @@ export interface Context {
   readonly queues: Queues;
   readonly capacity: Capacity;
   readonly accounts: Accounts;
+  readonly campaigns: CampaignStates;
   readonly directory: Directory;
   readonly http: HttpClient;
   readonly logger: Logger;

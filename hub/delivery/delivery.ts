@@ -19,6 +19,8 @@ import { ignore } from "../../common/concurrency.ts";
 import { Outbox, type SendOptions } from "./send/outbox.ts";
 import { Accounts } from "./accounts/accounts.ts";
 import { Names } from "./accounts/names.ts";
+import { Campaigns } from "./campaigns/campaigns.ts";
+import { CampaignStates } from "./campaigns/states.ts";
 import type { Changed, Task } from "./queue/backlog.ts";
 import { Backlogs } from "./queue/backlogs.ts";
 import { type Context, OTHER_HUBS_MS, rowFor, TIMES, type Times } from "./context.ts";
@@ -75,6 +77,7 @@ export class Delivery {
   readonly diagnoses: Diagnoses;
   readonly changes: Changes;
   readonly cancels: Cancels;
+  readonly campaigns: Campaigns;
   /** The reason why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
   readonly #context: Context;
@@ -108,13 +111,25 @@ export class Delivery {
     this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));
     this.changes = this.#sender.changes;
     this.cancels = this.#sender.cancels;
+    this.campaigns = new Campaigns(context, (id) => this.#sender.campaignChanged(id));
     this.#inbox = new Inbox(context, this.#sender);
     this.#downloads = new Downloads(context);
     this.diagnoses = new Diagnoses(context);
     this.names = new Names(context.engine, context.accounts, context.directory);
     const shared = (this.#shared = new SharedHistories(context));
-    const survey = (this.#survey = new Survey(context, (item) => this.#found(item), this.#stopping.signal));
-    this.#traces = new Traces(context, { survey, shared, deferredIn: (task) => this.#inbox.deferredIn(task) });
+    const { ledger } = this.campaigns;
+    const survey = (this.#survey = new Survey(
+      context,
+      (item) => this.#found(item),
+      (person) => ledger.findDeleted(person),
+      this.#stopping.signal,
+    ));
+    this.#traces = new Traces(context, {
+      survey,
+      shared,
+      forgetCounted: (...args) => ledger.forget(...args),
+      deferredIn: (task) => this.#inbox.deferredIn(task),
+    });
     this.#endpointQueues = context.engine.hubs.atEach("endpointHealth", (name) => this.#ownHealth(name));
   }
 
@@ -144,6 +159,8 @@ export class Delivery {
         health: (name, scope) => delivery.#endpointHealth(name, scope),
       },
     });
+    const campaigns = new CampaignStates(shared);
+    await campaigns.refresh();
     const backlogs = new Backlogs({
       engine,
       store,
@@ -155,6 +172,7 @@ export class Delivery {
         refresh: () => delivery.#refresh(),
         loaded: (task) => void queues.get(task.queue).add(task),
         consume: (item) => delivery.#consume(item),
+        save: (backlog) => delivery.campaigns.ledger.save(backlog),
         evict(number, finished) {
           const matches = ({ pseudonym }: Task): boolean => hubs.partitionOf(pseudonym) === number;
           const evicted = queues.evict(matches, finished);
@@ -174,6 +192,7 @@ export class Delivery {
       queues,
       capacity: new Capacity(queues, hubs, options.space),
       accounts,
+      campaigns,
       directory,
       http,
       logger,
@@ -262,6 +281,7 @@ export class Delivery {
         for (const { name } of this.accounts.all().filter(isOwn)) await this.#prune(name);
         for (const { name } of this.endpoints.all().filter(isOwn))
           await this.#logged("cleanup of failed events", () => this.webhooks.prune(name));
+        await this.#logged("cleanup of campaigns", () => this.campaigns.prune());
       }),
     ]);
     this.#keepers.use(this.accounts.start());
@@ -291,6 +311,7 @@ export class Delivery {
     this.#sender.consume(item);
     this.#downloads.consume(item);
     this.#shared.consume(item);
+    this.campaigns.ledger.consume(item);
   }
 
   #sweepAliases(): Promise<unknown> {
@@ -299,7 +320,9 @@ export class Delivery {
   }
 
   async #refresh(): Promise<void> {
-    if (this.#context.engine.hubs.isShared) await Promise.all([this.accounts.refresh(), this.endpoints.refresh()]);
+    const { engine, campaigns } = this.#context;
+    if (engine.hubs.isShared)
+      await Promise.all([this.accounts.refresh(), this.endpoints.refresh(), campaigns.refresh()]);
   }
 
   #accountChanged(name: string): void {

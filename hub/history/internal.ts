@@ -8,6 +8,7 @@ export { changeIn, type Feed, type FeedItem } from "./follow/feed.ts";
 export { decrypt, encrypt } from "./keys/cipher.ts";
 export type { PersonKey, Profile } from "./keys/keys.ts";
 export type { Appended, Download, UploadOptions } from "./model/backend.ts";
+export { FAILURE_REASONS } from "./model/channel-schema.ts";
 export {
   checked,
   checkedBatch,

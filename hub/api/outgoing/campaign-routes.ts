@@ -1,4 +1,100 @@
-import type { Route } from "../route.ts";
+import { CampaignInfo, CampaignRetry } from "../../delivery/campaign-schema.ts";
+import { RetryReport } from "../../delivery/schema.ts";
+import { checkedName } from "../../history/model/input.ts";
+import { Message, pageOf, PageOptions } from "../../history/model/schema.ts";
+import type { Admission } from "../access/access.ts";
+import { accountKey, ADMIN_KEY } from "../access/caller.ts";
+import { namesIn } from "../batches.ts";
+import { type Call, json, type Route, route } from "../route.ts";
+
+const CAMPAIGN = "/v1/campaigns/{name}";
+const READS = { method: "GET", permission: "send", priority: "read" } as const;
+const CHANGES = { method: "POST", permission: "send", priority: "write" } as const;
+
+type Asking = Pick<Call, "access" | "admission" | "delivery">;
+
+const isAdmin = ({ caller, isReadOnly }: Admission): boolean => caller.may(isReadOnly ? "read" : "write", ADMIN_KEY);
+
+/** Returns a campaign's name if the caller is an administrator, or may send with all of its accounts. */
+async function permitted({ access, admission, delivery }: Asking, name: string): Promise<string> {
+  checkedName("name", name);
+  if (!isAdmin(admission)) access.checkAccounts(admission, await delivery.campaigns.accountsOf(name));
+  return name;
+}
+
+/** Throws if a send request would add its account to another sender's campaign, who could then no longer stop it. */
+export async function checkCampaigns(
+  { access, admission, delivery }: Asking,
+  given: readonly unknown[],
+): Promise<void> {
+  if (isAdmin(admission)) return;
+  for (const name of new Set(namesIn(given, "campaign")))
+    access.checkAccounts(admission, await delivery.campaigns.accountsOf(name));
+}
+
+const stateRoute = (verb: string, state: CampaignInfo["state"], summary: string): Route =>
+  route({
+    id: `${verb}Campaign`,
+    path: `${CAMPAIGN}/${verb}` as const,
+    ...CHANGES,
+    summary,
+    response: json(CampaignInfo),
+    async handle(call) {
+      const name = await permitted(call, call.names.name);
+      return call.access.audited(call.admission, () => call.delivery.campaigns.setState(name, state), { name });
+    },
+  });
 
 /** The operations that report and control campaigns. */
-export const CAMPAIGN_ROUTES: readonly Route[] = [];
+export const CAMPAIGN_ROUTES: readonly Route[] = [
+  route({
+    id: "listCampaigns",
+    path: "/v1/campaigns",
+    ...READS,
+    summary: "Lists the campaigns that the caller may see, newest first",
+    query: PageOptions,
+    response: json(pageOf(CampaignInfo)),
+    handle: ({ delivery, admission, query }) =>
+      delivery.campaigns.list(
+        query,
+        (accounts) => isAdmin(admission) || accounts.every((each) => admission.caller.may("write", accountKey(each))),
+      ),
+  }),
+  route({
+    id: "getCampaign",
+    path: CAMPAIGN,
+    ...READS,
+    summary: "Returns a campaign with its state and counts",
+    response: json(CampaignInfo),
+    handle: async (call) => call.delivery.campaigns.get(await permitted(call, call.names.name)),
+  }),
+  stateRoute("pause", "paused", "Holds a campaign's waiting messages, which do not expire meanwhile"),
+  stateRoute("resume", "active", "Continues a paused campaign"),
+  stateRoute("cancel", "cancelled", "Ends a campaign permanently. Its waiting messages fail as `cancelled`"),
+  route({
+    id: "listCampaignFailures",
+    path: `${CAMPAIGN}/failed`,
+    ...READS,
+    summary: "Lists a campaign's failed messages. A message's content requires permission to read its person",
+    query: PageOptions,
+    response: json(pageOf(Message)),
+    async handle(call) {
+      const page = await call.delivery.campaigns.failed(await permitted(call, call.names.name), call.query);
+      return { ...page, items: page.items.map((message) => call.access.visible(call.admission, message)) };
+    },
+  }),
+  route({
+    id: "retryCampaign",
+    path: `${CAMPAIGN}/retry`,
+    ...CHANGES,
+    summary: "Returns a campaign's failed messages to the queue",
+    body: CampaignRetry,
+    isBodyOptional: true,
+    response: json(RetryReport),
+    async handle(call) {
+      const name = await permitted(call, call.names.name);
+      const retry = (): Promise<RetryReport> => call.delivery.campaigns.retry(name, call.body);
+      return call.access.audited(call.admission, retry, { name }, (report) => report);
+    },
+  }),
+];

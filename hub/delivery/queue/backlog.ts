@@ -102,8 +102,11 @@ export class Backlog {
   /** Tasks that were dropped, or that finished after they were saved. */
   readonly #ended = new WeakSet<Task>();
   readonly #checkpointing = new Mutex();
+  readonly #saveOthers: () => Promise<void>;
 
-  constructor(store: KeyValueStore, folders: Folders, claim: Claim, feed: Feed) {
+  /** @param saveOthers - saves what others have derived from the feed, before its position moves */
+  constructor(store: KeyValueStore, folders: Folders, claim: Claim, feed: Feed, saveOthers: () => Promise<void>) {
+    this.#saveOthers = saveOthers;
     this.#store = store;
     this.#prefix = folders.tasks;
     this.attempts = new Attempts(store, folders.attempts, claim);
@@ -178,6 +181,7 @@ export class Backlog {
       this.#unsaved.clear();
       await saveWrites(this.#store, this.claim, this.#writes);
       await this.attempts.save();
+      await this.#saveOthers();
       await this.#save(position);
     });
   }

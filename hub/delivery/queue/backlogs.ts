@@ -26,6 +26,7 @@ export interface BacklogsOptions {
     refresh(): Promise<void>;
     loaded(task: Task): void;
     consume(item: FeedItem): void;
+    save(backlog: Backlog): Promise<void>;
     /** Removes a partition's tasks from the queues. See `Queue.evict`. */
     evict(number: number, finished: (task: Task) => void): Promise<void>;
   };
@@ -174,11 +175,12 @@ export class Backlogs implements Keeper {
     const { engine, store, hooks } = this.#options;
     const { signal } = slot.stop;
     const feed = await engine.openFeed(claim);
-    const backlog = new Backlog(
+    const backlog: Backlog = new Backlog(
       store,
       this.#foldersOf(`${engine.hubs.ownership.partitions}/${claim.number}/`),
       claim,
       feed,
+      () => hooks.save(backlog),
     );
     const [tasks] = await Promise.all([Array.fromAsync(backlog.load()), hooks.refresh()]);
     if (signal.aborted) return;

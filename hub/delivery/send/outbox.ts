@@ -322,6 +322,7 @@ async function submit(context: Context, person: Person, submission: Submission):
     const expires = isoTime(Math.max(nowMs, sendAtMs) + 1000 * ttlSeconds);
     const international =
       request.isInternational || (isNumber(account, address) && (await wasInternational(person, address)));
+    if (input.campaign !== undefined) await context.campaigns.admit(input.campaign, account.name, isDryRun);
     const completed = { ...input, address };
     if (international) completed.international = international;
     completed.expires = expires;
@@ -380,7 +381,7 @@ export function checkQueue(context: Context, account: string, { key }: Person, e
     );
 }
 
-function checkShelves({ capacity, engine }: Context, account: string, earlier: number): void {
+export function checkShelves({ capacity, engine }: Context, account: string, earlier: number): void {
   const isAtLimit = capacity.parkedFor(account) + earlier >= engine.hubs.shareOf(PARKED_FOR_ACCOUNT);
   if (!isAtLimit && capacity.mayPark(account)) return;
   const cause = isAtLimit ? `an account can have at most ${PARKED_FOR_ACCOUNT}` : "the store has no space for more";

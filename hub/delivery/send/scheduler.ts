@@ -6,15 +6,6 @@ import type { Backlog, Changed, Task } from "../queue/backlog.ts";
 import { isParked, type Parked, type ParkedTask, type Shelf } from "../queue/shelves.ts";
 import { CANCELLED, dueMsOf, mayPrecedeRestore } from "./cancels.ts";
 
-/** The state of campaigns, from memory. */
-export interface CampaignControl {
-  /** Returns an id that can be a part of a key. */
-  idOf(name: string): string;
-  stateOf(id: string): "active" | "paused" | "cancelled";
-  /** Returns the time of the last resume, or 0. */
-  resumedMsOf(id: string): number;
-}
-
 /** The next step for a parked message. A failure ends it without a call. */
 type Fate = "send" | "wait" | Failure;
 
@@ -29,11 +20,6 @@ export const isForShelf = (message: Message): boolean =>
 
 /** Parks messages on the shelves of their partitions, and has them in the queues only while they may be sent. */
 export class Scheduler {
-  campaigns: CampaignControl = {
-    idOf: (name) => this.#context.engine.pseudonymOf(name),
-    stateOf: () => "active",
-    resumedMsOf: () => 0,
-  };
   readonly #context: Context;
   readonly #running = new Mutex();
   #nextRun: Promise<void> | undefined;
@@ -48,7 +34,10 @@ export class Scheduler {
     const { conversation, campaign, position, expires = "", bulk, error } = message;
     // In every other case, the message's own task removes the row.
     if (type !== "accepted" && type !== "deleted" && error?.reason !== "cancelled") return;
-    const shelf = backlog.shelves.of(conversation, campaign === undefined ? "" : this.campaigns.idOf(campaign));
+    const shelf = backlog.shelves.of(
+      conversation,
+      campaign === undefined ? "" : this.#context.campaigns.idOf(campaign),
+    );
     const [dueMs, expiresMs] = [dueMsOf(message), Date.parse(expires)];
     const ttlMs = campaign === undefined ? undefined : expiresMs - Math.max(dueMs, timeMs);
     const parked = { pseudonym, personId, position, dueMs, expiresMs, ttlMs, isBulk: bulk };
@@ -153,10 +142,12 @@ export class Scheduler {
 
   #stateOf({ account, campaign }: Shelf): "active" | "paused" | "cancelled" | "removed" {
     if (this.#context.accounts.find(account) === undefined) return "removed";
-    return campaign === undefined ? "active" : this.campaigns.stateOf(campaign);
+    return campaign === undefined ? "active" : this.#context.campaigns.stateOf(campaign);
   }
 
   #expiryOf({ campaign }: Shelf, { expiresMs, ttlMs = 0 }: Parked): number {
-    return campaign === undefined ? expiresMs : Math.max(expiresMs, this.campaigns.resumedMsOf(campaign) + ttlMs);
+    return campaign === undefined
+      ? expiresMs
+      : Math.max(expiresMs, this.#context.campaigns.resumedMsOf(campaign) + ttlMs);
   }
 }

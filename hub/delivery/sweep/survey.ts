@@ -17,6 +17,7 @@ import { readableBlocks } from "./rows.ts";
 export class Survey {
   readonly #context: Context;
   readonly #found: (item: Changed) => void;
+  readonly #restored: (person: Person) => Promise<void>;
   readonly #stopping: AbortSignal;
   readonly #probe: (_: undefined) => Promise<void>[];
   readonly #running = new Mutex();
@@ -25,8 +26,17 @@ export class Survey {
   /** The people who were read out of turn, because they had a message to send. */
   readonly #early = new WeakMap<Backlog, Set<string>>();
 
-  /** @param found - gets each message as if it had just reached its present state */
-  constructor(context: Context, found: (item: Changed) => void, stopping: AbortSignal) {
+  /**
+   * @param found - gets each message as if it had just reached its present state
+   * @param restored - gets each person whose messages have been read after a restore
+   */
+  constructor(
+    context: Context,
+    found: (item: Changed) => void,
+    restored: (person: Person) => Promise<void>,
+    stopping: AbortSignal,
+  ) {
+    this.#restored = restored;
     this.#context = context;
     this.#found = found;
     this.#stopping = stopping;
@@ -114,6 +124,7 @@ export class Survey {
             this.#found({ pseudonym, personId, change: changeFor(row) });
           await personTurn("survey");
         }
+      if (engine.restoredAt !== 0) await this.#restored(person);
     });
   }
 

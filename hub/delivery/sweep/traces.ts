@@ -4,7 +4,7 @@ import { movedError } from "../../cluster/ownership.ts";
 import type { ChannelEvent } from "../../connectors/connector.ts";
 import { type Dependents, type ForPerson, type Person, personTurn, type Removed } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
-import type { Task } from "../queue/backlog.ts";
+import type { Backlog, Task } from "../queue/backlog.ts";
 import { keysBelow } from "../queue/rows.ts";
 import { editFailed, editWaiting, withoutName } from "./events.ts";
 import { channelOf, Mentions, type Wanted } from "./mentions.ts";
@@ -14,6 +14,8 @@ import type { Survey } from "./survey.ts";
 export interface TracesParts {
   readonly survey: Survey;
   readonly shared: SharedHistories;
+  /** See `Ledger.forget`. */
+  readonly forgetCounted: (backlog: Backlog, pseudonym: string, personId: string) => Promise<void>;
   /** See `Inbox.deferredIn`. */
   readonly deferredIn: (task: Task) => Promise<ChannelEvent | undefined>;
 }
@@ -100,6 +102,7 @@ export class Traces implements Dependents {
       await personTurn(pseudonym);
     }
     backlog.attempts.forget(personId);
+    await this.#parts.forgetCounted(backlog, pseudonym, personId);
     await backlog.checkpoint();
   }
 

@@ -54,7 +54,7 @@ const PEOPLE_IN_ACCOUNT = 12;
 const BROKEN_ACCOUNT = "broken";
 const ENDPOINTS = ["healthy", "flaky", "broken"] as const;
 
-const PID_HEADER = "test-pid";
+export const PID_HEADER = "test-pid";
 const ADD_PID = String.raw`const { prototype } = process.getBuiltinModule("node:net").Socket;
   const { write } = prototype;
   const named = (head) => head.replace("\r\nuser-agent: concord/", "\r\n${PID_HEADER}: " + process.pid + "$&");

@@ -3,7 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Message, MessageEvent } from "../../../hub/history/model/schema.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
+import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
+import { runCampaign } from "./chaos-campaign.ts";
 import { runChaos } from "./chaos-run.ts";
 import { check, type Life } from "./ledger.ts";
 
@@ -14,6 +15,22 @@ test.runIf(RUNS_SLOW)("the rules hold while the hub is killed and the channels f
   for (const label of ["stops with SIGKILL", "stops with SIGTERM", "1 messages that reached the channel"])
     expect(figures[label], label).toBeGreaterThan(0);
 });
+
+test.runIf(IS_DEEP)(
+  "a campaign's counts are exact while it is paused and cancelled, and the hub is killed",
+  async () => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), "concord-chaos-hub-"));
+    const { figures, violations } = await runCampaign({
+      seed: 1,
+      recipients: 3000,
+      rate: 20,
+      directory: directory.path,
+    });
+    expect(violations).toEqual([]);
+    for (const label of ["stops with SIGKILL", "1 people who got the message", "1 the campaign counts as cancelled"])
+      expect(figures[label], label).toBeGreaterThan(0);
+  },
+);
 
 /** A conversation with two sent messages, of which the first has two parts. The tests below corrupt it. */
 function faultless() {

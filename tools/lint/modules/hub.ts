@@ -157,7 +157,7 @@ const DELIVERY: readonly Module[] = [
   {
     folder: "hub/delivery/campaigns/",
     purpose: "The state and the counts of campaigns.",
-    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "accounts/", "send/")],
+    imports: [...DELIVERY_BASE, ...delivery("*", "registry/", "queue/", "accounts/", "send/")],
     packages: [ANY],
   },
   {

@@ -1,0 +1,199 @@
+import { mapInParallel } from "../../../common/concurrency.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { isoTime } from "../../../common/text/iso-time.ts";
+import type { AtOwner } from "../../cluster/hubs.ts";
+import { movedError } from "../../cluster/ownership.ts";
+import { within } from "../../cluster/within.ts";
+import {
+  checked,
+  FAILURE_REASONS,
+  type ForPerson,
+  isStoreFull,
+  type Message,
+  messageOf,
+  type Page,
+  PageOptions,
+  type Person,
+} from "../../history/internal.ts";
+import { type CampaignInfo, CampaignRetry } from "../campaign-schema.ts";
+import { type Context, pointerTo, rowFor } from "../context.ts";
+import { commitStep } from "../progress.ts";
+import { DELIVERY_LIMITS, type RetryReport } from "../schema.ts";
+import { pageOfRows } from "../send/failed-messages.ts";
+import { checkShelves } from "../send/outbox.ts";
+import { type Failed, KEEP_MS, Ledger, pagesBelow } from "./ledger.ts";
+import { type Campaign, checkNotCancelled, quoted } from "./states.ts";
+
+/** A pause or a cancellation waits this long for the calls that are running. */
+const RUNNING_CALLS_MS = 5000;
+const RETRIED_REASONS = FAILURE_REASONS.filter((reason) => reason !== "cancelled" && reason !== "opted_out");
+
+interface Sync {
+  readonly partition: number;
+  /** The id of a campaign whose state has changed. */
+  readonly changed: string | undefined;
+}
+
+/** Reports and controls campaigns. The queues hold, release and cancel their messages. */
+export class Campaigns {
+  readonly ledger: Ledger;
+  readonly #context: Context;
+  readonly #syncAtOwner: AtOwner<Sync, void>;
+  readonly #retry: ForPerson<Failed, boolean>;
+
+  /** @param settled - applies the new state of a campaign to the queues, and waits for its running calls */
+  constructor(context: Context, settled: (id: string) => Promise<unknown>) {
+    this.#context = context;
+    this.ledger = new Ledger(context);
+    const { engine, backlogs, campaigns } = context;
+    const sync = async ({ partition, changed }: Sync): Promise<void> => {
+      const backlog = backlogs.all().find(({ claim }) => claim.number === partition);
+      if (backlog === undefined) throw movedError();
+      if (changed !== undefined) await campaigns.refresh().then(() => within(RUNNING_CALLS_MS, settled(changed)));
+      await backlog.feed.caughtUp();
+      // With a full store, the last saved counts are better than an error.
+      await this.ledger.save(backlog).catch((error: unknown) => {
+        if (!isStoreFull(error)) throw error;
+      });
+      // The feed of a partition that has begun to move stops early.
+      if (!backlogs.all().includes(backlog)) throw movedError();
+    };
+    this.#syncAtOwner = engine.hubs.atOwner("syncCampaigns", sync, { isRepeatable: true });
+    this.#retry = engine.runner.defineWrite("retryMessage", (person, failed) => retry(context, person, failed));
+  }
+
+  /** Returns the accounts on which a caller needs permission, or none if there is no such campaign. */
+  async accountsOf(name: string): Promise<readonly string[]> {
+    const { campaigns } = this.#context;
+    await campaigns.refresh();
+    return campaigns.find(campaigns.idOf(name))?.accounts ?? [];
+  }
+
+  async get(name: string): Promise<CampaignInfo> {
+    await this.#require(name);
+    await this.#sync();
+    return this.#infoOf(await this.#require(name));
+  }
+
+  /** Lists campaigns, newest first. */
+  async list(options: PageOptions, isVisible: (accounts: readonly string[]) => boolean): Promise<Page<CampaignInfo>> {
+    const { cursor = "~", limit = 50 } = checked("options", PageOptions, options);
+    const { campaigns } = this.#context;
+    await campaigns.refresh();
+    const rows = campaigns
+      .all()
+      .map(([id, campaign]) => ({ key: `${Date.parse(campaign.created)}-${id}`, campaign }))
+      .filter(({ key, campaign }) => key < cursor && campaign.isRemoved !== true && isVisible(campaign.accounts))
+      .sort((a, b) => (a.key < b.key ? 1 : -1));
+    if (rows.length > 0) await this.#sync();
+    const items = await mapInParallel(rows.slice(0, limit), ({ campaign }) => this.#infoOf(campaign));
+    const last = rows.length > limit ? rows[limit - 1] : undefined;
+    return { items, ...(last && { cursor: last.key }) };
+  }
+
+  /** Resolves when the owner of every partition follows the new state. */
+  async setState(name: string, state: Campaign["state"]): Promise<CampaignInfo> {
+    const { campaigns } = this.#context;
+    const id = campaigns.idOf(name);
+    await this.#require(name);
+    await campaigns.change(id, (old) => {
+      if (old === undefined || old.state === state) return old;
+      checkNotCancelled(old);
+      return { ...old, state, ...(state === "active" && { resumedMs: Date.now() }) };
+    });
+    await this.#sync(id);
+    return this.#infoOf(await this.#require(name));
+  }
+
+  /** Returns a page of the failed messages, in no particular order. */
+  async failed(name: string, options: PageOptions = {}): Promise<Page<Message>> {
+    const context = this.#context;
+    await this.#require(name);
+    await this.#sync();
+    const page = await pageOfRows(context, this.ledger.failedPrefix(context.campaigns.idOf(name)), options);
+    const messages = await mapInParallel(page.items, async (json) => {
+      const failed = JSON.parse(json) as Failed;
+      const row = await context.findRow(failed.pseudonym, pointerTo(failed));
+      return row?.status === "failed" ? [messageOf(row)] : [];
+    });
+    return { ...page, items: messages.flat() };
+  }
+
+  /** Makes failed messages wait again. It can be repeated, because it changes only those that are still failed. */
+  async retry(name: string, given: unknown = {}): Promise<RetryReport> {
+    const { reasons = RETRIED_REASONS } = checked("request", CampaignRetry, given);
+    const unknown = reasons.findIndex((reason) => !(FAILURE_REASONS as readonly string[]).includes(reason));
+    if (unknown >= 0) throw invalidArgument(`request.reasons[${unknown}] must be one of ${FAILURE_REASONS.join(", ")}`);
+    checkNotCancelled(await this.#require(name));
+    await this.#sync();
+    const wanted = new Set<string>(reasons);
+    let retried = 0;
+    for await (const rows of pagesBelow(this.#context, this.ledger.failedPrefix(this.#context.campaigns.idOf(name)))) {
+      const due = rows.map((row) => row.json() as Failed).filter(({ reason }) => wanted.has(reason));
+      for (const outcome of await Promise.allSettled(due.map((failed) => this.#retry(failed.pseudonym, failed)))) {
+        if (outcome.status === "rejected") throw outcome.reason;
+        retried += Number(outcome.value);
+      }
+    }
+    return { retried };
+  }
+
+  /** Removes the campaigns that have been finished for `KEEP_MS`. One hub does this for all. */
+  async prune(): Promise<void> {
+    const { campaigns, engine } = this.#context;
+    if (!engine.hubs.owns(engine.hubs.partitionOfName("campaigns"))) return;
+    const isOld = (timeMs: number): boolean => timeMs < Date.now() - KEEP_MS;
+    for (const [id] of campaigns.all().filter(([, { usedMs }]) => isOld(usedMs))) {
+      const { counts, changedMs } = await this.ledger.total(id);
+      if ((counts.accepted ?? 0) === 0 && isOld(changedMs))
+        await campaigns.change(id, (old) => (old && isOld(old.usedMs) ? { ...old, isRemoved: true } : old));
+    }
+    const ids = campaigns.all().flatMap(([id, { isRemoved }]) => (isRemoved === true ? id : []));
+    if (ids.length === 0) return;
+    await this.#sync(ids[0]);
+    await this.ledger.remove(new Set(ids));
+    for (const id of ids) await campaigns.change(id, (old) => (old?.isRemoved === true ? undefined : old));
+  }
+
+  /** Resolves when the saved counts reflect every acknowledged write. */
+  #sync(changed?: string): Promise<void> {
+    const { hubs } = this.#context.engine;
+    return hubs.forEachPartition((partition) => this.#syncAtOwner(partition, { partition, changed }));
+  }
+
+  async #require(name: string): Promise<Campaign> {
+    const { campaigns } = this.#context;
+    await campaigns.refresh();
+    const campaign = campaigns.find(campaigns.idOf(name));
+    if (campaign !== undefined) return campaign;
+    const message = `The campaign ${quoted(name)} does not exist. "concord hub campaign list" shows the names`;
+    throw new ConcordError("CONCORD_NOT_FOUND", message);
+  }
+
+  async #infoOf({ name, state, created, accounts }: Campaign): Promise<CampaignInfo> {
+    const {
+      accepted = 0,
+      sent = 0,
+      ...failures
+    } = (await this.ledger.total(this.#context.campaigns.idOf(name))).counts;
+    const reasons = Object.entries(failures).filter(([, count]) => count > 0);
+    const failed = reasons.reduce((sum, [, count]) => sum + count, 0);
+    return { name, state, created, accounts, counts: { accepted, sent, failed }, reasons: Object.fromEntries(reasons) };
+  }
+}
+
+/** Returns whether the message waits again. The caller holds the person's lock. */
+async function retry(context: Context, person: Person, failed: Failed): Promise<boolean> {
+  const row = await rowFor(person, failed);
+  if (row?.status !== "failed") return false;
+  const { error, channelId: _, sent: __, ...message } = messageOf(row);
+  const { campaign = "", account = "", channelIds } = message;
+  // The person may have some parts of a split message already.
+  if (error?.reason !== failed.reason || channelIds !== undefined || !context.accounts.find(account)) return false;
+  checkShelves(context, account, 0);
+  await context.campaigns.admit(campaign, account);
+  const startMs = Math.max(Date.now(), Date.parse(message.sendAt ?? message.time));
+  const expires = isoTime(startMs + 1000 * DELIVERY_LIMITS.ttlSeconds);
+  commitStep(person, row, { type: "accepted", message: { ...message, status: "accepted", expires } });
+  return true;
+}

@@ -1,0 +1,210 @@
+import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
+import { op, when } from "../../../node/client/store/operations.ts";
+import type { Row } from "../../../node/client/store/row.ts";
+import type { Operation } from "../../../node/contract/operations.ts";
+import { writeAsOwner } from "../../cluster/ownership.ts";
+import type { Failure, Message, Person } from "../../history/internal.ts";
+import { type Context, type Pointer, rowFor } from "../context.ts";
+import type { Backlog, Changed } from "../queue/backlog.ts";
+
+/** A campaign is removed when it has no waiting message, and nothing has changed for this long. */
+export const KEEP_MS = 30 * 86_400_000;
+/** A message needs up to three operations, so a transaction stays below the store's limit. */
+const TXN_MESSAGES = 128;
+
+type State = "accepted" | "sent" | Failure["reason"];
+/** The row of a message: the id of its campaign, how it is counted, and the change that says so. */
+type Counted = readonly [campaign: string, state: State, changed: number];
+
+export interface Tally {
+  readonly counts: Partial<Record<State, number>>;
+  changedMs: number;
+}
+
+/** The value of a row in a campaign's list of failed messages. */
+export interface Failed extends Pointer {
+  readonly pseudonym: string;
+  readonly reason: Failure["reason"];
+}
+
+/** The newest state of a message, which has not been counted yet. */
+interface News extends Pointer {
+  readonly pseudonym: string;
+  readonly seen?: { readonly name: string; readonly account: string; readonly isOld: boolean; readonly as: Counted };
+  readonly isDeleted?: true;
+}
+
+/**
+ * Counts the messages of campaigns. Each message has a row that says how it is counted, and each partition has a tally
+ * that changes in the same transaction. A change that is repeated after a crash or a restore thus counts once.
+ */
+export class Ledger {
+  readonly #context: Context;
+  readonly #prefix: string;
+  readonly #partitions = new WeakMap<Backlog, { readonly news: Map<string, News>; readonly saving: Mutex }>();
+
+  constructor(context: Context) {
+    this.#context = context;
+    this.#prefix = `${context.prefix}campaign-`;
+  }
+
+  failedPrefix(id: string): string {
+    return `${this.#prefix}failed/${id}/`;
+  }
+
+  consume({ pseudonym, personId, change: { type, message } }: Changed): void {
+    const { campaigns, backlogs } = this.#context;
+    const { campaign: name, account, position, changed } = message;
+    if (message.status === "deleted" && (name !== undefined || !campaigns.isEmpty))
+      this.#note(backlogs.of(pseudonym), { pseudonym, personId, position, isDeleted: true });
+    const state = stateOf(message);
+    if (name === undefined || account === undefined || state === undefined || type === "stored") return;
+    const isOld = state !== "accepted" && Date.parse(message.time) < Date.now() - KEEP_MS;
+    const seen = { name, account, isOld, as: [campaigns.idOf(name), state, changed] } as const;
+    this.#note(backlogs.of(pseudonym), { pseudonym, personId, position, seen });
+  }
+
+  /** Counts the changes that have been consumed. This must finish before the feed's position is saved. */
+  save(backlog: Backlog): Promise<void> {
+    const { news, saving } = this.#of(backlog);
+    return saving.run(async () => {
+      for (const rest = [...news]; rest.length > 0;) {
+        const batch = rest.splice(-TXN_MESSAGES);
+        await this.#count(backlog, new Map(batch), false);
+        for (const [key, each] of batch) if (news.get(key) === each) news.delete(key);
+      }
+    });
+  }
+
+  /** Removes the rows of a person who is gone. The feed has caught up. Waiting messages count as cancelled. */
+  async forget(backlog: Backlog, pseudonym: string, personId: string): Promise<void> {
+    const { news, saving } = this.#of(backlog);
+    await saving.run(async () => {
+      const own = new Map([...news].filter(([, each]) => each.personId === personId));
+      for (const { key } of await this.#rowsOf(personId))
+        own.set(key, { ...own.get(key), pseudonym, personId, position: positionIn(key) });
+      for (const rest = [...own]; rest.length > 0;)
+        await this.#count(backlog, new Map(rest.splice(-TXN_MESSAGES)), true);
+      for (const key of own.keys()) news.delete(key);
+    });
+  }
+
+  /** After a restore, finds the messages that were deleted after the backup, of which the feed knows nothing. */
+  async findDeleted(person: Person): Promise<void> {
+    const { backlogs, campaigns } = this.#context;
+    const { pseudonym, key: { id: personId } = {} } = person;
+    if (personId === undefined || campaigns.isEmpty) return;
+    const backlog = backlogs.of(pseudonym);
+    await backlog.feed.caughtUp().then(() => this.save(backlog));
+    for (const { key } of await this.#rowsOf(personId)) {
+      const news = { pseudonym, personId, position: positionIn(key), isDeleted: true } as const;
+      if ((await rowFor(person, news)) === undefined && person.key?.id === personId) this.#note(backlog, news);
+    }
+  }
+
+  /** Adds up the saved tallies of all partitions. */
+  async total(id: string): Promise<Tally> {
+    const total: Tally = { counts: {}, changedMs: 0 };
+    for (const row of await this.#context.store.list({ prefix: `${this.#prefix}counts/${id}/` })) {
+      const { counts, changedMs } = row.json() as Tally;
+      for (const [state, count] of Object.entries(counts)) add(total, state as State, count);
+      total.changedMs = Math.max(total.changedMs, changedMs);
+    }
+    return total;
+  }
+
+  /** Deletes all rows of campaigns that no hub counts any more. */
+  async remove(ids: ReadonlySet<string>): Promise<void> {
+    const { store, signal } = this.#context;
+    for await (const rows of pagesBelow(this.#context, `${this.#prefix}messages/`)) {
+      signal.throwIfAborted();
+      const then = rows.filter((row) => ids.has((row.json() as Counted)[0])).map(({ key }) => op.delete(key));
+      if (then.length > 0) await store.txn({ then });
+    }
+    for (const id of ids)
+      for (const kind of ["failed", "counts"]) await store.delete({ prefix: `${this.#prefix}${kind}/${id}/` });
+  }
+
+  #of(backlog: Backlog): { readonly news: Map<string, News>; readonly saving: Mutex } {
+    const partition = this.#partitions.get(backlog) ?? { news: new Map<string, News>(), saving: new Mutex() };
+    this.#partitions.set(backlog, partition);
+    return partition;
+  }
+
+  #rowsOf(personId: string): Promise<Row[]> {
+    return this.#context.store.list({ prefix: `${this.#prefix}messages/${personId}/` }, { keysOnly: true });
+  }
+
+  #note(backlog: Backlog, given: News): void {
+    const { news } = this.#of(backlog);
+    const key = `${this.#prefix}messages/${given.personId}/${given.position}`;
+    const old = news.get(key);
+    if ((given.seen?.as[2] ?? Infinity) >= (old?.seen?.as[2] ?? 0)) news.set(key, { ...old, ...given });
+  }
+
+  /** Brings the rows of some messages up to date, and changes the tallies by the difference. */
+  async #count({ claim }: Backlog, batch: ReadonlyMap<string, News>, isErased: boolean): Promise<void> {
+    const { store, campaigns } = this.#context;
+    const { replies } = await store.txn({ then: [...batch.keys()].map((key) => op.get({ key })) });
+    const writes: Operation[] = [];
+    const differences = new Map<string, Tally>();
+    for (const [at, [key, { pseudonym, personId, position, seen, isDeleted = isErased }]] of [...batch].entries()) {
+      const value = replies[at]?.type === "range" ? replies[at].rows[0]?.value : undefined;
+      const old = value && (JSON.parse(Buffer.from(value).toString()) as Counted);
+      // An old message without a row belongs to a campaign that has been removed.
+      const isNews = seen !== undefined && (old === undefined ? !seen.isOld : seen.as[2] > old[2]);
+      const newest = isNews ? seen.as : old;
+      if (newest === undefined) continue;
+      // A restore can bring back messages without their campaign, and another hub may have just created it.
+      if (isNews && old === undefined) await campaigns.use(seen.name, seen.account);
+      const [id, reached, changed] = newest;
+      const state = isDeleted && reached === "accepted" ? "cancelled" : reached;
+      const failedKey = `${this.failedPrefix(id)}${personId}-${position}`;
+      if (isErased) writes.push(op.delete(key));
+      if (isFailure(old?.[1]) && (isDeleted || !isFailure(state))) writes.push(op.delete(failedKey));
+      if (state === old?.[1] || campaigns.find(id) === undefined) continue;
+      if (!isErased) writes.push(op.put(key, JSON.stringify([id, state, changed] satisfies Counted)));
+      if (isFailure(state) && !isDeleted)
+        writes.push(op.put(failedKey, JSON.stringify({ pseudonym, personId, position, reason: state })));
+      const difference = differences.get(id) ?? { counts: {}, changedMs: Date.now() };
+      differences.set(id, difference);
+      add(difference, state, 1);
+      if (old !== undefined) add(difference, old[1], -1);
+    }
+    const unchanged = await mapInParallel([...differences], async ([id, tally]) => {
+      const key = `${this.#prefix}counts/${id}/${claim.number}`;
+      const row = await store.read(key);
+      for (const [state, count] of Object.entries((row?.json() as Tally | undefined)?.counts ?? {}))
+        add(tally, state as State, count);
+      writes.push(op.put(key, JSON.stringify(tally)));
+      // An earlier transaction whose response was lost can still arrive.
+      return row === undefined ? when.missing(key) : when.modRevision(key, row.modRevision);
+    });
+    if (writes.length > 0)
+      await writeAsOwner(store, { ...claim, conditions: [...claim.conditions, ...unchanged] }, writes);
+  }
+}
+
+export async function* pagesBelow({ store }: Context, prefix: string): AsyncGenerator<readonly Row[]> {
+  for (let after: string | undefined = prefix; after !== undefined;) {
+    const selection: { from: string; to: string } = { from: `${after}\0`, to: `${prefix}~` };
+    const { rows } = await store.page(selection, { limit: TXN_MESSAGES });
+    yield rows;
+    after = rows.at(-1)?.key;
+  }
+}
+
+function stateOf({ status, error }: Message): State | undefined {
+  if (status === "failed") return error?.reason ?? "channel";
+  if (status === "accepted") return status;
+  return status === "sent" || status === "delivered" || status === "read" ? "sent" : undefined;
+}
+
+const isFailure = (state: State | undefined): boolean =>
+  state !== undefined && state !== "accepted" && state !== "sent";
+
+const positionIn = (key: string): number => Number(key.slice(key.lastIndexOf("/") + 1));
+
+function add({ counts }: Tally, state: State, count: number): void {
+  counts[state] = (counts[state] ?? 0) + count;
+}

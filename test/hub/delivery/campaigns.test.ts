@@ -1,0 +1,287 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/campaigns/states.ts";
+import type { Message } from "../../../hub/history/model/schema.ts";
+import { RUNS_SLOW, sized } from "../../support/depth.ts";
+import { MockTelegram } from "../channels/telegram-mock.ts";
+import { MockService } from "../channels/webhook-mock.ts";
+import { HubCluster } from "../cluster/rig.ts";
+import { FAULTS } from "../model/rig.ts";
+import { ALWAYS, DeliveryRig, NEVER_MS, started, until } from "./rig.ts";
+
+const DAY_MS = 86_400_000;
+const SPRING = { campaign: "spring" };
+const rejection = (reason: string) => ({ respond: { status: 400, json: { reason } } });
+const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `p${at}`);
+
+/** Returns the counts and the reasons in one object. */
+async function countsAt({ delivery }: Pick<DeliveryRig, "delivery">): Promise<Record<string, number>> {
+  const { counts, reasons } = await delivery.campaigns.get("spring");
+  return { ...counts, ...reasons };
+}
+
+const settle = (at: Pick<DeliveryRig, "delivery">, counts: object) =>
+  until(() => countsAt(at)).toEqual({ accepted: 0, sent: 0, failed: 0, ...counts });
+
+/** Starts the campaign with one message, which is sent, and pauses it. */
+async function pausedRig(...options: Parameters<typeof DeliveryRig.open>): Promise<DeliveryRig> {
+  const rig = await DeliveryRig.open(...options);
+  await rig.reached("sent", await rig.send("first", "Offer", SPRING));
+  await rig.delivery.campaigns.setState("spring", "paused");
+  return rig;
+}
+
+const offer = (rig: DeliveryRig, count: number) => rig.sendMany(count, (at) => ({ to: `p${at}`, ...SPRING }));
+
+const receipt = (rig: DeliveryRig, { address, id }: Message, status: string, error?: object) =>
+  rig.receive(rig.channel.hook({ receipts: [{ to: address, id, status, error }] }));
+
+function skip(ms: number): void {
+  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + ms, shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+}
+
+const campaignRows = async (rig: DeliveryRig) => rig.storage.store.list({ prefix: "hub/data/campaign" });
+
+test("a campaign begins with its first message, and its counts reflect every acknowledged write", async () => {
+  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  await expect(countsAt(rig)).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+  const release = rig.channel.hold();
+  const message = await rig.send("ann", "Offer", SPRING, "key");
+  await rig.send("ann", "Offer", SPRING, "key");
+  expect(await rig.delivery.campaigns.get("spring")).toEqual({
+    name: "spring",
+    state: "active",
+    created: expect.stringMatching(/Z$/) as string,
+    accounts: ["shop"],
+    counts: { accepted: 1, sent: 0, failed: 0 },
+    reasons: {},
+  });
+  release();
+  await rig.reached("sent", message);
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 1, failed: 0 });
+  await receipt(rig, message, "failed", { reason: "unreachable" });
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 0, failed: 1, unreachable: 1 });
+  await receipt(rig, message, "delivered");
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 1, failed: 0 });
+  expect(await rig.delivery.campaigns.failed("spring")).toEqual({ items: [] });
+});
+
+test("a rejected batch creates no campaign", async () => {
+  const rig = await DeliveryRig.open();
+  const batch = rig.sendMany(2, (at) => ({ to: `p${at}`, ...SPRING, ...(at === 1 && { replyTo: "unknown" }) }));
+  await expect(batch).rejects.toThrow("replyTo");
+  expect(await rig.delivery.campaigns.list({}, () => true)).toEqual({ items: [] });
+});
+
+test("a campaign that was paused for a week, across a restart, still reaches everyone once", async () => {
+  const rig = await pausedRig({ graceMs: NEVER_MS });
+  await offer(rig, 20);
+  await rig.crash(() => skip(7 * DAY_MS));
+  await rig.reached("sent", await rig.send("p0", "Reply"));
+  expect(await countsAt(rig)).toEqual({ accepted: 20, sent: 1, failed: 0 });
+  await rig.delivery.campaigns.setState("spring", "active");
+  await rig.restart();
+  await settle(rig, { sent: 21 });
+  expect(names(20).map((name) => rig.channel.texts(name).at(-1))).toEqual(names(20).map((_, at) => String(at)));
+  expect(rig.channel.requests).toHaveLength(22);
+});
+
+test("a pause returns only when the running calls have ended", async () => {
+  const rig = await DeliveryRig.open();
+  const release = rig.channel.hold();
+  await rig.send("ann", "Offer", SPRING);
+  await until(() => rig.channel.requests.length).toBe(1);
+  const paused = rig.delivery.campaigns.setState("spring", "paused");
+  await until(async () => (await rig.delivery.campaigns.get("spring")).state).toBe("paused");
+  release();
+  expect((await paused).counts).toEqual({ accepted: 0, sent: 1, failed: 0 });
+});
+
+test("a cancellation is final, and only a repeated request is still accepted", async () => {
+  const rig = await pausedRig();
+  const { campaigns } = rig.delivery;
+  const waiting = await rig.send("ann", "Offer", SPRING, "key");
+  await rig.send("bob", "Offer", { ...SPRING, sendAt: new Date(Date.now() + DAY_MS).toISOString() });
+  await campaigns.setState("spring", "cancelled");
+  await settle(rig, { sent: 1, failed: 2, cancelled: 2 });
+  expect(await campaigns.setState("spring", "cancelled")).toMatchObject({ state: "cancelled" });
+  expect(await rig.send("ann", "Offer", SPRING, "key")).toMatchObject({ id: waiting.id, status: "failed" });
+  for (const request of [
+    () => rig.send("eve", "Offer", SPRING),
+    () => campaigns.setState("spring", "active"),
+    () => campaigns.setState("spring", "paused"),
+    () => campaigns.retry("spring", { reasons: ["cancelled"] }),
+  ])
+    await expect(request()).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
+  expect(rig.channel.requests).toHaveLength(1);
+});
+
+test("failed recipients can be listed and retried, and nobody else gets a second message", async () => {
+  const rig = await DeliveryRig.open();
+  const { campaigns } = rig.delivery;
+  for (const address of ["p1", "p2"]) rig.channel.fault(rejection("template"), { address });
+  rig.channel.fault(rejection("opted_out"), { address: "p3" });
+  const messages = await offer(rig, 6);
+  await rig.reached("sent", messages[4]!);
+  await receipt(rig, messages[4]!, "failed", { reason: "held_back" });
+  await settle(rig, { sent: 2, failed: 4, template: 2, opted_out: 1, held_back: 1 });
+  const first = await campaigns.failed("spring", { limit: 3 });
+  const second = await campaigns.failed("spring", { cursor: first.cursor! });
+  expect([...first.items, ...second.items].map(({ address }) => address).sort()).toEqual(["p1", "p2", "p3", "p4"]);
+  await expect(campaigns.retry("spring", { reasons: ["templates"] })).rejects.toThrow("reasons[0] must be one of");
+
+  skip(2 * DAY_MS);
+  const reports = await Promise.all([1, 2].map(() => campaigns.retry("spring", { reasons: ["template"] })));
+  expect(reports[0]!.retried + reports[1]!.retried).toBe(2);
+  expect(await campaigns.retry("spring")).toEqual({ retried: 1 });
+  await settle(rig, { sent: 5, failed: 1, opted_out: 1 });
+  expect(await campaigns.retry("spring")).toEqual({ retried: 0 });
+  expect(names(6).map((name) => rig.channel.texts(name).length)).toEqual([1, 1, 1, 0, 2, 1]);
+  expect(await rig.history("shop:p1")).toEqual([expect.not.objectContaining({ error: expect.anything() as object })]);
+});
+
+test("a retry leaves out a split message of which the person has a part", async () => {
+  const rig = await DeliveryRig.open();
+  const telegram = await rig.addAccount("bot", new MockTelegram());
+  let calls = 0;
+  const blocked = { status: 403, json: { ok: false, error_code: 403, description: "bot was blocked by the user" } };
+  telegram.chooseFault = () => (++calls === 2 ? { respond: blocked } : undefined);
+  await rig.send("1017", "word ".repeat(1000), { ...SPRING, account: "bot", split: true });
+  await until(() => countsAt(rig)).toMatchObject({ failed: 1 });
+  expect(await rig.delivery.campaigns.retry("spring")).toEqual({ retried: 0 });
+});
+
+test.each(FAULTS)("an interrupted retry sends nothing twice, with a %s any step", async (fault) => {
+  for (let steps = sized(3, 0); steps < 12; steps += sized(6, 1)) {
+    const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+    rig.channel.fault(rejection("template"), { times: 4 });
+    await offer(rig, 4);
+    await settle(rig, { failed: 4, template: 4 });
+    await rig.delivery.campaigns.setState("spring", "paused");
+    rig.storage.arm(fault, steps);
+    await Promise.allSettled([rig.delivery.campaigns.retry("spring").then(() => countsAt(rig))]);
+    rig.storage.arm(fault, Infinity);
+    await rig.crash();
+    await rig.delivery.campaigns.retry("spring");
+    expect(await countsAt(rig)).toEqual({ accepted: 4, sent: 0, failed: 0 });
+    await rig.delivery.campaigns.setState("spring", "active");
+    await settle(rig, { sent: 4 });
+    expect(rig.channel.requests).toHaveLength(8);
+  }
+});
+
+test("changes that are counted, and replayed after a crash, count once", async () => {
+  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  rig.channel.fault(rejection("content"), { address: "p1" });
+  const count = sized(10, 300);
+  const messages = await offer(rig, count);
+  await settle(rig, { sent: count - 1, failed: 1, content: 1 });
+  for (const { person, id } of messages.slice(0, 2)) await rig.engine.delete(person, id);
+  await countsAt(rig);
+  await rig.crash();
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: count - 1, failed: 1, content: 1 });
+  expect(await rig.delivery.campaigns.failed("spring")).toEqual({ items: [] });
+});
+
+test("a deletion or an erasure cancels a waiting message, and no row is left of an erased person", async () => {
+  const rig = await DeliveryRig.open();
+  rig.channel.fault(rejection("content"), { ...ALWAYS, address: "p0" });
+  await rig.send("p0", "Offer", SPRING);
+  await rig.send("p0", "Offer", { campaign: "Offer for Ann Example" });
+  await rig.send("p1", "Offer", SPRING);
+  await settle(rig, { sent: 1, failed: 1, content: 1 });
+  await rig.delivery.campaigns.setState("spring", "paused");
+  const [, , deleted] = await offer(rig, 3);
+  await rig.engine.delete(deleted!.person, deleted!.id);
+  const ids = await Promise.all(names(2).map((name) => rig.engine.keyOf(rig.engine.pseudonymOf(`shop:${name}`))));
+  const stored = async () => (await campaignRows(rig)).map(({ key, value }) => key + String(Buffer.from(value))).join();
+  expect(await stored()).toContain(ids[0]!.id);
+  expect(await stored()).not.toMatch(/spring|Ann Ex|shop/);
+  for (const name of names(2)) await rig.engine.erase(`shop:${name}`);
+  for (const key of ids) expect(await stored()).not.toContain(key!.id);
+  await rig.crash();
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 1, failed: 4, content: 1, cancelled: 3 });
+});
+
+test("after a restore, the counts follow the histories", async () => {
+  const rig = await pausedRig();
+  const [deleted] = await offer(rig, 4);
+  await rig.checkpoint();
+  const restore = await rig.backUpStore();
+  await rig.engine.delete(deleted!.person, deleted!.id);
+  await rig.engine.erase("shop:p1");
+  await rig.delivery.campaigns.setState("spring", "active");
+  await rig.send("late", "Offer", SPRING);
+  await rig.reached("sent", await rig.send("p3", "Offer", { campaign: "summer" }));
+  await settle(rig, { sent: 4, failed: 2, cancelled: 2 });
+  await rig.engine.flush();
+  await restore();
+  // The store has lost the key of the person who came after the backup.
+  await until(() => countsAt(rig)).toMatchObject({ sent: 3 });
+  await rig.restart();
+  await settle(rig, { sent: 3, failed: 2, cancelled: 2 });
+  expect(await rig.delivery.campaigns.get("summer")).toMatchObject({ counts: { sent: 1 } });
+});
+
+test("a finished campaign goes away after 30 days, and its name starts anew", async () => {
+  const rig = await DeliveryRig.open();
+  rig.channel.fault(rejection("content"), { address: "p0" });
+  const [, old] = await offer(rig, 2);
+  await settle(rig, { sent: 1, failed: 1, content: 1 });
+  skip(29 * DAY_MS);
+  await rig.delivery.campaigns.prune();
+  await settle(rig, { sent: 1, failed: 1, content: 1 });
+  skip(2 * DAY_MS);
+  await rig.delivery.campaigns.prune();
+  expect((await campaignRows(rig)).map(({ key }) => key)).toEqual(["hub/data/campaigns"]);
+  await rig.send("ann", "Offer", SPRING);
+  await receipt(rig, old!, "read");
+  await settle(rig, { sent: 1 });
+});
+
+test("a campaign with a waiting message stays", async () => {
+  const rig = await pausedRig();
+  await offer(rig, 1);
+  await countsAt(rig);
+  skip(60 * DAY_MS);
+  await rig.delivery.campaigns.prune();
+  expect(await countsAt(rig)).toEqual({ accepted: 1, sent: 1, failed: 0 });
+});
+
+test.runIf(RUNS_SLOW)("an account has a limit of campaigns, which does not affect another account", async () => {
+  const rig = await DeliveryRig.open();
+  await rig.addAccount("other", new MockService());
+  rig.channel.fault("hang", ALWAYS);
+  for (let first = 0; first < CAMPAIGNS_FOR_ACCOUNT; first += 500)
+    await rig.sendMany(500, (at) => ({ to: `p${first}`, campaign: `c${first + at}` }));
+  await expect(rig.send("ann", "Offer", SPRING)).rejects.toMatchObject({ code: "CONCORD_TOO_MANY_REQUESTS" });
+  await rig.send("ann", "Offer", { campaign: "c1" });
+  await rig.send("ann", "Offer", { ...SPRING, account: "other" });
+  const first = await rig.delivery.campaigns.list({ limit: 2 }, () => true);
+  const second = await rig.delivery.campaigns.list({ limit: 2, cursor: first.cursor! }, () => true);
+  expect(first.items.map(({ name }) => name)).toContain("spring");
+  expect(new Set([...first.items, ...second.items].map(({ name }) => name)).size).toBe(4);
+});
+
+test("a pause at one hub holds the messages of all, and the counts survive handovers", async () => {
+  const cluster = await HubCluster.open();
+  const [a, b, channel] = [await cluster.join(), await cluster.join(), await started(new MockService())];
+  await a.delivery.accounts.put("shop", channel.account);
+  const send = (people: string[], fields?: object) =>
+    b.delivery.send(people.map((to) => ({ account: "shop", to, text: "Offer", ...fields })));
+  channel.fault(rejection("template"), { times: 5 });
+  await send(names(20), SPRING);
+  await settle(a, { sent: 15, failed: 5, template: 5 });
+  await a.delivery.campaigns.setState("spring", "paused");
+  await send(names(20), SPRING);
+  expect(await b.delivery.campaigns.retry("spring")).toEqual({ retried: 5 });
+  const c = await cluster.join();
+  await send(names(20));
+  await until(() => channel.requests.length).toBe(40);
+  await a.leave();
+  expect(await countsAt(c)).toEqual({ accepted: 25, sent: 15, failed: 0 });
+  await c.delivery.campaigns.setState("spring", "active");
+  await b.leave();
+  await settle(c, { sent: 40 });
+  expect(channel.requests).toHaveLength(65);
+});
