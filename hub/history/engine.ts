@@ -21,7 +21,7 @@ import type {
 import { runBackgroundJobs } from "./files/background.ts";
 import { defineBackup } from "./backup/save.ts";
 import { defineConversion } from "./files/conversion.ts";
-import { Eraser } from "./files/eraser.ts";
+import { type Erased, Eraser } from "./files/eraser.ts";
 import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
 import { Flusher } from "./files/flusher.ts";
@@ -279,14 +279,19 @@ export class Engine implements Backend {
   }
 
   async erase(name: string, given: schema.EraseOptions = {}, by: Erasing = {}): Promise<ErasureReport> {
-    const { linked } = checked("options", schema.EraseOptions, given);
-    return eraseLinked(this.links, name, linked, by, (each) => this.#eraseOne(each));
+    const { linked, keepOptOut = true } = checked("options", schema.EraseOptions, given);
+    return eraseLinked(this.links, name, linked, by, (each) => this.#eraseOne(each, keepOptOut));
   }
 
-  async #eraseOne(name: string): Promise<ErasureReport> {
+  async #eraseOne(name: string, keepOptOut: boolean): Promise<ErasureReport> {
     // An owner of version 0.2.0 reports nothing.
-    const erased: { readonly found?: boolean } = await this.#owner.erase(this.pseudonymOf(name), name);
-    return { person: name, found: true, ...erased, others: [] };
+    const { keptOptOut, ...erased }: Partial<Erased> = await this.#owner.erase(this.pseudonymOf(name), name);
+    const { optOuts } = this.#people.services.keys;
+    const isStored = (await optOuts.find(name)) !== undefined;
+    if (isStored && !keepOptOut) await optOuts.remove([name]);
+    // A full store gets the hashes later, so they cannot be removed yet.
+    const isKept = isStored ? keepOptOut : keptOptOut === true;
+    return { person: name, found: true, ...erased, ...(isKept && { keptOptOut: true }), others: [] };
   }
 
   /** Writes all waiting changes to Parquet files, and trims the journal. */

@@ -53,4 +53,5 @@ export {
 export type { ForPerson } from "./partition/runner.ts";
 export type { Change } from "./partition/tail.ts";
 export { appendMessages, commitDeletion, commitPatch, idOfKey, keyForWriting } from "./partition/writes.ts";
+export { optIn, optOut } from "./people/opt-outs.ts";
 export { personTurn, sizeOf } from "./model/turns.ts";

@@ -80,7 +80,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   });
   const storage = await openJournal(identity, { ...options, ...starting }, parts);
   const { journal, journalPrefix } = storage;
-  const keys = new Keys(store, `${prefix}people/`, root);
+  const keys = new Keys(store, prefix, root);
   const holdsStore = options.dataDir !== undefined && isStandalone(store) && existsSync(join(dataDir, "store"));
   const restores = await Restores.open(store, prefix, holdsStore ? dataDir : undefined, logger);
   const admit = async (): Promise<AsyncDisposable> => {

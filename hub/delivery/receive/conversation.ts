@@ -24,6 +24,8 @@ import {
   newAttachmentId,
   newestRows,
   newMessage,
+  optIn,
+  optOut,
   type Person,
   placeOf,
   type Row,
@@ -34,7 +36,6 @@ import { plainWords } from "../accounts/words.ts";
 import { commitProgress, commitStep, type Progress, rankOf } from "../progress.ts";
 import { type Reference, referenceTo } from "../reference.ts";
 import { failureOf } from "../send/calls.ts";
-import { setOptOut } from "../send/opt-outs.ts";
 import { type Content, isName, OVERFLOW_FILE, storable, timeOf } from "../storable.ts";
 import { isUnplaced, updateTypeOf } from "./sync.ts";
 
@@ -219,7 +220,7 @@ export class Conversation {
       ...(synced && status === "failed" && { error: { reason: "channel" } }),
     };
     // The content is a new message, because an application may have replied to the placeholder under its id.
-    if (row === undefined && type === "received" && synced !== true) await this.#obey(input);
+    if (row === undefined && type === "received" && synced !== true) await this.#obey(input, timeMs);
     if (row === undefined) this.#commit(synced && type !== "deleted" ? "stored" : type, id, input);
     if (replaced !== undefined) commitDeletion(this.#person, replaced);
   }
@@ -228,12 +229,12 @@ export class Conversation {
    * Applies an account's opt-out words. This comes before the message is stored, because a repeat of the event would
    * otherwise find the message and skip this step. In a group, one member does not speak for the others.
    */
-  async #obey({ text, address, sender = address }: MessageInput): Promise<void> {
+  async #obey({ text, address, sender = address }: MessageInput, timeMs: number | undefined): Promise<void> {
     const { optOutWords, optInWords } = this.#account;
     if (text === undefined || sender !== address || optOutWords.size + optInWords.size === 0) return;
     const words = plainWords(text);
-    if (optOutWords.has(words)) await setOptOut(this.#person, "word");
-    else if (optInWords.has(words)) await setOptOut(this.#person, undefined);
+    if (optOutWords.has(words)) await optOut(this.#person, "word", timeMs);
+    else if (optInWords.has(words)) await optIn(this.#person, "word", timeMs);
   }
 
   async #placeFor(address: string, key: string | undefined): Promise<{ id: string; row: Row | undefined }> {
@@ -253,7 +254,7 @@ export class Conversation {
     if (needsHistory === true && this.#person.key === undefined) return;
     const id = await this.#idFor("notice", JSON.stringify(native));
     if ((await findRow(this.#person, id)) !== undefined) return;
-    if (optedOut !== undefined && address) await setOptOut(this.#person, optedOut ? "channel" : undefined);
+    if (optedOut !== undefined && address) await (optedOut ? optOut : optIn)(this.#person, "channel", timeMs);
     const content = await this.#contentOf({ channelId, native });
     this.#commit("stored", id, { role: "system", time: timeOf(timeMs), ...(address && { address }), ...content });
   }

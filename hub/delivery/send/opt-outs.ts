@@ -1,4 +1,4 @@
-import type { Message, Person, Profile } from "../../history/internal.ts";
+import type { Message, Profile } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 
 /**
@@ -12,12 +12,4 @@ export function isBlocked(
 ): boolean {
   if (optedOut === undefined) return false;
   return campaign !== undefined || (bulk === true && (optedOut === "request" || optOutWords.size > 0));
-}
-
-/** Opts a person out, or in again. The caller holds `person.writing`. */
-export async function setOptOut(person: Person, by: Profile["optedOut"]): Promise<void> {
-  const { profile } = person.existingKey;
-  // An opt-out by request stops more messages, so another opt-out must not replace it.
-  if ((profile.optedOut === undefined) === (by === undefined)) return;
-  await person.partition.marking.saveProfile(person, { ...profile, optedOut: by });
 }

@@ -76,7 +76,7 @@ export async function openBackup(source: BackupSource): Promise<Backup> {
   const starting = { store, prefix, conditions: [], folder: history, partitions: identity.partitions, isShared: false };
   const opened =
     path === undefined ? undefined : await openIdentity({ ...starting, keyFile: { path, mayCreate: false } });
-  const keys = opened && new Keys(store, `${prefix}people/`, opened.root);
+  const keys = opened && new Keys(store, prefix, opened.root);
   const owned = parts.move();
   return {
     folder,

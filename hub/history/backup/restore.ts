@@ -147,9 +147,13 @@ async function eraseAgain(
       logger: undefined,
       cleanup,
     });
-    for (const { name, id, profile } of erased) {
-      const { links } = profile;
-      const record = erasures.writesOf({ name, personId: id, isExpired: false, timeMs: Date.now(), links });
+    for (const key of erased) {
+      const {
+        name,
+        id,
+        profile: { links },
+      } = key;
+      const record = erasures.writesOf({ name, personId: id, isExpired: false, timeMs: Date.now(), links }, key);
       await store.txn({ then: [keys.deletion(keys.pseudonymOf(name)), ...record] });
     }
     return;

@@ -25,6 +25,8 @@ export interface Erased {
   readonly messages: number;
   /** The number of attachments. */
   readonly files: number;
+  /** The person had opted out, so a keyed hash of each address remains. */
+  readonly keptOptOut?: true;
 }
 
 /** Removes whole people: first the key, which makes it final, then the files, and then what others have about them. */
@@ -48,7 +50,7 @@ export class Eraser {
   /** @param name - is undefined if a hub of release 0.2.0 has passed the request on */
   async erase(person: Person, name: string | undefined): Promise<Erased> {
     const { cleanup, erasures } = this.#people.services;
-    let counts = { messages: 0, files: 0 };
+    let counts: Omit<Erased, "found"> = { messages: 0, files: 0 };
     // New writes wait, because a busy group would otherwise always have copies to finish.
     const erasure = await person.admitting.run(() =>
       person.filing.run(async () => {
@@ -202,5 +204,9 @@ async function countsOf(person: Person): Promise<Omit<Erased, "found">> {
   const lastFiled = files.at(-1)?.last ?? 0;
   for (const row of tail.rows.values()) messages += Number(isLive(row)) - Number(row.position <= lastFiled);
   const attachments = await partition.services.attachments.ids(key).catch(() => []);
-  return { messages: Math.max(0, messages), files: attachments.length };
+  return {
+    messages: Math.max(0, messages),
+    files: attachments.length,
+    ...(key.profile.optedOut && { keptOptOut: true }),
+  };
 }

@@ -6,10 +6,11 @@ import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { isMissing } from "../../../common/objects/location.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
-import type { PersonKey } from "../keys/keys.ts";
+import type { Activity, PersonKey } from "../keys/keys.ts";
 import { Purge } from "../keys/purge.ts";
 import { Revocations } from "../keys/revocations.ts";
 import { isStoreFull } from "../model/telemetry.ts";
+import { addressesOf } from "../partition/activity.ts";
 import type { Removed } from "../partition/dependents.ts";
 import type { Person } from "../partition/person.ts";
 import type { Services } from "../partition/services.ts";
@@ -63,7 +64,10 @@ export class Erasures {
     const { pseudonym, partition } = person;
     const { store, keys, folder } = this.#parts;
     const erasure = { name: key.name, personId: key.id, isExpired, timeMs: Date.now(), links: key.profile.links };
-    const writes = [await partition.marking.retire(person), ...this.writesOf(erasure)];
+    const writes = [
+      await partition.marking.retire(person),
+      ...this.writesOf(erasure, key, person.key && person.activity),
+    ];
     const deletions = [keys.deletion(pseudonym), partition.services.mentions.deletion(pseudonym)];
     const commit = (operations: Operation[]): Promise<void> =>
       this.#deletingData(operations, (all) => writeAsOwner(store, partition.claim, all)).catch((error: unknown) => {
@@ -89,13 +93,15 @@ export class Erasures {
     return erasure;
   }
 
-  /** Returns the writes that make a history finish an erasure, once the person's key has been deleted. */
-  writesOf(erasure: Erasure & { readonly personId: string }): Operation[] {
+  /** Returns the writes that make a history finish an erasure once the person's key is deleted, and keep an opt-out. */
+  writesOf(erasure: Erasure, key: PersonKey, activity: Activity = key.marks?.activity ?? { messages: 0 }): Operation[] {
     const { keys, cleanup } = this.#parts;
     const pseudonym = keys.pseudonymOf(erasure.name);
     const row = this.#rowOf(erasure);
     const record = op.put(this.#prefix + row, this.#encrypt(row, JSON.stringify(erasure)));
-    return [cleanup.erasure(erasure.personId), this.revocations.put(pseudonym, erasure.timeMs), record];
+    const { optedOut } = key.profile;
+    const kept = optedOut === undefined ? [] : keys.optOuts.put(addressesOf({ key, activity }), optedOut);
+    return [cleanup.erasure(key.id), this.revocations.put(pseudonym, erasure.timeMs), record, ...kept];
   }
 
   /** Revokes the tokens of a name that has no history. */

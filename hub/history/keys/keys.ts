@@ -5,6 +5,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { hmac } from "../../../common/hmac.ts";
 import type { Compare, DeleteOperation, TxnOperation } from "../../../node/contract/operations.ts";
 import { decrypt, encrypt } from "./cipher.ts";
+import { KeptOptOuts, type OptOutSource } from "./opt-outs.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 
 /** The length of a person's pseudonym and of a history's id. */
@@ -77,8 +78,9 @@ export interface Profile {
   readonly aliases?: readonly string[] | undefined;
   readonly attributes?: Readonly<Record<string, unknown>> | undefined;
   readonly links?: readonly StoredLink[] | undefined;
-  /** Who has opted the person out: the channel's notice, one of the account's `optOutWords`, or a request. */
-  readonly optedOut?: "channel" | "word" | "request" | undefined;
+  readonly optedOut?: OptOutSource | undefined;
+  /** When the person last opted out, by the channel's clock. */
+  readonly optedOutMs?: number | undefined;
 }
 
 /** The keys of one history. Deleting them makes every copy of its data unreadable. */
@@ -131,6 +133,7 @@ interface StoredKey {
 
 /** People's keys in the store. Each is stored under a pseudonym, and is encrypted with the hub's root key. */
 export class Keys {
+  readonly optOuts: KeptOptOuts;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #root: Uint8Array;
@@ -139,10 +142,11 @@ export class Keys {
 
   constructor(store: KeyValueStore, prefix: string, root: Uint8Array) {
     this.#store = store;
-    this.#prefix = prefix;
+    this.#prefix = `${prefix}people/`;
     this.#root = root;
     this.#naming = this.derive("names").export();
     this.#wrapping = this.derive("keys");
+    this.optOuts = new KeptOptOuts(store, `${prefix}opt-outs/`, this.derive("opt-outs").export());
   }
 
   derive(purpose: string): KeyObject {
@@ -181,15 +185,21 @@ export class Keys {
     return new PersonKey(JSON.parse(json) as StoredKey, row.createRevision);
   }
 
-  /** Creates a person's key, or returns the existing one, which an attempt with an unknown outcome may have left. */
-  async create(name: string): Promise<PersonKey> {
+  /**
+   * Creates a person's key, or returns the existing one, which an attempt with an unknown outcome may have left. A new
+   * history inherits the opt-out of an erased one.
+   */
+  async create(name: string, optedOut?: OptOutSource): Promise<PersonKey> {
     const pseudonym = this.pseudonymOf(name);
     const row = this.#prefix + pseudonym;
     const id = randomBytes(ID_BYTES).toString("hex");
-    const stored = { name, id, secret: randomBytes(2 * KEY_BYTES).toString("base64"), createdMs: Date.now() };
+    const secret = randomBytes(2 * KEY_BYTES).toString("base64");
+    const stored = { name, id, secret, createdMs: Date.now(), ...(optedOut && { profile: { optedOut } }) };
     const value = encrypt(this.#wrapping, pseudonym, JSON.stringify(stored));
-    const { succeeded, revision } = await this.#store.txn({ if: [when.missing(row)], then: [op.put(row, value)] });
-    return succeeded ? new PersonKey(stored, revision) : ((await this.find(pseudonym)) ?? this.create(name));
+    const conditions = [when.missing(row), ...(optedOut === undefined ? [this.optOuts.lacks(name)] : [])];
+    const { succeeded, revision } = await this.#store.txn({ if: conditions, then: [op.put(row, value)] });
+    if (succeeded) return new PersonKey(stored, revision);
+    return (await this.find(pseudonym)) ?? this.create(name, await this.optOuts.find(name));
   }
 
   /** Returns the write that saves a person's marks and profile. It does nothing if the key has been deleted. */

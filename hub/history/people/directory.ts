@@ -16,6 +16,7 @@ import { rowAt } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { infoFrom, infoOf } from "./info.ts";
 import type { Links } from "./links.ts";
+import { optIn, optOut } from "./opt-outs.ts";
 import { LANE, Roster } from "./roster.ts";
 import { cursorOf, type Found, orderOf, placeIn, type Query, select } from "./selection.ts";
 
@@ -189,13 +190,13 @@ export class PeopleDirectory {
 
   async #apply(person: Person, { displayName, attributes, optedOut, handledBy, lease }: PersonPatch): Promise<void> {
     if (person.key === undefined) throw unknownPerson();
+    if (optedOut !== undefined) await (optedOut ? optOut : optIn)(person, "request");
     const { id, profile: old } = person.key;
     const isHandover = handledBy !== undefined && handledBy !== (old.handledBy ?? "bot");
     const profile: Profile = {
       ...old,
       ...(displayName !== undefined && { displayName: displayName ?? undefined }),
       ...(attributes !== undefined && { attributes: attributes ?? undefined }),
-      ...(optedOut !== undefined && { optedOut: optedOut ? "request" : undefined }),
       ...(isHandover && { handledBy, handledSince: person.tail.changed }),
     };
     if (JSON.stringify(profile) !== JSON.stringify(old)) await person.partition.marking.saveProfile(person, profile);
@@ -221,6 +222,9 @@ async function describe(person: Person, withLast: boolean): Promise<PersonInfo[]
 
 async function addAlias(person: Person, alias: string): Promise<void> {
   if (person.key === undefined) return;
+  // The address may be that of a history which was erased after an opt-out.
+  const kept = await person.partition.services.keys.optOuts.find(alias);
+  if (kept !== undefined) await optOut(person, kept);
   const { profile } = person.key;
   const { aliases = [] } = profile;
   if (!aliases.includes(alias))

@@ -174,7 +174,7 @@ async function keysOf(deployment: Deployment, store: KeyValueStore): Promise<Key
   const { root } = (await store.read("hub/data/identity"))!.json() as { root: string };
   const [{ wrapping }] = parseKeys(readFileSync(deployment.keyFile), deployment.keyFile);
   const rootKey = Buffer.from(decrypt(wrapping, "root", Buffer.from(root, "base64"))!, "base64");
-  return new Keys(store, PEOPLE_PREFIX, rootKey);
+  return new Keys(store, "hub/data/", rootKey);
 }
 
 /** Creates people without messages, which is much faster than through the API. */

@@ -94,7 +94,7 @@ export class Decrypter {
   static async open(store: KeyValueStore, keyFile: string, signal: AbortSignal): Promise<Decrypter> {
     const [{ wrapping }] = parseKeys(await readFile(keyFile), "The key file");
     const root = decrypt(wrapping, "root", Buffer.from((await readIdentity(store, DATA))!.root, "base64"))!;
-    const decrypter = new Decrypter(store, new Keys(store, `${DATA}people/`, Buffer.from(root, "base64")));
+    const decrypter = new Decrypter(store, new Keys(store, DATA, Buffer.from(root, "base64")));
     const changes = store.watch(
       { prefix: "hub/" },
       { fromRevision: (await store.page({ prefix: DATA }, { limit: 1 })).revision + 1, signal },
