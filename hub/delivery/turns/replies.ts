@@ -108,6 +108,8 @@ function storedFields(given: Omit<Content, "status">, isOpen: boolean): MessageI
   const { split: _, ttlSeconds: __, thread: ___, native: ____, choices, ...fields } = given;
   if (fields.template !== undefined || fields.reaction !== undefined)
     throw invalidArgument("reply has a template or a reaction, but the conversation is on no channel. Send text");
+  if (fields.sendAt !== undefined)
+    throw invalidArgument("reply has sendAt, but the conversation is on no channel. Reply without it");
   if (!isOpen && (fields.text ?? "") === "" && (fields.files ?? fields.location ?? fields.content) === undefined)
     throw invalidArgument("reply is empty, expected text, files, location or content");
   const buttons = choices?.map((choice) => ({ ...choice, id: choice.id ?? choice.url ?? choice.text }));
