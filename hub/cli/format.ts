@@ -72,8 +72,9 @@ function statusOf(status: string, error: Failure | undefined): string {
     : status;
 }
 
-export function formatOutcome({ id, person, status, error }: Message): string {
-  return `${oneLine(`Message ${id} to ${person}: ${statusOf(status, error)}`)}\n`;
+export function formatOutcome({ id, person, status, error, sendAt }: Message): string {
+  const due = status === "accepted" && sendAt !== undefined ? `, due at ${sendAt}` : "";
+  return `${oneLine(`Message ${id} to ${person}: ${statusOf(status, error)}${due}`)}\n`;
 }
 
 export function formatSaved(

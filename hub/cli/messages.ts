@@ -10,9 +10,15 @@ import type { SendRequest } from "../delivery/schema.ts";
 import type { FileReference, HistoryEvent, Message } from "../history/model/schema.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatEvent, formatOutcome, oneLine } from "./format.ts";
-import { integer, option, repeatable, switchOption, TEXT } from "./options.ts";
+import type { Pattern } from "./lists/recipients.ts";
+import type { ListFlags } from "./lists/send-list.ts";
+import { integer, option, type Parser, repeatable, switchOption, TEXT } from "./options.ts";
+import { type TemplateFlags, templateOf } from "./templates.ts";
 
-interface SendFlags extends ClientFlags {
+interface SendFlags extends ListFlags, TemplateFlags {
+  readonly csv?: string;
+  readonly at?: string;
+  readonly campaign?: string;
   readonly file?: readonly string[];
   readonly person?: string;
   readonly choice?: readonly string[];
@@ -26,6 +32,16 @@ interface SendFlags extends ClientFlags {
 type TailFlags = ClientFlags & { readonly after?: number };
 
 const TAIL_MESSAGES = 10;
+const ENCODING: Parser = {
+  expected: "an encoding such as windows-1251 or macintosh",
+  parse(text) {
+    try {
+      return new TextDecoder(text).encoding;
+    } catch {
+      return undefined;
+    }
+  },
+};
 const isLink = (file: string): boolean => /^https?:\/\//i.test(file);
 
 /** The commands that write and follow messages. */
@@ -41,7 +57,7 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
       await withHub(flags, (at) => at.receiveHook("sandbox", { messages }));
       print(io, flags.output, { person, address, text }, () => `Received from ${oneLine(person)}\n`);
     });
-  clientCommand(hub, "send <account> <to> [text]", "send a message through an account")
+  clientCommand(hub, "send <account> [to] [text]", "send a message through an account, to one person or to a list")
     .addOption(repeatable("--file <path>", "attach a file, or an http or https URL", TEXT))
     .addOption(option("--person <name>", "person whose history stores the files, if their address has changed", TEXT))
     .addOption(repeatable("--choice <id=text>", "add a button; without an id, its text is the id", TEXT))
@@ -50,15 +66,57 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
     .addOption(switchOption("--split", "send a text that is too long for the channel in several parts"))
     .addOption(option("--idempotency-key <key>", "prevent a repeated command from sending the message twice", TEXT))
     .addOption(switchOption("--wait", "wait for the channel, and exit with status 1 if the message fails"))
-    .addHelpText("after", examples('hub send sandbox ann "On its way"', "hub send bot -1001234567890 Hello --wait"))
-    .action((account: string, to: string, text: string | undefined, flags: SendFlags) =>
-      withHub(flags, async (at) => {
-        const accepted = await send(at, { account, to, text }, flags);
+    .addOption(option("--template <name>", "send a template that the channel has approved", TEXT))
+    .addOption(option("--language <code>", "the template's language, such as en_US", TEXT))
+    .addOption(repeatable("--value <[name=]text>", "a value for the template's body", TEXT))
+    .addOption(option("--header <[name=]text>", "the value for the template's header", TEXT))
+    .addOption(option("--at <time>", "when to send, with a time zone, such as 2027-03-01T09:00:00+01:00", TEXT))
+    .addOption(option("--campaign <name>", "add the message to a campaign", TEXT))
+    .addOption(
+      option("--csv <path>", "send to each row of a file, instead of <to>; {{name}} is that column", TEXT).conflicts([
+        "person",
+        "replyTo",
+        "idempotencyKey",
+        "wait",
+      ]),
+    )
+    .addOption(option("--column <name>", "the list's column of recipients", TEXT))
+    .addOption(option("--country <code>", "the country of the list's national numbers, such as DE", TEXT))
+    .addOption(option("--encoding <name>", "the list's encoding, if it is neither Unicode nor Windows-1252", ENCODING))
+    .addOption(option("--type <type>", "the account's type, for a list with a token that may only send", TEXT))
+    .addOption(switchOption("--skip-invalid", "send to the valid rows of a list that has invalid ones"))
+    .addOption(switchOption("--dry-run", "check the list, and send nothing"))
+    .addHelpText(
+      "after",
+      examples(
+        'hub send sandbox ann "On its way"',
+        "hub send bot -1001234567890 Hello --wait",
+        'hub send shop --csv customers.csv --template sale --language de --value "{{name}}" --dry-run',
+      ),
+    )
+    .action(async (account: string, to: string | undefined, text: string | undefined, flags: SendFlags) => {
+      if (flags.csv !== undefined) {
+        if (text !== undefined || (to !== undefined && flags.template !== undefined))
+          throw usageError(
+            "With --csv, the recipients come from the file. Pass only the account, and a text or --template",
+          );
+        if (flags.file?.every(isLink) === false) throw usageError("A list cannot upload files. Pass a URL to --file");
+        if ((to ?? flags.template ?? flags.file) === undefined)
+          throw usageError("The message is empty. Pass a text or --template");
+        const { sendList } = await import("./lists/send-list.ts");
+        const pattern = { ...contentOf(account, to, flags), files: flags.file?.map((url) => ({ url })) };
+        return setStatus(await sendList(flags.csv, pattern as Pattern, flags, io));
+      }
+      if (to === undefined) throw usageError("The recipient is missing. Pass an address after the account, or --csv");
+      if (flags.dryRun === true || (flags.country ?? flags.column) !== undefined)
+        throw usageError("--dry-run, --country and --column apply to a list. Pass --csv, or remove them");
+      await withHub(flags, async (at) => {
+        const accepted = await send(at, { ...contentOf(account, text, flags), to }, flags);
         const message = flags.wait === true ? await outcomeOf(at, accepted, io.interrupted()) : accepted;
         print(io, flags.output, message, () => formatOutcome(message));
         if (message.status === "failed") setStatus(1);
-      }),
-    );
+      });
+    });
   clientCommand(
     hub,
     "tail [person]",
@@ -75,21 +133,27 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
     );
 }
 
+/** Returns the fields that a message to one person and a list have in common. */
+function contentOf(account: string, text: string | undefined, flags: SendFlags): Pattern {
+  const { choice, replyTo, format, split, at: sendAt, campaign } = flags;
+  const choices = choice?.map((each) => ({ id: each.replace(/=.*/s, ""), text: each.replace(/^.*?=/s, "") }));
+  return { account, text, choices, replyTo, format, split, sendAt, campaign, template: templateOf(flags) } as Pattern;
+}
+
 async function send(
   hub: Hub,
-  request: { readonly account: string; readonly to: string; readonly text: string | undefined },
-  { file: given = [], choice, replyTo, format, split, idempotencyKey, ...flags }: SendFlags,
+  request: Pattern & { readonly to: string },
+  { file: given = [], idempotencyKey, ...flags }: SendFlags,
 ): Promise<Message> {
   const paths = given.filter((file) => !isLink(file));
   const missing = paths.find((path) => statSync(path, { throwIfNoEntry: false })?.isFile() !== true);
   if (missing !== undefined)
     throw usageError(`"${missing}" is not a file. Pass a path, or an http or https URL, to --file`);
   const person = paths.length === 0 ? "" : (flags.person ?? (await personOf(hub, request.account, request.to)));
-  const choices = choice?.map((each) => ({ id: each.replace(/=.*/s, ""), text: each.replace(/^.*?=/s, "") }));
   const files: FileReference[] = [];
   try {
     for (const file of given) files.push(isLink(file) ? { url: file } : await upload(hub, person, file));
-    const message = { ...request, choices, replyTo, format, split, files: files.length > 0 ? files : undefined };
+    const message = { ...request, files: files.length > 0 ? files : undefined };
     return await hub.send(message as SendRequest, { idempotencyKey });
   } catch (error) {
     if (ConcordError.is(error) && error.outcome === "failed")

@@ -10,6 +10,7 @@ import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatSaved, formatTable, oneLine } from "./format.ts";
 import { readSecret } from "../setting-files.ts";
 import { repeatable, switchOption, TEXT } from "./options.ts";
+import { registerTemplates } from "./templates.ts";
 
 interface AddFlags extends ClientFlags {
   readonly set?: readonly string[];
@@ -77,7 +78,10 @@ export function registerRegistries(hub: Command, io: StreamingIo, setStatus: (st
         print(io, flags.output, { items }, () => formatTable(columns, rows));
       }),
     );
-    if (kind === "account") registerAccountTest(parent, io, setStatus);
+    if (kind === "account") {
+      registerAccountTest(parent, io, setStatus);
+      registerTemplates(parent, io);
+    }
     clientCommand(parent, "remove <name>", `remove an ${kind}, and discard its queue`).action(
       async (name: string, flags: ClientFlags) => {
         await withHub(flags, (at) => remove(at, checked(name)));
@@ -110,6 +114,14 @@ function settingsOf(kind: string, { set = [], setFile = [] }: AddFlags): object 
     else if (kind === "endpoint" && name === "types") settings.set(name, value.match(/[^\s,]+/g) ?? []);
     // The name of a conversation can have spaces.
     else if (kind === "endpoint" && name === "conversations") settings.set(name, value.trim().split(/\s*,\s*/));
+    else if (kind === "account" && /^opt(Out|In)Words$/.test(name))
+      settings.set(
+        name,
+        value
+          .split(/[,\n]/)
+          .map((word) => word.trim())
+          .filter(Boolean),
+      );
     else settings.set(name, value);
   }
   return Object.fromEntries(settings);

@@ -1,0 +1,156 @@
+import { invalidArgument, usageError } from "../../../common/errors.ts";
+import type { Account, Connector, Draft } from "../../connectors/connector.ts";
+import { isGroup, isUserId } from "../../connectors/meta/whatsapp/address.ts";
+import { otherFormOf } from "../../connectors/phone-numbers.ts";
+import type { SendRequest } from "../../delivery/schema.ts";
+import { checkCell, checkRounding, numberReader } from "./numbers.ts";
+import { keyOf, readTable, type Row } from "./table.ts";
+
+/** A message without its recipient. Its text and its template's values can have placeholders such as `{{name}}`. */
+export type Pattern = Omit<SendRequest, "to">;
+
+export interface Remark {
+  readonly line: number;
+  readonly cause: string;
+}
+
+export interface Recipient extends Row {
+  readonly to: string;
+}
+
+export interface List {
+  readonly recipients: Recipient[];
+  readonly invalid: Remark[];
+  readonly duplicates: Remark[];
+  requestOf(recipient: Recipient): SendRequest;
+}
+
+export interface ListOptions {
+  /** Undefined for a custom connector, whose rules only the hub knows. */
+  readonly connector: Connector | undefined;
+  readonly column?: string | undefined;
+  readonly country?: string | undefined;
+}
+
+const PHONE_COLUMN =
+  /^(((tele|cell|mobile)?phone|mobile?|cell|tel|telefon|handy|whatsapp)(number|nummer|no|nr)?|msisdn)$/;
+const ADDRESS_COLUMN = /^(to|recipient|chatid)$/;
+const PLACEHOLDER = /\{\{([^{}]+)\}\}/g;
+/** The addresses of these channels are ids, and a phone number could be the id of a stranger. */
+const CHANNELS_WITH_IDS = new Set(["telegram", "messenger", "instagram"]);
+
+const quoted = (text: string): string => `"${text.length > 40 ? `${text.slice(0, 40)}…` : text}"`;
+const isPhoneColumn = (name: string): boolean => PHONE_COLUMN.test(keyOf(name));
+
+/** Checks every row of a list, and keeps the first valid row of each recipient. */
+export function readList(text: string, pattern: Pattern, { connector, column, country }: ListOptions): List {
+  const hasIds = CHANNELS_WITH_IDS.has(connector?.name ?? "");
+  const isWanted = (name: string): boolean =>
+    column === undefined
+      ? ADDRESS_COLUMN.test(keyOf(name)) || (!hasIds && isPhoneColumn(name))
+      : keyOf(name) === keyOf(column);
+  const { header, rows = [] } = readTable(text, isWanted);
+  if (header.cells.length === 0) throw invalidArgument("The list is empty. Add a header, and a row for each recipient");
+  const choose = `Name it "${hasIds ? "chat id" : "phone"}" in a header row, or choose it with --column`;
+  const toAt = onlyColumn(header, isWanted, column === undefined ? "the recipients" : `--column ${column}`, choose);
+  const isPhone = country !== undefined || isPhoneColumn(header.cells[toAt] ?? "");
+  if (hasIds && isPhone)
+    throw usageError(
+      `The channel ${connector?.name} cannot write to phone numbers. Use a column of chat ids, without --country`,
+    );
+  const cellsOfNumbers = rows.map(({ cells }) => cells[toAt] ?? "");
+  const readNumber = isPhone || connector?.name === "whatsapp" ? numberReader(cellsOfNumbers, country) : undefined;
+  const readAddress = (cell: string): string => {
+    if (readNumber !== undefined && !isUserId(cell) && !isGroup(cell)) return readNumber(cell);
+    checkRounding(cell, "Format the column as text, and enter the id again");
+    return cell;
+  };
+
+  const columns = placeholderColumns(header, pattern);
+  const requestOf = ({ to, cells }: Recipient): SendRequest => ({
+    ...mapTexts(pattern, (each) => each.replace(PLACEHOLDER, (whole) => cells[columns.get(whole) ?? -1] ?? "")),
+    to,
+  });
+  function readCell({ cells }: Row, at: number, read = (cell: string): string => cell): string {
+    const cell = cells[at] ?? "";
+    try {
+      if (cell === "") throw invalidArgument("is empty. Fill it in, or remove the row");
+      checkCell(cell);
+      return read(cell);
+    } catch (error) {
+      throw invalidArgument(`${header.cells[at]}${cell && ` ${quoted(cell)}`} ${(error as Error).message}`);
+    }
+  }
+
+  const list: List = { recipients: [], invalid: [], duplicates: [], requestOf };
+  const firstLines = new Map<string, number>();
+  for (const row of rows) {
+    const { line, cells } = row;
+    try {
+      checkShape(row, header);
+      const recipient = { line, cells, to: readCell(row, toAt, readAddress) };
+      for (const at of columns.values()) readCell(row, at);
+      const address = connector?.address?.(recipient.to) ?? recipient.to;
+      const account = { name: pattern.account, settings: {} } as Account<Record<string, unknown>>;
+      connector?.validate?.({ ...requestOf(recipient), address } as Draft, account);
+      const first = firstLines.get(address) ?? (readNumber && firstLines.get(otherFormOf(address) ?? ""));
+      if (first === undefined) {
+        firstLines.set(address, line);
+        list.recipients.push(recipient);
+      } else list.duplicates.push({ line, cause: `It has the same recipient as line ${first}, and is left out` });
+    } catch (error) {
+      list.invalid.push({ line, cause: (error as Error).message });
+    }
+  }
+  return list;
+}
+
+function checkShape({ cells }: Row, header: Row): void {
+  // The parser keeps the first quotation mark of a cell if the one that it has paired with it does not end a cell.
+  if (cells.some((cell) => cell.startsWith('"') && cell.includes("\n")))
+    throw invalidArgument("A quotation mark is not closed, so the row includes the next lines. Close it, or remove it");
+  if (cells.length > header.cells.length)
+    throw invalidArgument(
+      `The row has ${cells.length} cells, but the header has ${header.cells.length}. Put a value with a delimiter in quotation marks`,
+    );
+}
+
+function onlyColumn({ line, cells }: Row, isWanted: (name: string) => boolean, purpose: string, fix: string): number {
+  const { length } = cells.filter(isWanted);
+  if (length === 1) return cells.findIndex(isWanted);
+  const names = cells.slice(0, 30).map(quoted).join(", ");
+  throw invalidArgument(
+    `The list has ${length === 0 ? "no column" : "several columns"} for ${purpose}: line ${line} has ${names}. ${fix}`,
+  );
+}
+
+/** Returns the column of each placeholder. */
+function placeholderColumns(header: Row, pattern: Pattern): Map<string, number> {
+  const columns = new Map<string, number>();
+  mapTexts(pattern, (text) => {
+    if (
+      text !== pattern.text &&
+      header.cells.some((name) => name !== "" && keyOf(name) === keyOf(text) && !text.includes("{{"))
+    )
+      throw usageError(`Every recipient would get the word ${quoted(text)}. For that column, write "{{${text}}}"`);
+    for (const [whole, name = ""] of text.matchAll(PLACEHOLDER))
+      columns.set(
+        whole,
+        onlyColumn(header, (each) => keyOf(each) === keyOf(name), whole, "Give one column that name"),
+      );
+    return text;
+  });
+  return columns;
+}
+
+/** Converts every text of a message that can have placeholders. */
+function mapTexts(pattern: Pattern, convert: (text: string) => string): Pattern {
+  const { text, template } = pattern;
+  const all = (values: string[] | Record<string, string> = []): typeof values =>
+    Array.isArray(values)
+      ? values.map(convert)
+      : Object.fromEntries(Object.entries(values).map(([name, value]) => [name, convert(value)]));
+  if (template === undefined) return text === undefined ? pattern : { ...pattern, text: convert(text) };
+  const header = template.header && { header: { ...template.header, values: all(template.header.values) } };
+  return { ...pattern, template: { ...template, values: all(template.values), ...header } };
+}

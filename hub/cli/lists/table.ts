@@ -1,0 +1,105 @@
+import { isUtf8 } from "node:buffer";
+import { createReadStream } from "node:fs";
+import { CsvError, type Options, parse } from "csv-parse/sync";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { decodeText, encodingOf } from "../../../common/text/file-text.ts";
+
+// Reads a CSV file as spreadsheets save it.
+
+const BYTES_MAX = 64 * 1024 * 1024;
+/** The header is searched for in this many rows that are not empty. */
+const HEAD_ROWS = 30;
+
+export interface Row {
+  /** The line on which the row begins, from 1. */
+  readonly line: number;
+  readonly cells: readonly string[];
+}
+
+/** Makes a column's name comparable, without its case, spaces and punctuation. */
+export const keyOf = (name: string): string =>
+  name
+    .normalize("NFKC")
+    .toLowerCase()
+    .replace(/[\s\p{P}\p{Cf}]/gu, "");
+
+/** Returns the text of a file with line feeds as its line ends. Without `encoding`, it detects Unicode or warns. */
+export async function readText(
+  path: string,
+  encoding: string | undefined,
+  warn: (text: string) => void,
+): Promise<string> {
+  const chunks = await Array.fromAsync<Buffer>(createReadStream(path, { end: BYTES_MAX })).catch((cause: unknown) => {
+    const { code } = cause as NodeJS.ErrnoException;
+    throw new ConcordError(
+      "CONCORD_FILE_FAILED",
+      `Cannot read "${path}" (${code}). Check the path and its permissions`,
+    );
+  });
+  const bytes = Buffer.concat(chunks);
+  if (bytes.length > BYTES_MAX) throw invalidArgument(`"${path}" is larger than 64 MiB. Divide it into several lists`);
+  if (["504b0304", "d0cf11e0"].includes(bytes.toString("hex", 0, 4)))
+    throw invalidArgument(`"${path}" is a workbook or an archive. In the spreadsheet, save the list as "CSV UTF-8"`);
+  // A file that is UTF-8 in part is damaged, and any code page would garble that part.
+  const isLegacy = encodingOf(bytes) === "utf-8" && !isUtf8(bytes) && !/[\xa0-\u024f\ufeff]/.test(bytes.toString());
+  if (isLegacy && encoding === undefined)
+    warn("The file is not UTF-8, so it is read as Windows-1252. If names look wrong, pass --encoding");
+  const legacy = encoding ?? (isLegacy ? "windows-1252" : undefined);
+  const text =
+    legacy === undefined
+      ? decodeText(bytes, `"${path}"`, "CONCORD_INVALID_ARGUMENT")
+      : new TextDecoder(legacy).decode(bytes);
+  // DOS programs end a file with Ctrl-Z.
+  return text.replace(/\r\r?\n|\r/g, "\n").replace(/^\ufeff+|\cZ\n?$/g, "");
+}
+
+/** Removes the marks with which spreadsheets keep a cell as text: `="+49…"`, and an apostrophe before a number. */
+const unwrapped = (cell: string): string =>
+  cell
+    .trim()
+    .replace(/^="([^"]*)"$/, "$1")
+    .replace(/^['’](?=[-+=@(\d])/, "");
+
+/** Passes on the rows that are not empty. */
+function eachRow(text: string, delimiter: string, visit: (row: Row) => void, options: Options = {}): void {
+  let line = 1;
+  const lenient = { relax_quotes: true, relax_column_count: true, ltrim: delimiter !== "\t" };
+  const onRecord = (record: string[]): null => {
+    const cells = record.map(unwrapped);
+    while (cells.at(-1) === "") cells.pop();
+    if (cells.length > 0) visit({ line, cells });
+    line += record.join("").split("\n").length;
+    return null;
+  };
+  try {
+    parse(text, { ...lenient, ...options, delimiter, record_delimiter: "\n", on_record: onRecord });
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error;
+    if (options.to_line === undefined)
+      throw invalidArgument(`Line ${line} has a quotation mark that is not closed properly. Close it, or remove it`);
+  }
+}
+
+/**
+ * Finds the delimiter and the header, which is the widest of the first rows that have a wanted column. A title can
+ * precede it. Returns the header and the rows after it, or only the widest row if none has such a column.
+ */
+export function readTable(text: string, isWanted: (name: string) => boolean): { header: Row; rows?: Row[] } {
+  const declared = /^"?sep=(.)/i.exec(text)?.[1];
+  let best = { score: 0, isFound: false, delimiter: "", header: { line: 1, cells: [] } as Row };
+  // The semicolon wins a tie, so that 4,91512E+12 stays one cell in a list with one column.
+  for (const delimiter of declared === undefined ? [";", ",", "\t", "|"] : [declared]) {
+    const head: Row[] = [];
+    eachRow(text.slice(0, 100_000), delimiter, (row) => head.push(row), { to_line: 10 * HEAD_ROWS });
+    for (const header of head.slice(0, HEAD_ROWS)) {
+      const isFound = header.cells.some(isWanted);
+      const score = header.cells.length + (isFound ? text.length : 0);
+      if (score > best.score) best = { score, isFound, delimiter, header };
+    }
+  }
+  const { header, delimiter, isFound } = best;
+  if (!isFound) return { header };
+  const rows: Row[] = [];
+  eachRow(text, delimiter, (row) => row.line > header.line && rows.push(row));
+  return { header, rows };
+}
