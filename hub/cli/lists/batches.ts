@@ -10,7 +10,11 @@ export interface Progress {
   readonly rejected: Remark[];
 }
 
-type EntryError = Readonly<{ index: number; code: string; detail: string }>;
+type Rejection = Readonly<{ index?: number; code: string; detail: string }>;
+
+/** A conflict shows that a row has changed since its recipient got the message. */
+const CONFLICT = "CONCORD_IDEMPOTENCY_CONFLICT";
+const CODES_OF_ROWS = new Set([CONFLICT, "CONCORD_INVALID_ARGUMENT", "CONCORD_REQUEST_TOO_LARGE"]);
 
 /** Hands the messages of a list to the hub, one batch at a time, and waits for as long as the hub is busy. */
 export async function submit(
@@ -24,43 +28,45 @@ export async function submit(
     const json = { messages: batch.map((recipient) => list.requestOf(recipient)) };
     try {
       const call = { method: "POST", path: "/v1/messages", json, effect: "repeatable" } as const;
-      const added = await connection.call(call, async (response) => {
-        await response.text();
-        return Number(response.header("concord-added"));
-      });
+      const added = await connection.call(call, (response) =>
+        response.text().then(() => Number(response.header("concord-added"))),
+      );
       progress.accepted += added;
       progress.known += batch.length - added;
-      show("");
     } catch (error) {
-      if (!ConcordError.is(error)) throw error;
-      if (error.code === "CONCORD_TOO_MANY_REQUESTS") {
-        show(", waiting for the hub");
-        await connection.pause(pauseMs(retry));
-        return post(batch, retry + 1);
-      }
-      if (error.code === "CONCORD_REQUEST_TOO_LARGE" && batch.length > 1) {
-        await post(batch.slice(0, batch.length >> 1));
-        return post(batch.slice(batch.length >> 1));
-      }
-      const errors = new Map((error.details["errors"] as EntryError[] | undefined)?.map((each) => [each.index, each]));
-      const isConflict = ({ code }: EntryError): boolean => code === "CONCORD_IDEMPOTENCY_CONFLICT";
-      // If the first batch fails as a whole, the cause is in the command and not in the rows.
-      const isFirst = batch[0] === list.recipients[0] && progress.known === 0;
-      if (errors.size === 0 || (isFirst && errors.size === batch.length && ![...errors.values()].some(isConflict)))
-        throw error;
-      const rest = batch.filter(({ line }, index) => {
-        const entry = errors.get(index);
-        // A conflict shows that the row has changed since its recipient got the message.
-        if (entry !== undefined && isConflict(entry)) progress.known += 1;
-        else if (entry !== undefined)
-          progress.rejected.push({ line, cause: entry.detail.replace(/^messages\[\d+]/, "message") });
-        return entry === undefined;
-      });
-      if (rest.length === batch.length) throw error;
-      await post(rest);
+      if (ConcordError.is(error) && CODES_OF_ROWS.has(error.code)) return postValid(batch, error);
+      if (!ConcordError.is(error) || error.code !== "CONCORD_TOO_MANY_REQUESTS") throw error;
+      show(", waiting for the hub");
+      await connection.pause(pauseMs(retry), undefined);
+      await post(batch, retry + 1);
     }
   }
-  show("");
-  for (let at = 0; at < list.recipients.length; at += LIMITS.batchMessages)
+
+  /** Repeats a batch without its rejected rows. If the error does not name them, it tries each half. */
+  async function postValid(batch: readonly Recipient[], error: ConcordError): Promise<void> {
+    const { code, message: detail, details } = error;
+    const named = batch.length === 1 ? [{ index: 0, code, detail }] : (details["errors"] as Rejection[] | undefined);
+    const rejections = new Map(named?.map((each) => [each.index, each]));
+    const rest = batch.filter(({ line }, index) => {
+      const rejection = rejections.get(index);
+      if (rejection?.code === CONFLICT) progress.known += 1;
+      else if (rejection)
+        progress.rejected.push({ line, cause: rejection.detail.replace(/^messages\[\d+]/, "message") });
+      return rejection === undefined;
+    });
+    if (rest.length < batch.length) return post(rest);
+    await post(batch.slice(0, batch.length >> 1));
+    await post(batch.slice(batch.length >> 1));
+  }
+
+  for (let at = 0; at < list.recipients.length; at += LIMITS.batchMessages) {
+    show("");
     await post(list.recipients.slice(at, at + LIMITS.batchMessages));
+    // If the whole first batch fails in one way, the cause is in the command and not in the rows.
+    const [cause, another] = new Set(at === 0 ? progress.rejected.map((each) => each.cause) : []);
+    if (cause !== undefined && another === undefined && progress.accepted + progress.known === 0) {
+      progress.rejected.length = 0;
+      throw new ConcordError("CONCORD_INVALID_ARGUMENT", cause);
+    }
+  }
 }

@@ -24,7 +24,7 @@ export function checkCell(cell: string): void {
 
 /** Spreadsheets round from twelve digits on, usually to six, and keep the zeros when the file is saved again. */
 export function checkRounding(cell: string, fix: string): void {
-  if (/^[1-9]\d{6,}0{5}$/.test(cell))
+  if (/^-?[1-9]\d{6,}0{5}$/.test(cell))
     throw invalidArgument(`ends in so many zeros that a spreadsheet has probably rounded it. ${fix}`);
 }
 

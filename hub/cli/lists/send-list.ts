@@ -46,7 +46,10 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
       await submit(remote.connection, list, progress, (note) => io.progress(barOf(progress, recipients.length, note)))
         .finally(() => (io.progress(""), name(progress.rejected)))
         .catch((error: unknown) => {
-          warn(`Stopped after ${doneOf(progress)} of ${recipients.length} recipients. Repeat the command to continue`);
+          if (doneOf(progress) > 0)
+            warn(
+              `Stopped after ${doneOf(progress)} of ${recipients.length} recipients. Repeat the command to continue`,
+            );
           throw error;
         });
 

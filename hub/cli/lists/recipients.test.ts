@@ -1,0 +1,147 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { BUILT_IN } from "../../connectors/index.ts";
+import { type ListOptions, readList } from "./recipients.ts";
+import { readText } from "./table.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "lists-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+type Options = Omit<ListOptions, "connector"> & { type?: string; text?: string; encoding?: string };
+
+async function read(content: string | Buffer, { type = "whatsapp", text = "Hi", encoding, ...options }: Options = {}) {
+  const path = join(folder, "list.csv");
+  writeFileSync(path, content);
+  const warnings: string[] = [];
+  const decoded = await readText(path, encoding, (warning) => warnings.push(warning));
+  const connector = BUILT_IN.find(({ name }) => name === type);
+  const list = readList(decoded, { account: "shop", text }, { ...options, connector });
+  const sent = list.recipients.map((each) => `${each.to} ${list.requestOf(each).text}`);
+  return { ...list, sent, warnings };
+}
+
+/** Returns the recipient or the cause for the first of some numbers. */
+async function first(cells: string[], country?: string): Promise<string | undefined> {
+  const { recipients, invalid } = await read(["phone", ...cells].join("\n"), { country });
+  return invalid.find(({ line }) => line === 2)?.cause ?? recipients[0]?.to;
+}
+
+const PLAIN = "name,phone\nJürgen,+4915123456789\nZoë €,+447400123456\n";
+const utf16 = (text: string): Buffer => Buffer.from(text, "utf16le");
+
+test.each<[string, string | Buffer]>([
+  ["semicolons", PLAIN.replaceAll(",", ";")],
+  ["tabs", PLAIN.replaceAll(",", "\t")],
+  ["a declared delimiter", `sep=:\n${PLAIN.replaceAll(",", ":")}`],
+  ["a byte order mark and CRLF", `\ufeff${PLAIN.replaceAll("\n", "\r\n")}`],
+  ["carriage returns", PLAIN.replaceAll("\n", "\r")],
+  ["UTF-16", utf16(`\ufeff${PLAIN.replaceAll(",", "\t")}`)],
+  ["big-endian UTF-16 without a mark", utf16(PLAIN).swap16()],
+  ["Windows-1252", Buffer.from(PLAIN.replace("€", "\x80"), "latin1")],
+  ["a title", `Customers; all, by phone\nPhone\n\n${PLAIN}`],
+  ["empty rows and columns", PLAIN.replace(/^(?=.)/gm, ",").replaceAll("\n", ",,\n\n,,,\n")],
+  ["another spelling of the header", PLAIN.replace("name,phone", " NAME , Phone_Number")],
+  ["spaces before quotation marks", PLAIN.replace(/,(.*)/g, ', "$1" ')],
+  ["text formulas", PLAIN.replace(/\+\d+/, '="$&"').replace(/\+44\d+/, '"=""$&"""')],
+  ["apostrophes", PLAIN.replaceAll("+", "'+")],
+  ["no plus signs", PLAIN.replaceAll("+", "")],
+  ["Ctrl-Z at the end", `${PLAIN}\x1a`],
+])("a list with %s has the same recipients", async (_, content) => {
+  const { sent, invalid } = await read(content, { text: "{{name}}" });
+  expect({ sent, invalid }).toEqual({ sent: ["+4915123456789 Jürgen", "+447400123456 Zoë €"], invalid: [] });
+});
+
+test("a code page is reported, and can be chosen", async () => {
+  const content = Buffer.from("name,phone\n\xc0\xed\xff,+4915123456789", "latin1");
+  expect((await read(content)).warnings).toEqual([expect.stringContaining("Windows-1252")]);
+  expect((await read(content, { text: "{{name}}", encoding: "windows-1251" })).sent).toEqual(["+4915123456789 Аня"]);
+});
+
+test.each<[string | Buffer, string]>([
+  ["PK\x03\x04", 'save the list as "CSV UTF-8"'],
+  ["\n,,\n", "The list is empty"],
+  ["Ann,+4915123456789", 'no column for the recipients: line 1 has "Ann", "+4915123456789"'],
+  ["phone,mobile\n1,2", "several columns for the recipients"],
+  ['name,phone\n\n"Ann,+4915123456789\nBob,+447400123456', "Line 3 has a quotation mark"],
+  [Buffer.concat([Buffer.from(PLAIN), Buffer.from([0xfc])]), "is not UTF-8 (byte 0xfc in line 4)"],
+])("the file %j is rejected with its cause", async (content, cause) => {
+  await expect(read(content)).rejects.toThrow(cause);
+});
+
+test("each invalid row has the line on which it begins", async () => {
+  const rows = ['Ann,+4915123456789,"two\r\nlines"', "", ",+4915123456781", "#N/A,+4915123456782", "Smith, Jo,1,2"];
+  const unclosed = ['"Cy,+4915123456783', '"Di",+4915123456784', "Ed,"];
+  const { sent, invalid } = await read(["name,phone,note", ...rows, ...unclosed].join("\r\n"), { text: "{{ Name }}" });
+  expect(sent).toEqual(["+4915123456789 Ann"]);
+  expect(invalid.map(({ line, cause }) => `${line} ${cause.split(/[.,] /)[0]}`)).toEqual([
+    "5 name is empty",
+    '6 name "#N/A" is an error of the spreadsheet',
+    "7 The row has 4 cells",
+    "8 A quotation mark is not closed",
+    "10 phone is empty",
+  ]);
+});
+
+test("a value is inserted as it is", async () => {
+  const { sent } = await read("name,phone\n$& {{phone}},+4915123456789", { text: "{{name}}!" });
+  expect(sent).toEqual(["+4915123456789 $& {{phone}}!"]);
+});
+
+test.each<[string, string | undefined, string]>([
+  ["0049 151 2345-6789", undefined, "+4915123456789"],
+  ["+49 (0)151/23456789", "US", "+4915123456789"],
+  ["\u202a＋４９ 151\u00a023456789\u202c", undefined, "+4915123456789"],
+  ["4915123456789", "de", "+4915123456789"],
+  ["0151 23456789", "DE", "+4915123456789"],
+  ["(512) 345-6789", "US", "+15123456789"],
+  ["15123456789", "US", "+15123456789"],
+  ["12125550123", undefined, "+12125550123"],
+  ["9876543210", "IN", "+919876543210"],
+  ["612 34 56 78", "ES", "+34612345678"],
+  ["5215512345678", undefined, "+5215512345678"],
+  ["+4915120000000", undefined, "+4915120000000"],
+  ["+1 555 555 0101", undefined, "+15555550101"],
+  ["DE.1000001", undefined, "DE.1000001"],
+])("%s with the country %s is %s", async (cell, country, number) => {
+  expect(await first([cell], country)).toBe(number);
+});
+
+test.each<[string, string | undefined, string]>([
+  ["4.91512E+11", undefined, "scientific notation"],
+  ["4,91512E+12", "DE", "scientific notation"],
+  ["4915120000000", undefined, "probably rounded"],
+  ["4915123456789.0", undefined, "decimal number"],
+  ["-23456891", "DE", "negative"],
+  ["0151 23456789", undefined, "has no country code. Write it with + and its country code, or pass --country"],
+  ["15123456789", "DE", "can be +15123456789 or +4915123456789"],
+  ["15123456789", undefined, "can be +15123456789 or +"],
+  ["659-234-5678", undefined, "+16592345678"],
+  ["7400123456", "GB", "probably lost its leading zero. If it is +447400123456"],
+  ["+44 7400 12", undefined, "not a valid number"],
+  ["+4915123456789 or 88", undefined, "not a phone number"],
+])("%s with the country %s is an invalid row, and never a stranger's number", async (cell, country, cause) => {
+  expect(await first([cell], country)).toContain(cause);
+});
+
+test("the other rows show whether digits are a national number that has lost its zero", async () => {
+  expect(await first(["15123456789", "12125550123", "16502530000"])).toBe("+15123456789");
+  expect(await first(["15123456789", "1701234567", "17612345678"])).toContain("or +4915123456789");
+  expect(await first(["15123456789", "+12125550123", "+16502530000", "+491701234567"])).toContain("or +4915123456789");
+});
+
+test("a number in two spellings gets one message", async () => {
+  const cells = ["+49 151 23456789", "015123456789", "004915123456789", "+5511987654321", "551187654321"];
+  const { sent, duplicates } = await read(["phone", ...cells].join("\n"), { country: "DE" });
+  expect(sent).toEqual(["+4915123456789 Hi", "+5511987654321 Hi"]);
+  expect(duplicates.map(({ line }) => line)).toEqual([3, 4, 6]);
+});
+
+test("Telegram's chat ids are not phone numbers", async () => {
+  const content = "phone;Chat ID\n4915123456789;4711\n;-1001234567890\n;-1,00123E+12\n;+4915123456789\n;-1001230000000";
+  const { sent, invalid } = await read(content, { type: "telegram" });
+  expect(sent).toEqual(["4711 Hi", "-1001234567890 Hi"]);
+  expect(invalid.map(({ line }) => line)).toEqual([4, 5, 6]);
+  await expect(read(content, { type: "telegram", column: "phone" })).rejects.toThrow("cannot write to phone numbers");
+});
