@@ -179,7 +179,7 @@ test("a row that only the hub rejects is named, and the others are sent", async 
 test("a token that may only send can list its account's templates and send a list", async () => {
   await using secured = await securedHub();
   await secured.call(secured.root, "PUT /v1/accounts/shop", account());
-  const token = await secured.user("mailer", "write hub/accounts/shop");
+  const token = await secured.user("mailer", "write hub/account/shop");
   const flags = [`--url=${secured.url}`, `--token-file=${file("token", token)}`, list("Ida;+4915120000031"), ...SALE];
   expect((await call("send", "shop", ...flags)).err).toContain("--type whatsapp");
   expect(await call("send", "shop", ...flags, "--type=whatsapp")).toMatchObject({ status: 0, err: "" });

@@ -50,7 +50,7 @@ export function readList(text: string, pattern: Pattern, { connector, column, co
       ? ADDRESS_COLUMN.test(keyOf(name)) || (!hasIds && isPhoneColumn(name))
       : keyOf(name) === keyOf(column);
   const { header, rows = [] } = readTable(text, isWanted);
-  if (header.cells.length === 0) throw invalidArgument("The list is empty. Add a header, and a row for each recipient");
+  if (/^[\s,;]*$/.test(text)) throw invalidArgument("The list is empty. Add a header, and a row for each recipient");
   const choose = `Name it "${hasIds ? "chat id" : "phone"}" in a header row, or choose it with --column`;
   const toAt = onlyColumn(header, isWanted, column === undefined ? "the recipients" : `--column ${column}`, choose);
   const isPhone = country !== undefined || isPhoneColumn(header.cells[toAt] ?? "");

@@ -63,7 +63,7 @@ const unwrapped = (cell: string): string =>
 /** Passes on the rows that are not empty. */
 function eachRow(text: string, delimiter: string, visit: (row: Row) => void, options: Options = {}): void {
   let line = 1;
-  const lenient = { relax_quotes: true, relax_column_count: true, ltrim: delimiter !== "\t" };
+  const lenient = { relax_quotes: true, relax_column_count: true, trim: delimiter !== "\t" };
   const onRecord = (record: string[]): null => {
     const cells = record.map(unwrapped);
     while (cells.at(-1) === "") cells.pop();
