@@ -105,7 +105,8 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
           throw usageError("The message is empty. Pass a text or --template");
         const { sendList } = await import("./lists/send-list.ts");
         const pattern = { ...contentOf(account, to, flags), files: flags.file?.map((url) => ({ url })) };
-        return setStatus(await sendList(flags.csv, pattern as Pattern, flags, io));
+        setStatus(await sendList(flags.csv, pattern as Pattern, flags, io));
+        return;
       }
       if (to === undefined) throw usageError("The recipient is missing. Pass an address after the account, or --csv");
       if (flags.dryRun === true || (flags.country ?? flags.column) !== undefined)

@@ -72,16 +72,29 @@ test.each<[string | Buffer, string]>([
 
 test("each invalid row has the line on which it begins", async () => {
   const rows = ['Ann,+4915123456789,"two\r\nlines"', "", ",+4915123456781", "#N/A,+4915123456782", "Smith, Jo,1,2"];
-  const unclosed = ['"Cy,+4915123456783', '"Di",+4915123456784', "Ed,"];
-  const { sent, invalid } = await read(["name,phone,note", ...rows, ...unclosed].join("\r\n"), { text: "{{ Name }}" });
+  const { sent, invalid } = await read(["name,phone,note", ...rows, "Ed,"].join("\r\n"), { text: "{{ Name }}" });
   expect(sent).toEqual(["+4915123456789 Ann"]);
   expect(invalid.map(({ line, cause }) => `${line} ${cause.split(/[.,] /)[0]}`)).toEqual([
     "5 name is empty",
     '6 name "#N/A" is an error of the spreadsheet',
     "7 The row has 4 cells",
-    "8 A quotation mark is not closed",
-    "10 phone is empty",
+    "8 phone is empty",
   ]);
+});
+
+test("a quotation mark that is not closed cannot hide the next rows", async () => {
+  const content = 'name,phone\n"Cy,+4915123456783\n"Di",+4915123456784';
+  await expect(read(content)).rejects.toThrow("Line 2 has a quotation mark");
+  expect(await read(content.replaceAll(",", "\t"))).toMatchObject({ sent: [], invalid: [{ line: 2 }] });
+});
+
+test("a value with a control character or in scientific notation is not sent to a customer", async () => {
+  const names = ["\x1b[32mAnn", "Ann\0", "1.022E+03", '"Ann\nand Bob"'];
+  const { sent, invalid } = await read(`name,phone\n${names.map((name) => `${name},+4915123456789\n`).join("")}`, {
+    text: "{{name}}",
+  });
+  expect(invalid.map(({ line }) => line)).toEqual([2, 3, 4]);
+  expect(sent).toEqual(["+4915123456789 Ann\nand Bob"]);
 });
 
 test("a value is inserted as it is", async () => {
@@ -113,6 +126,8 @@ test.each<[string, string | undefined, string]>([
   ["4,91512E+12", "DE", "scientific notation"],
   ["4915120000000", undefined, "probably rounded"],
   ["4915123456789.0", undefined, "decimal number"],
+  ["4,915,123,456,789", "DE", "not a phone number"],
+  ["4.915123456789E+12", undefined, "scientific notation"],
   ["-23456891", "DE", "negative"],
   ["0151 23456789", undefined, "has no country code. Write it with + and its country code, or pass --country"],
   ["15123456789", "DE", "can be +15123456789 or +4915123456789"],

@@ -66,12 +66,18 @@ export function readList(text: string, pattern: Pattern, { connector, column, co
     return cell;
   };
 
+  const readValue = (cell: string): string => {
+    if ((pattern.template === undefined ? /(?![\n\t])\p{Cc}/u : /\p{Cc}/u).test(cell))
+      throw invalidArgument("has a line break, tab or control character that this message cannot have. Remove it");
+    return cell;
+  };
+
   const columns = placeholderColumns(header, pattern);
   const requestOf = ({ to, cells }: Recipient): SendRequest => ({
     ...mapTexts(pattern, (each) => each.replace(PLACEHOLDER, (whole) => cells[columns.get(whole) ?? -1] ?? "")),
     to,
   });
-  function readCell({ cells }: Row, at: number, read = (cell: string): string => cell): string {
+  function readCell({ cells }: Row, at: number, read: (cell: string) => string): string {
     const cell = cells[at] ?? "";
     try {
       if (cell === "") throw invalidArgument("is empty. Fill it in, or remove the row");
@@ -89,7 +95,7 @@ export function readList(text: string, pattern: Pattern, { connector, column, co
     try {
       checkShape(row, header);
       const recipient = { line, cells, to: readCell(row, toAt, readAddress) };
-      for (const at of columns.values()) readCell(row, at);
+      for (const at of columns.values()) readCell(row, at, readValue);
       const address = connector?.address?.(recipient.to) ?? recipient.to;
       const account = { name: pattern.account, settings: {} } as Account<Record<string, unknown>>;
       connector?.validate?.({ ...requestOf(recipient), address } as Draft, account);

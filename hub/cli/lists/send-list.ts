@@ -4,7 +4,9 @@ import { print } from "../../../node/cli/output.ts";
 import type { StreamingIo } from "../../../node/cli/program.ts";
 import { Hub } from "../../client/hub.ts";
 import { BUILT_IN } from "../../connectors/index.ts";
+import { SendRequest } from "../../delivery/schema.ts";
 import { checkedRemote } from "../../history/client/remote-checks.ts";
+import { checkedFields } from "../../history/model/input.ts";
 import { type ClientFlags, connectOptions } from "../client.ts";
 import { oneLine } from "../format.ts";
 import { completedTemplate } from "../templates.ts";
@@ -28,6 +30,7 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
   const warn = (text: string): void => io.stderr(`${oneLine(text)}\n`);
   const name = (remarks: readonly Remark[]): void =>
     remarks.forEach(({ line, cause }) => warn(`Line ${line}: ${cause}`));
+  checkedFields("message", SendRequest, { ...given, to: "anyone" });
   const text = await readText(path, flags.encoding, warn);
   const remote = checkedRemote(connectOptions(flags));
   const hub = new Hub(remote);
@@ -44,7 +47,10 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     const progress: Progress = { accepted: 0, known: 0, rejected: [] };
     if (flags.dryRun !== true && !isStopped)
       await submit(remote.connection, list, progress, (note) => io.progress(barOf(progress, recipients.length, note)))
-        .finally(() => (io.progress(""), name(progress.rejected)))
+        .finally(() => {
+          io.progress("");
+          name(progress.rejected);
+        })
         .catch((error: unknown) => {
           if (doneOf(progress) > 0)
             warn(
