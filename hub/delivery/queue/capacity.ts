@@ -42,6 +42,7 @@ export class Capacity {
   #parked = new Map<string, number>();
   /** The number of parked messages for which the store still had space at the last update. */
   #freeForParked = Infinity;
+  #isMeasured = false;
 
   constructor(queues: Queues, hubs: Hubs, measure: (() => Promise<Space>) | undefined) {
     this.#queues = queues;
@@ -49,10 +50,13 @@ export class Capacity {
     this.#measure = measure;
   }
 
-  /** Measures the store, unless the queues are too short to matter. */
+  /** Measures the store, unless the queues and the shelves are too short to matter. */
   async update(): Promise<void> {
     const ownBytes = this.#queues.all().reduce((sum, queue) => sum + bytesOf(queue), 0);
-    if (ownBytes < LEAST_BYTES / 4) this.#allowedBytes = Infinity;
+    this.#parked = this.#queues.countParked();
+    const parkedBytes = PARKED_BYTES * [...this.#parked.values()].reduce((sum, count) => sum + count, 0);
+    const isShort = Math.max(ownBytes, parkedBytes) < LEAST_BYTES / 4;
+    if (isShort) this.#allowedBytes = this.#freeForParked = Infinity;
     else if (this.#measure !== undefined) {
       const { claims, partitions } = this.#hubs.ownership;
       // The other hubs are assumed to have queues like this one.
@@ -62,9 +66,12 @@ export class Capacity {
       const free = capacity - Math.max(0, space.usedBytes - allBytes);
       const allowed = Math.max(QUEUES_PART * free, LEAST_PART * capacity);
       this.#allowedBytes = Math.max(LEAST_BYTES, this.#hubs.shareOf(allowed));
+      // To the queues, parked messages are other data, so each leaves space for the other.
+      const freeOfParked = this.#hubs.shareOf(capacity - space.usedBytes) + parkedBytes;
+      this.#freeForParked = (QUEUES_PART * freeOfParked - parkedBytes) / PARKED_BYTES;
     }
+    this.#isMeasured = !isShort;
     this.#messages = this.#totalOf("send") + this.#totalOf("download");
-    await this.#updateParked();
   }
 
   /** Counts a message until the next update does. */
@@ -84,6 +91,7 @@ export class Capacity {
 
   /** Returns whether a queue can take a parked message. Campaigns leave room for reminders, and both for replies. */
   hasRoom(queue: Queue, { campaign }: Shelf): boolean {
+    if (!this.#isMeasured && bytesOf(queue) > LEAST_BYTES / 2 - ROW_BYTES) return false;
     const limit = this.#hubs.shareOf(DELIVERY_LIMITS.waitingForAccount);
     return Math.max(queue.size / limit, 2 * this.#sizeOf(queue)) < (campaign === undefined ? 0.75 : 0.5);
   }
@@ -112,15 +120,6 @@ export class Capacity {
     if (this.#totalOf("webhook") <= this.#forEvents) return undefined;
     const sizeOf = (name: string): number => this.#sizeOf(this.#queues.get(`webhook/${name}`));
     return this.#queues.names("webhook").sort((a, b) => sizeOf(b) - sizeOf(a))[0];
-  }
-
-  /** To the queues, parked messages are other data, so each leaves space for the other. */
-  async #updateParked(): Promise<void> {
-    this.#parked = this.#queues.countParked();
-    const ownBytes = PARKED_BYTES * [...this.#parked.values()].reduce((sum, count) => sum + count, 0);
-    const space = ownBytes < LEAST_BYTES / 4 ? undefined : await this.#measure?.();
-    const free = space === undefined ? Infinity : this.#hubs.shareOf(this.#capacityOf(space) - space.usedBytes);
-    this.#freeForParked = (QUEUES_PART * (free + ownBytes) - ownBytes) / PARKED_BYTES;
   }
 
   get #forEvents(): number {

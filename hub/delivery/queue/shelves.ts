@@ -1,4 +1,5 @@
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import { personTurn } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
 import { keysBelow, PAGE_KEYS, sortable, type Writes } from "./rows.ts";
 
@@ -103,6 +104,7 @@ export class Shelf {
     try {
       if (!(await save())) this.#rewind(from);
       while (from < boundOf(untilMs)) {
+        await personTurn(this.#prefix);
         const selection = { from: this.#prefix + from, to: this.#prefix + END };
         const { rows } = await this.#store.page(selection, { limit: PAGE_KEYS });
         for (const row of rows) {
@@ -128,8 +130,10 @@ export class Shelf {
 
   /** Removes the saved rows of an erased person. It reads every key, because no index names a person. */
   async forget(personId: string): Promise<void> {
-    for await (const keys of keysBelow(this.#store, this.#prefix))
+    for await (const keys of keysBelow(this.#store, this.#prefix)) {
       for (const key of keys) if (key.includes(personId)) this.#write(key.slice(this.#prefix.length), undefined);
+      await personTurn(this.#prefix);
+    }
   }
 
   #write(name: string, value: string | undefined): void {
