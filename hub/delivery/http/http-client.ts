@@ -254,9 +254,11 @@ class Call implements Receiver, Cancelable {
   #send(connection: Connection, head: string, body: Body): void {
     // This is the last moment before the write. The hub may have been paused while it was connecting.
     if (this.#context.claim?.isValid === false) this.#fail("was not called, because another hub has taken over");
-    if (this.#isEnded) return connection.close();
-    this.#context.onWrite?.();
-    (this.#connection = connection).send(head, body, this);
+    if (this.#isEnded) connection.close();
+    else {
+      this.#context.onWrite?.();
+      (this.#connection = connection).send(head, body, this);
+    }
   }
 
   #fail(problem: string): void {

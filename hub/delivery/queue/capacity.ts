@@ -1,6 +1,5 @@
 import { totalmem } from "node:os";
 import type { Hubs } from "../../cluster/hubs.ts";
-import { DELIVERY_LIMITS } from "../schema.ts";
 import type { Queue } from "./queue.ts";
 import type { Queues } from "./queues.ts";
 import type { Shelf } from "./shelves.ts";
@@ -89,10 +88,14 @@ export class Capacity {
     return this.parkedFor(account) < Math.max(LEAST_BYTES / 2 / PARKED_BYTES, this.#freeForParked);
   }
 
-  /** Returns whether a queue can take a parked message. Campaigns leave room for reminders, and both for replies. */
-  hasRoom(queue: Queue, { campaign }: Shelf): boolean {
+  /**
+   * Returns whether a queue can take a parked message. Campaigns leave room for reminders, and both for replies.
+   *
+   * @param waitingMax - the limit of the queue at all hubs together
+   */
+  hasRoom(queue: Queue, { campaign }: Shelf, waitingMax: number): boolean {
     if (!this.#isMeasured && bytesOf(queue) > LEAST_BYTES / 2 - ROW_BYTES) return false;
-    const limit = this.#hubs.shareOf(DELIVERY_LIMITS.waitingForAccount);
+    const limit = this.#hubs.shareOf(waitingMax);
     return Math.max(queue.size / limit, 2 * this.#sizeOf(queue)) < (campaign === undefined ? 0.75 : 0.5);
   }
 

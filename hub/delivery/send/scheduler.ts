@@ -4,11 +4,13 @@ import { type Failure, type Message, personTurn } from "../../history/internal.t
 import type { Context } from "../context.ts";
 import type { Backlog, Changed, Task } from "../queue/backlog.ts";
 import { isParked, type Parked, type ParkedTask, type Shelf } from "../queue/shelves.ts";
+import { DELIVERY_LIMITS } from "../schema.ts";
 import { CANCELLED, dueMsOf, mayPrecedeRestore } from "./cancels.ts";
 
 /** The next step for a parked message. A failure ends it without a call. */
 type Fate = "send" | "wait" | Failure;
 
+const WAITING_MAX = DELIVERY_LIMITS.waitingForAccount;
 const CANCELLED_AFTER_RESTORE: Failure = {
   reason: "expired",
   detail: "The campaign was cancelled. The hub was restored from a backup, so the message may have been sent before",
@@ -45,7 +47,10 @@ export class Scheduler {
     // A replay repeats an acceptance, whereas the retry of a failed message has a new expiry.
     if (type === "accepted" && old?.parked.expiresMs === expiresMs) return;
     if (old !== undefined && !backlog.attempts.isRunning(old)) this.#context.queues.get(old.queue).drop(old);
-    if (type !== "accepted") return shelf.remove(parked);
+    if (type !== "accepted") {
+      shelf.remove(parked);
+      return;
+    }
     this.#context.capacity.noteParked(conversation);
     shelf.put(parked, shelf.hasDue(Date.now()) ? undefined : this.#start(backlog, shelf, parked));
   }
@@ -98,7 +103,7 @@ export class Scheduler {
       if (state === "paused" || state === "cancelled") await this.#recall(backlog, shelf);
       const untilMs = state === "active" ? Date.now() : Infinity;
       const queue = queues.get(`${state === "active" ? "send" : "expire"}/${shelf.account}`);
-      if (state !== "paused" && shelf.hasDue(untilMs) && capacity.hasRoom(queue, shelf))
+      if (state !== "paused" && shelf.hasDue(untilMs) && capacity.hasRoom(queue, shelf, WAITING_MAX))
         await shelf.release(untilMs, save, (parked) => this.#start(backlog, shelf, parked));
     }
     const changed = backlog.shelves.all().filter(({ isChanged }) => isChanged);
@@ -127,7 +132,7 @@ export class Scheduler {
     const fate = this.fateOf({ shelf, parked }, backlog.attempts.has(parked));
     if (fate === "wait" || backlogs.find(pseudonym) !== backlog) return undefined;
     const queue = queues.get(`${fate === "send" ? "send" : "expire"}/${shelf.account}`);
-    if (!capacity.hasRoom(queue, shelf)) return undefined;
+    if (!capacity.hasRoom(queue, shelf, WAITING_MAX)) return undefined;
     const task = {
       ...{ queue: `send/${shelf.account}`, lane: personId, pseudonym, personId, position, isBulk, shelf, parked },
       order: queue.newestOf(personId, isBulk)?.order ?? 0,

@@ -22,7 +22,7 @@ const cancel = (rig: DeliveryRig, { person, id, account }: Message) =>
 /** Tries to cancel once no call is running, and returns the message or the text of the error. */
 async function settled(rig: DeliveryRig, message: Message): Promise<unknown> {
   let result: unknown;
-  await until(async () => (result = await cancel(rig, message).catch((error: Error) => error.message))).not.toEqual(
+  await until(async () => (result = await cancel(rig, message).catch(String))).not.toEqual(
     expect.stringContaining("being sent"),
   );
   return result;
