@@ -13,6 +13,7 @@ import { DUCKDB, FIRST, firstSql } from "./first-sql.ts";
 import { type ExportFormat, importExport } from "./imports.ts";
 import type { Job } from "./library.ts";
 import { missingForQueue } from "./peers.ts";
+import { scheduled } from "./scheduled.ts";
 import { file, followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
@@ -39,6 +40,7 @@ const SIZES = options.quick
       mebibytes: 256,
       exports: { ChatGPT: 20, WhatsApp: 1 },
       waiting: 5000,
+      scheduled: [0, 10_000],
       cluster: { rate: 25, seconds: 2, warmUp: 200, people: 20_000 },
     }
   : {
@@ -51,6 +53,7 @@ const SIZES = options.quick
       mebibytes: 2048,
       exports: { ChatGPT: 1000, WhatsApp: 50 },
       waiting: 100_000,
+      scheduled: [0, 100_000, 1_000_000],
       cluster: { rate: 30, seconds: 10, warmUp: 3000, people: 1_000_000 },
     };
 
@@ -186,6 +189,15 @@ const SECTIONS: Record<string, Section> = {
         2,
         hub["resident memory when empty (MB)"],
       ],
+    ],
+  },
+  scheduled: {
+    measure: () =>
+      columns(SIZES.scheduled, format, (count) =>
+        inDirectory((directory) => scheduled(directory, count, DURATIONS.seconds)),
+      ),
+    checks: (none, many) => [
+      ["CPU time with scheduled messages vs. without", many[PROCESSOR_TIME], 3, none[PROCESSOR_TIME]],
     ],
   },
   bots: {
