@@ -2,6 +2,7 @@
 
 export { ConcordError, type ErrorCode } from "../../common/errors.ts";
 export type { Status } from "../api/observability/status-schema.ts";
+export type { CampaignInfo, CampaignRetry } from "../delivery/campaign-schema.ts";
 export type {
   AccountInfo,
   AccountRequest,
@@ -23,19 +24,23 @@ export type {
   TurnContext,
   TurnPage,
 } from "../delivery/turn-schema.ts";
-export type { SqlOptions } from "../history/client/methods.ts";
+export type { SqlAllOptions } from "../history/client/methods.ts";
 export type { ConnectOptions } from "../history/client/remote-connection.ts";
 export type { RemoteFollowOptions as FollowOptions } from "../history/client/remote-events.ts";
 export type { IssuedToken, TokenFunction } from "../history/client/remote-tokens.ts";
 export type { HistorySession, SessionOptions } from "../history/client/session.ts";
 export type { TranscriptEntry, TranscriptOptions } from "../history/client/transcript.ts";
 export type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
-export type { AppendOptions, Download, ErasureReport, Following, UploadOptions } from "../history/model/backend.ts";
+export type { AppendOptions, Download, ErasureReport, Following, SqlOptions, UploadOptions } from "../history/model/backend.ts";
 export type {
   BackupReport,
   Conversation,
+  ConversationOptions,
   ConversionReport,
   Diagnosis,
+  EraseOptions,
+  ExportPage,
+  ExportStart,
   Failure,
   FileInfo,
   FileReference,
@@ -49,9 +54,11 @@ export type {
   NewMessage,
   Page,
   PageOptions,
+  PeopleOptions,
   PersonInfo,
   PersonPatch,
   SqlResult,
+  TemplateInfo,
 } from "../history/model/schema.ts";
 export type * from "./chat.ts";
 export { type CallOptions, type DeleteOptions, type ExportOptions, Hub, type Probe, type SandboxHook } from "./hub.ts";

@@ -5,7 +5,13 @@ import type * as turns from "../delivery/turn-schema.ts";
 import { HistoryMethods } from "../history/client/methods.ts";
 import type { RemoteCall } from "../history/client/remote-connection.ts";
 import type { RemoteFollowOptions } from "../history/client/remote-events.ts";
-import { pathOf, plainCopy, randomKey, type RemoteBackend, type Subject } from "../history/client/remote.ts";
+import {
+  pathOf,
+  plainCopy,
+  randomKey,
+  type RemoteBackend,
+  type RemoteExportOptions,
+} from "../history/client/remote.ts";
 import type { Transcripts } from "../history/client/session.ts";
 import type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import type { Following } from "../history/model/backend.ts";
@@ -25,10 +31,7 @@ export interface DeleteOptions {
   readonly onChannel?: boolean | undefined;
 }
 
-export interface ExportOptions {
-  /** Learns whose history the archive has, and whether there is one, before its first bytes. */
-  readonly onStart?: ((subject: Subject) => void) | undefined;
-}
+export type ExportOptions = RemoteExportOptions;
 
 export type Probe = "livez" | "readyz" | "writez";
 
@@ -138,7 +141,7 @@ export class Hub extends HistoryMethods {
 
   /** Yields a ZIP archive with the person's messages and attachments, decrypted. */
   override export(person: string, options?: ExportOptions): AsyncIterable<Uint8Array> {
-    return this.#remote.export(person, options?.onStart);
+    return this.#remote.export(person, options);
   }
 
   /** Yields a person's changes in order. It reconnects for as long as it runs, without a gap or a repeat. */
@@ -166,14 +169,12 @@ export class Hub extends HistoryMethods {
     return this.#call("POST", `${PERSON}/tokens`, { person }, request, "read");
   }
 
-  /** Describes a person. */
-  getPerson(person: string): Promise<schema.PersonInfo> {
-    return this.#get(PERSON, { person });
-  }
-
-  /** Changes who handles a person. A turn that hands its own person over can still reply. */
-  updatePerson(person: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
-    return this.#call("PATCH", PERSON, { person }, { lease: currentLease(person), ...patch }, "repeatable");
+  /**
+   * Changes a person's name, attributes or opt-out, or who handles them.
+   * A turn that hands its person over can still reply.
+   */
+  override updatePerson(person: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
+    return super.updatePerson(person, { lease: currentLease(person), ...patch } as schema.PersonPatch);
   }
 
   /** Returns the name under which the audit log records a person. */

@@ -2,6 +2,7 @@ import { createHmac, type KeyObject } from "node:crypto";
 import { invalidArgument } from "../../common/errors.ts";
 import type { Hubs } from "../cluster/hubs.ts";
 import type { Claim } from "../cluster/ownership.ts";
+import { Across } from "./across/across.ts";
 import { type AllEvents, allEventsOf } from "./follow/all-events.ts";
 import type {
   Acting,
@@ -13,6 +14,7 @@ import type {
   ErasureReport,
   Following,
   FollowOptions,
+  Querying,
   SqlFormat,
   UpdateOptions,
   UploadOptions,
@@ -53,6 +55,7 @@ export class Engine implements Backend {
   readonly links: Links;
   readonly linkedPages: LinkedPages;
   readonly directory: PeopleDirectory;
+  readonly across: Across;
   readonly revocations: Revocations;
   readonly transfers: FileTransfers;
   /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
@@ -83,6 +86,7 @@ export class Engine implements Backend {
     this.linkedPages = new LinkedPages(runner);
     const eraser = new Eraser(people, runner, flusher, groups, this.links);
     const directory = (this.directory = new PeopleDirectory(people, runner, this.links));
+    this.across = new Across(people, runner, this.#sql, () => directory.pages());
     this.revocations = people.services.erasures.revocations;
     this.hubs = people.services.hubs;
     this.transfers = new FileTransfers(people, runner);
@@ -238,15 +242,16 @@ export class Engine implements Backend {
     return this.#people.keyOf(pseudonym);
   }
 
-  async sql(
-    name: string,
-    given: schema.SqlQuery,
-    format: SqlFormat,
-    signal?: AbortSignal,
-    caller?: string,
-  ): Promise<Uint8Array> {
-    const query = checked("query", schema.SqlQuery, given);
-    return this.#owner.sql(this.pseudonymOf(name), { query, format, caller }, signal);
+  async sql(name: string, given: schema.SqlQuery, format: SqlFormat, options: Querying = {}): Promise<Uint8Array> {
+    const [pseudonym, query] = [this.pseudonymOf(name), checked("query", schema.SqlQuery, given)];
+    const { linked, may, caller, signal } = options;
+    if (linked !== true) return this.#owner.sql(pseudonym, { query, format, caller }, signal);
+    const names = (await this.links.groupOf(name, may)).map((member) => member.name);
+    return this.across.sqlLinked(names, query, format, options);
+  }
+
+  sqlAll(given: schema.SqlAllQuery, format: SqlFormat, options: Querying = {}): Promise<Uint8Array> {
+    return this.across.sqlAll(given, format, options);
   }
 
   async upload(name: string, content: AsyncIterable<Uint8Array>, given: UploadOptions): Promise<schema.FileInfo> {
@@ -280,7 +285,8 @@ export class Engine implements Backend {
 
   async erase(name: string, given: schema.EraseOptions = {}, by: Erasing = {}): Promise<ErasureReport> {
     const { linked, keepOptOut = true } = checked("options", schema.EraseOptions, given);
-    return eraseLinked(this.links, name, linked, by, (each) => this.#eraseOne(each, keepOptOut));
+    const erased = eraseLinked(this.links, name, linked, by, (each) => this.#eraseOne(each, keepOptOut));
+    return erased.finally(() => this.across.forget());
   }
 
   async #eraseOne(name: string, keepOptOut: boolean): Promise<ErasureReport> {
@@ -344,7 +350,7 @@ export class Engine implements Backend {
     this.#followers.close();
     broadcast.close();
     await this.hubs.stopRouting();
-    await Promise.allSettled([this.#sql.close(), this.runner.stop(), this.#background]);
+    await Promise.allSettled([this.#sql.close(), this.across.close(), this.runner.stop(), this.#background]);
     await Promise.allSettled(this.#people.partitions.map(({ writer }) => writer.durable));
     await Promise.allSettled([...feeds.values()].map((feed) => feed.release()));
     // The journal has whatever cannot be flushed now, and the failure is in the log.

@@ -11,9 +11,10 @@ export type {
   ErasureReport,
   Following,
   FollowOptions,
+  SqlOptions,
   UploadOptions,
 } from "./model/backend.ts";
-export type { SqlOptions } from "./client/methods.ts";
+export type { SqlAllOptions } from "./client/methods.ts";
 export { History } from "./history.ts";
 export { LIMITS } from "./model/limits.ts";
 export type { OpenOptions } from "./model/options.ts";
@@ -21,7 +22,9 @@ export type { ConnectOptions } from "./client/remote-connection.ts";
 export type {
   BackupReport,
   Conversation,
+  ConversationOptions,
   ConversionReport,
+  EraseOptions,
   FileInfo,
   FileReference,
   HistoryEvent,
@@ -32,7 +35,9 @@ export type {
   NewMessage,
   Page,
   PageOptions,
+  PeopleOptions,
   PersonInfo,
+  PersonPatch,
   SqlResult,
 } from "./model/schema.ts";
 export type { HistorySession, SessionOptions } from "./client/session.ts";

@@ -29,6 +29,7 @@ import { settingsOf } from "../../hub/history/model/options.ts";
 import { DECOMPRESSED_BYTES_MAX } from "../../hub/history/parquet/compression.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
 import { JOURNAL_BYTES, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";
+import { ALL_LIMITS } from "../../hub/history/sql/joint.ts";
 import { DEFAULT_LIMITS as SQL_LIMITS } from "../../hub/history/sql/runner.ts";
 import { ENTRIES_MAX, EXPANSION_FREE_BYTES, EXPANSION_MAX } from "../../hub/history/transfer/zip.ts";
 import { DEPTH_MAX, ENTRY_CHARACTERS_MAX } from "../../hub/history/transfer/text.ts";
@@ -157,6 +158,18 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Size of the person's messages",
         bound: `${bytesText(SQL_LIMITS.historyBytes)} as JSON`,
         beyond: TOO_LARGE,
+      },
+      {
+        what: "Messages in a query across people",
+        bound:
+          `About ${countText(ALL_LIMITS.messages)}, or fewer with less than 2 GiB of memory. ` +
+          `Their loaded columns have at most ${bytesText(SQL_LIMITS.historyBytes)} as JSON`,
+        beyond: TOO_LARGE,
+      },
+      {
+        what: "Queries across people",
+        bound: `One runs at each hub, and each caller may have ${ALL_LIMITS.queries} running or waiting`,
+        beyond: "`CONCORD_TOO_MANY_REQUESTS`",
       },
       {
         what: "Result size",

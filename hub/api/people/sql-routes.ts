@@ -1,10 +1,14 @@
+import { Type } from "typebox";
+import type { SqlFormat } from "../../history/model/backend.ts";
 import * as schema from "../../history/model/schema.ts";
-import { BYTES, json, JSON_TYPE, type Route, route } from "../route.ts";
+import { BYTES, type Call, json, JSON_TYPE, type Route, route } from "../route.ts";
 import { callerKey } from "../shares/caller-key.ts";
+import { coveringOf } from "./link-routes.ts";
 
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";
+const RESULT = { ...json(schema.SqlResult), [ARROW_TYPE]: BYTES };
 
-/** The operations that query messages with SQL. */
+/** The operations that query messages with SQL, and that export everybody's. */
 export const SQL_ROUTES: readonly Route[] = [
   route({
     id: "sql",
@@ -13,18 +17,58 @@ export const SQL_ROUTES: readonly Route[] = [
     permission: "read",
     priority: "query",
     summary: "Runs one SELECT over the person's messages. Accept chooses between JSON and Arrow",
+    query: Type.Object({ linked: schema.optional(schema.LINKED) }, schema.CLOSED),
     body: schema.SqlQuery,
-    response: { ...json(schema.SqlResult), [ARROW_TYPE]: BYTES },
-    async handle({ engine, admission, exchange, names, body }) {
-      const format = exchange.accepts(JSON_TYPE, ARROW_TYPE) === ARROW_TYPE ? "arrow" : "json";
-      const result = await engine.sql(
-        names.person,
-        body as schema.SqlQuery,
-        format,
-        exchange.signal,
-        callerKey(admission.caller),
+    response: RESULT,
+    handle: ({ engine, admission, exchange, names, query, body }) =>
+      respond(exchange, (format) =>
+        engine.sql(names.person, body as schema.SqlQuery, format, {
+          signal: exchange.signal,
+          caller: callerKey(admission.caller),
+          linked: query.linked,
+          may: coveringOf(admission, "read").may,
+        }),
+      ),
+  }),
+  route({
+    id: "sqlAll",
+    method: "POST",
+    path: "/v1/sql",
+    permission: "readAll",
+    priority: "query",
+    summary: "Runs one SELECT over all people and their messages. Accept chooses between JSON and Arrow",
+    body: schema.SqlAllQuery,
+    response: RESULT,
+    handle: ({ engine, admission, exchange, body }) =>
+      respond(exchange, (format) =>
+        engine.sqlAll(body as schema.SqlAllQuery, format, {
+          signal: exchange.signal,
+          caller: callerKey(admission.caller),
+        }),
+      ),
+  }),
+  route({
+    id: "exportMessages",
+    method: "POST",
+    path: "/v1/export",
+    permission: "readAll",
+    priority: "query",
+    summary: "Returns a page of the messages of many people",
+    body: schema.ExportRequest,
+    response: json(schema.ExportPage),
+    async handle({ engine, access, admission, exchange, body }) {
+      const page = await access.audited(
+        admission,
+        () => engine.across.exportPage(body, callerKey(admission.caller)),
+        undefined,
+        () => ({ people: (body as { people: unknown[] }).people.length }),
       );
-      exchange.send(result, format === "arrow" ? ARROW_TYPE : JSON_TYPE);
+      exchange.send(page, JSON_TYPE);
     },
   }),
 ];
+
+async function respond(exchange: Call["exchange"], run: (format: SqlFormat) => Promise<Uint8Array>): Promise<void> {
+  const isArrow = exchange.accepts(JSON_TYPE, ARROW_TYPE) === ARROW_TYPE;
+  exchange.send(await run(isArrow ? "arrow" : "json"), isArrow ? ARROW_TYPE : JSON_TYPE);
+}

@@ -7,6 +7,8 @@ import type {
   ErasureReport,
   Following,
   FollowOptions,
+  SqlFormat,
+  SqlOptions,
   UploadOptions,
 } from "../model/backend.ts";
 import type * as schema from "../model/schema.ts";
@@ -17,8 +19,11 @@ import type { TranscriptEntry, TranscriptOptions } from "./transcript.ts";
 
 type SqlParams = schema.SqlQuery["params"];
 
-export interface SqlOptions {
-  readonly signal?: AbortSignal | undefined;
+export interface SqlAllOptions extends Pick<SqlOptions, "signal"> {
+  /** `messages` has only those from this time on, and only their files are read. */
+  readonly since?: string | Date | undefined;
+  /** `messages` has only those before this time. */
+  readonly until?: string | Date | undefined;
 }
 
 /** Measures the operations of a history. */
@@ -154,7 +159,7 @@ export class HistoryMethods implements AsyncDisposable {
    * for (const { name, count } of (await history.conversations("ann")).items) console.log(name, count);
    * ```
    */
-  conversations(person: string, options?: schema.PageOptions): Promise<schema.Page<schema.Conversation>> {
+  conversations(person: string, options?: schema.ConversationOptions): Promise<schema.Page<schema.Conversation>> {
     return this.#page("conversations", (backend) => backend.conversations(person, options));
   }
 
@@ -193,14 +198,22 @@ export class HistoryMethods implements AsyncDisposable {
    * ```
    */
   async sql(person: string, sql: string, params?: SqlParams, options?: SqlOptions): Promise<schema.SqlResult> {
-    return JSON.parse(
-      new TextDecoder().decode(await this.#query(person, sql, params, "json", options)),
-    ) as schema.SqlResult;
+    return resultOf(await this.#query(person, sql, params, "json", options));
   }
 
   /** Like `sql`, but returns an Arrow IPC stream, which `tableFromIPC` of any Arrow library opens without a copy. */
   arrow(person: string, sql: string, params?: SqlParams, options?: SqlOptions): Promise<Uint8Array> {
     return this.#query(person, sql, params, "arrow", options);
+  }
+
+  /** Runs one SELECT on the tables `people` and `messages`, which have everyone. */
+  async sqlAll(sql: string, params?: SqlParams, options?: SqlAllOptions): Promise<schema.SqlResult> {
+    return resultOf(await this.#queryAll(sql, params, "json", options));
+  }
+
+  /** Like `sqlAll`, but returns an Arrow IPC stream. */
+  arrowAll(sql: string, params?: SqlParams, options?: SqlAllOptions): Promise<Uint8Array> {
+    return this.#queryAll(sql, params, "arrow", options);
   }
 
   /**
@@ -261,24 +274,45 @@ export class HistoryMethods implements AsyncDisposable {
    * await writeFile("ann.zip", history.export("ann"));
    * ```
    */
-  export(person: string): AsyncIterable<Uint8Array> {
-    return this.#meter.stream("export", this.#backend.export(person));
+  export(person: string, options?: schema.ExportOptions): AsyncIterable<Uint8Array> {
+    return this.#meter.stream("export", this.#backend.export(person, options));
   }
 
   /**
-   * Permanently deletes a person's key, messages and attachments. It succeeds for an unknown person too. With `report`,
-   * it returns whether there was a history, and how much it had.
+   * Permanently deletes a person's key, messages and attachments, and those of linked histories. It succeeds for an
+   * unknown person too. With `report`, it returns whether there was a history, and how much it had.
    */
-  erase(person: string): Promise<void>;
-  erase(person: string, options: { readonly report: true }): Promise<ErasureReport>;
-  async erase(person: string, options?: { readonly report?: boolean }): Promise<unknown> {
-    const report = await this.#run("erase", (backend) => backend.erase(person));
+  erase(person: string, options: schema.EraseOptions & { readonly report: true }): Promise<ErasureReport>;
+  erase(person: string, options?: schema.EraseOptions): Promise<void>;
+  async erase(person: string, options?: schema.EraseOptions & { readonly report?: boolean }): Promise<unknown> {
+    const { linked, keepOptOut } = options ?? {};
+    const report = await this.#run("erase", (backend) => backend.erase(person, { linked, keepOptOut }));
     return options?.report === true ? report : undefined;
   }
 
-  /** Returns a page of the people who have a history, in no particular order. */
-  people(options?: schema.PageOptions): Promise<schema.Page<schema.PersonInfo>> {
+  /** Returns a page of the people who have a history, or of those who match a search. */
+  people(options?: schema.PeopleOptions): Promise<schema.Page<schema.PersonInfo>> {
     return this.#page("people", (backend) => backend.people(options));
+  }
+
+  /** Describes a person. It rejects if they have no history. */
+  getPerson(person: string): Promise<schema.PersonInfo> {
+    return this.#backend.getPerson(person);
+  }
+
+  /** Changes a person's name, attributes or opt-out, or who handles them. */
+  updatePerson(person: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
+    return this.#backend.updatePerson(person, patch);
+  }
+
+  /** Records that two histories belong to one human. Nothing is copied. */
+  link(person: string, other: string): Promise<schema.PersonInfo> {
+    return this.#backend.link(person, other);
+  }
+
+  /** Removes the link between two histories. */
+  unlink(person: string, other: string): Promise<void> {
+    return this.#backend.unlink(person, other);
   }
 
   /**
@@ -356,25 +390,29 @@ export class HistoryMethods implements AsyncDisposable {
     });
   }
 
-  #query(
-    person: string,
-    sql: string,
-    params: SqlParams,
-    format: "json" | "arrow",
-    options?: SqlOptions,
-  ): Promise<Uint8Array> {
+  #query(person: string, sql: string, params: SqlParams, format: SqlFormat, options?: SqlOptions): Promise<Uint8Array> {
+    const { signal, linked } = options ?? {};
+    return this.#bytes((backend) =>
+      backend.sql(person, { sql, params } as schema.SqlQuery, format, { signal, linked }),
+    );
+  }
+
+  #queryAll(sql: string, params: SqlParams, format: SqlFormat, options?: SqlAllOptions): Promise<Uint8Array> {
+    const { signal, since, until } = options ?? {};
+    const query = { sql, params, since, until } as schema.SqlAllQuery;
+    return this.#bytes((backend) => backend.sqlAll(query, format, { signal }));
+  }
+
+  #bytes(query: (backend: Backend) => Promise<Uint8Array>): Promise<Uint8Array> {
     return this.#meter.call("sql", async (tally) => {
-      const result = await this.#backend.sql(
-        person,
-        params === undefined ? { sql } : { sql, params },
-        format,
-        options?.signal,
-      );
+      const result = await query(this.#backend);
       tally.bytes = result.length;
       return result;
     });
   }
 }
+
+const resultOf = (json: Uint8Array): schema.SqlResult => JSON.parse(new TextDecoder().decode(json)) as schema.SqlResult;
 
 function chunksOf(content: unknown): Content {
   if (content instanceof Uint8Array || content instanceof Blob)

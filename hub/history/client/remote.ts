@@ -7,6 +7,7 @@ import type {
   Download,
   ErasureReport,
   Following,
+  Querying,
   SqlFormat,
   UpdateOptions,
   UploadOptions,
@@ -16,7 +17,18 @@ import type * as schema from "../model/schema.ts";
 import { joined, type RemoteCall, type RemoteConnection, type RemoteResponse } from "./remote-connection.ts";
 import { followRemote, openEvents, type RemoteFollowOptions } from "./remote-events.ts";
 
-export type InputKind = "messages" | "patch" | "upload" | "append" | "list" | "page" | "follow" | "sql" | "backup";
+export type InputKind =
+  | "messages"
+  | "patch"
+  | "upload"
+  | "append"
+  | "list"
+  | "conversations"
+  | "people"
+  | "follow"
+  | "sql"
+  | "sqlAll"
+  | "backup";
 
 /** Returns a copy of an argument that JSON can carry unchanged, or throws a `ConcordError` that names `what`. */
 export type Check = <Given>(what: string, given: Given, kind: InputKind) => Given;
@@ -93,8 +105,11 @@ export class RemoteBackend implements Backend {
     await this.connection.call({ method: "DELETE", path, effect: "repeatable" }, changeOf);
   }
 
-  async conversations(person: string, options: schema.PageOptions = {}): Promise<schema.Page<schema.Conversation>> {
-    return this.#get(pathOf(`${P}/conversations`, { person }, this.#check("options", options, "page")));
+  async conversations(
+    person: string,
+    options: schema.ConversationOptions = {},
+  ): Promise<schema.Page<schema.Conversation>> {
+    return this.#get(pathOf(`${P}/conversations`, { person }, this.#check("options", options, "conversations")));
   }
 
   async deleteConversation(person: string, conversation: string): Promise<void> {
@@ -116,15 +131,13 @@ export class RemoteBackend implements Backend {
     return (await openEvents(this.connection, "/v1/events", signal)).events;
   }
 
-  async sql(person: string, query: schema.SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array> {
-    const call = { path: pathOf(`${P}/sql`, { person }), json: this.#check("query", query, "sql"), signal };
-    const headers = { accept: ACCEPT[format] };
-    return this.connection.call({ ...call, method: "POST", headers, effect: "read" }, async (response) => {
-      const chunks: Uint8Array[] = [];
-      for await (const chunk of response.chunks()) chunks.push(chunk);
-      // A copy has a buffer of its own, so that Arrow's columns are aligned.
-      return joined(chunks);
-    });
+  async sql(person: string, query: schema.SqlQuery, format: SqlFormat, options: Querying = {}): Promise<Uint8Array> {
+    const path = pathOf(`${P}/sql`, { person }, { linked: options.linked });
+    return this.#query(path, this.#check("query", query, "sql"), format, options);
+  }
+
+  async sqlAll(query: schema.SqlAllQuery, format: SqlFormat, options: Querying = {}): Promise<Uint8Array> {
+    return this.#query("/v1/sql", this.#check("query", query, "sqlAll"), format, options);
   }
 
   async upload(person: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<schema.FileInfo> {
@@ -142,9 +155,8 @@ export class RemoteBackend implements Backend {
     await this.json({ method: "DELETE", path: pathOf(`${P}/files/{id}`, { person, id }), effect: "write" });
   }
 
-  /** @param onStart - learns whose history the archive has */
-  async *export(person: string, onStart?: (subject: Subject) => void): AsyncGenerator<Uint8Array> {
-    const response = await this.#open(pathOf(`${P}/export`, { person }));
+  async *export(person: string, { linked, onStart }: RemoteExportOptions = {}): AsyncGenerator<Uint8Array> {
+    const response = await this.#open(pathOf(`${P}/export`, { person }, { linked }));
     onStart?.(subjectOf(person, response));
     yield* response.chunks();
   }
@@ -161,20 +173,39 @@ export class RemoteBackend implements Backend {
     });
   }
 
-  async erase(person: string): Promise<ErasureReport> {
+  async erase(person: string, options?: schema.EraseOptions): Promise<ErasureReport> {
     return this.connection.call(
-      { method: "DELETE", path: pathOf(P, { person }), effect: "write" },
+      { method: "DELETE", path: pathOf(P, { person }, options), effect: "write" },
       async (response) => {
         await response.text();
         const [messages, files] = [response.header("concord-erased-messages"), response.header("concord-erased-files")];
         const counts = messages !== undefined && { messages: Number(messages), files: Number(files) };
-        return { ...subjectOf(person, response), ...counts };
+        const kept = response.header("concord-kept-opt-out") === "true" && { keptOptOut: true };
+        return { ...subjectOf(person, response), ...counts, ...kept };
       },
     );
   }
 
-  async people(options: schema.PageOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
-    return this.#get(pathOf("/v1/people", {}, this.#check("options", options, "page")));
+  async people(options: schema.PeopleOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
+    return this.#get(pathOf("/v1/people", {}, this.#check("options", options, "people")));
+  }
+
+  async getPerson(person: string): Promise<schema.PersonInfo> {
+    return this.#get(pathOf(P, { person }));
+  }
+
+  async updatePerson(person: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
+    const json = plainCopy("patch", patch);
+    return this.json({ method: "PATCH", path: pathOf(P, { person }), json, effect: "repeatable" });
+  }
+
+  async link(person: string, other: string): Promise<schema.PersonInfo> {
+    const json = { person: checkedName("other", other) };
+    return this.json({ method: "POST", path: pathOf(`${P}/links`, { person }), json, effect: "repeatable" });
+  }
+
+  async unlink(person: string, other: string): Promise<void> {
+    await this.json({ method: "DELETE", path: pathOf(`${P}/links/{other}`, { person, other }), effect: "repeatable" });
   }
 
   async flush(): Promise<void> {
@@ -198,6 +229,16 @@ export class RemoteBackend implements Backend {
   /** Resolves with the JSON of the response, or with undefined if it has no body. */
   json<Result = void>(call: RemoteCall): Promise<Result> {
     return this.connection.call(call, jsonOf<Result>);
+  }
+
+  #query(path: string, json: object, format: SqlFormat, { signal }: Querying): Promise<Uint8Array> {
+    const headers = { accept: ACCEPT[format] };
+    return this.connection.call({ method: "POST", path, json, headers, signal, effect: "read" }, async (response) => {
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of response.chunks()) chunks.push(chunk);
+      // A copy has a buffer of its own, so that Arrow's columns are aligned.
+      return joined(chunks);
+    });
   }
 
   #open(path: string): Promise<RemoteResponse> {
@@ -233,14 +274,23 @@ export function idempotencyHeader(key = randomKey()): Record<string, string> {
 }
 
 /** The history that a request has reached. */
-export type Subject = Pick<ErasureReport, "person" | "found" | "others">;
+export type Subject = Pick<ErasureReport, "person" | "found" | "others" | "linked">;
+
+export interface RemoteExportOptions extends schema.ExportOptions {
+  /** Learns whose history the archive has, and whether there is one, before its first bytes. */
+  readonly onStart?: ((subject: Subject) => void) | undefined;
+}
 
 function subjectOf(given: string, response: RemoteResponse): Subject {
   const person = response.header("concord-person");
+  const namesIn = (header: string): string[] =>
+    JSON.parse(decodeURIComponent(response.header(header) ?? "[]")) as string[];
+  const linked = namesIn("concord-linked");
   return {
     person: person === undefined ? given : decodeURIComponent(person),
     found: response.header("concord-found") !== "false",
-    others: JSON.parse(decodeURIComponent(response.header("concord-others") ?? "[]")) as string[],
+    others: namesIn("concord-others"),
+    ...(linked.length > 0 && { linked }),
   };
 }
 

@@ -1,7 +1,10 @@
 import type {
   BackupReport,
   Conversation,
+  ConversationOptions,
   ConversionReport,
+  EraseOptions,
+  ExportOptions,
   FileInfo,
   HistoryEvent,
   ListOptions,
@@ -10,8 +13,10 @@ import type {
   MessagePatch,
   NewMessage,
   Page,
-  PageOptions,
+  PeopleOptions,
   PersonInfo,
+  PersonPatch,
+  SqlAllQuery,
   SqlQuery,
 } from "./schema.ts";
 
@@ -94,6 +99,17 @@ export interface Download extends FileInfo {
 
 export type SqlFormat = "json" | "arrow";
 
+export interface SqlOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** The table also has the messages of the linked histories that the caller may read. */
+  readonly linked?: boolean | undefined;
+}
+
+export interface Querying extends SqlOptions, Pick<Covering, "may"> {
+  /** Identifies the client, so that the queries of several take turns. */
+  readonly caller?: string | undefined;
+}
+
 /**
  * The operations of a history. `Engine` runs them in this process, and `RemoteBackend` sends them to a hub. Both
  * validate every argument and reject with a `ConcordError`. An unknown person has an empty history.
@@ -106,22 +122,27 @@ export interface Backend {
   update(person: string, id: string, patch: MessagePatch, options?: UpdateOptions): Promise<Message>;
   /** Succeeds for a message that is already deleted, and rejects an unknown one. */
   delete(person: string, id: string): Promise<void>;
-  conversations(person: string, options?: PageOptions): Promise<Page<Conversation>>;
+  conversations(person: string, options?: ConversationOptions): Promise<Page<Conversation>>;
   deleteConversation(person: string, conversation: string): Promise<unknown>;
   follow(person: string, options?: FollowOptions): Following;
   /** Returns the encoded result: the JSON of `SqlResult`, or an Arrow IPC stream. */
-  sql(person: string, query: SqlQuery, format: SqlFormat, signal?: AbortSignal): Promise<Uint8Array>;
+  sql(person: string, query: SqlQuery, format: SqlFormat, options?: Querying): Promise<Uint8Array>;
+  sqlAll(query: SqlAllQuery, format: SqlFormat, options?: Querying): Promise<Uint8Array>;
   upload(person: string, content: AsyncIterable<Uint8Array>, options: UploadOptions): Promise<FileInfo>;
   download(person: string, id: string): Promise<Download>;
   deleteFile(person: string, id: string): Promise<void>;
   /** Returns the bytes of a ZIP archive. */
-  export(person: string): AsyncIterable<Uint8Array>;
+  export(person: string, options?: ExportOptions): AsyncIterable<Uint8Array>;
   /** Returns a stable secret for this person, with which an import derives ids from content. */
   importSalt(person: string): Promise<string>;
   /** Returns the history that a write under this name reaches. Only a hub resolves addresses. */
   nameOf?(person: string): Promise<string>;
-  erase(person: string): Promise<ErasureReport>;
-  people(options?: PageOptions): Promise<Page<PersonInfo>>;
+  erase(person: string, options?: EraseOptions): Promise<ErasureReport>;
+  people(options?: PeopleOptions): Promise<Page<PersonInfo>>;
+  getPerson(person: string): Promise<PersonInfo>;
+  updatePerson(person: string, patch: PersonPatch): Promise<PersonInfo>;
+  link(person: string, other: string): Promise<PersonInfo>;
+  unlink(person: string, other: string): Promise<void>;
   flush(): Promise<void>;
   backup(target: string): Promise<BackupReport>;
   convert(): Promise<ConversionReport>;

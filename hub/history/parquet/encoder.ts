@@ -2,18 +2,24 @@ import { Worker } from "node:worker_threads";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Job, WorkerRequest, WorkerResponse } from "./parquet-worker.ts";
 import type { Conversion, Rewrite, Rewritten } from "./rewrite.ts";
+import type { Select, Selected } from "./select.ts";
 
 /** An idle thread exits after this time, which returns its memory. */
 const IDLE_MS = 30_000;
 
-/** The thread keeps no state between jobs, so all histories of a process share it. */
-let current: Encoder | undefined;
+/**
+ * The threads keep no state between jobs, so all histories of a process share them. Reading has its own, so that no
+ * flush waits for a query.
+ */
+const threads: { encode?: Encoder | undefined; decode?: Encoder | undefined } = {};
+type Task = keyof typeof threads;
 
 /** Runs a rewrite in a worker thread, which starts on demand and never keeps an idle program alive. */
 export const rewriteInWorker = (rewrite: Rewrite): Promise<Rewritten> => run({ rewrite }) as Promise<Rewritten>;
 export const convertInWorker = (convert: Conversion): Promise<Uint8Array> => run({ convert }) as Promise<Uint8Array>;
+export const selectInWorker = (select: Select): Promise<Selected> => run({ select }, "decode") as Promise<Selected>;
 
-const run = (job: Job): Promise<unknown> => (current ??= new Encoder()).run(job);
+const run = (job: Job, task: Task = "encode"): Promise<unknown> => (threads[task] ??= new Encoder(task)).run(job);
 
 class Encoder {
   // Options of the program such as `--input-type` would stop the worker from starting.
@@ -23,10 +29,12 @@ class Encoder {
     resourceLimits: { maxYoungGenerationSizeMb: 8 },
   });
   readonly #waiting = new Map<number, (response: WorkerResponse) => void>();
+  readonly #task: Task;
   #idle: NodeJS.Timeout | undefined;
   #jobs = 0;
 
-  constructor() {
+  constructor(task: Task) {
+    this.#task = task;
     this.#worker.on("message", (response: WorkerResponse) => this.#waiting.get(response.number)?.(response));
     this.#worker.on("error", ({ message }: Error) => this.#stop(message));
     this.#worker.on("exit", () => this.#stop("the worker thread exited"));
@@ -44,11 +52,11 @@ class Encoder {
       this.#idle = setTimeout(() => this.#stop("it was idle"), IDLE_MS).unref();
     }
     if ("result" in response) return response.result;
-    throw new ConcordError("CONCORD_STORAGE_FAILED", `Cannot encode a Parquet file: ${response.error}`);
+    throw new ConcordError("CONCORD_STORAGE_FAILED", `Cannot ${this.#task} a Parquet file: ${response.error}`);
   }
 
   #stop(error: string): void {
-    if (current === this) current = undefined;
+    if (threads[this.#task] === this) threads[this.#task] = undefined;
     for (const [number, respond] of this.#waiting) respond({ number, error });
     void this.#worker.terminate();
   }

@@ -1,3 +1,4 @@
+import { parquetMetadata } from "hyparquet";
 import { LRUCache } from "lru-cache";
 import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, isMissing } from "../../../common/objects/location.ts";
@@ -6,8 +7,9 @@ import type { PersonKey } from "../keys/keys.ts";
 import { Lanes } from "../model/lanes.ts";
 import { fitted, MEMORY_BYTES } from "../model/memory.ts";
 import { footerBytes } from "./footer.ts";
-import { ParquetFile, readSummary } from "./format.ts";
+import { arrayBufferOf, ParquetFile, readSummary } from "./format.ts";
 import { messagesFolder, type StoredFile } from "./layout.ts";
+import { blocksTouching, type Period } from "./select.ts";
 import { Summary } from "./summary.ts";
 import { Watchdog } from "./watchdog.ts";
 
@@ -79,6 +81,25 @@ export class ParquetFiles {
   verified(key: PersonKey, file: StoredFile): Promise<ParquetFile> {
     this.#uncache(pathOf(key, file.name));
     return this.content(key, file);
+  }
+
+  /** Reads a file without checking or caching it. Of a large one outside the period, it reads only the footer. */
+  uncached(key: PersonKey, { name }: StoredFile, period: Period): Promise<Uint8Array | undefined> {
+    const path = pathOf(key, name);
+    const read = async (progress: () => void): Promise<Uint8Array | undefined> => {
+      const bytes = await this.#folder.readEnd(path, FOOTER_GUESS_BYTES);
+      if (bytes.length < FOOTER_GUESS_BYTES) return bytes;
+      const end = Buffer.from(bytes);
+      const isOutside =
+        footerBytes(end) <= end.length && blocksTouching(parquetMetadata(arrayBufferOf(end)), period).length === 0;
+      return isOutside ? undefined : readBytes(this.#folder, path, progress);
+    };
+    return this.#checked(path, () => this.#watchdog.watch(read));
+  }
+
+  /** Records damage that the caller has found in a file. Returns the error for the reader. */
+  damage(key: PersonKey, name: string, cause: Error): unknown {
+    return this.#errorOf(pathOf(key, name), cause);
   }
 
   reportMissing(key: PersonKey, name: string): void {

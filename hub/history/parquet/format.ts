@@ -79,10 +79,10 @@ export class ParquetFile {
   }
 
   /** Returns a block in a form that needs no key. A file of format 1 has that form only if it is unencrypted. */
-  stored(number: number): Promise<StoredBlock> {
+  stored(number: number, withPayload = this.hasPayloads): Promise<StoredBlock> {
     return this.#reporting(() => {
       const group = groupOf(this.bytes, this.metadata, number);
-      const payload = this.hasPayloads ? this.#decrypt(number, readColumns(group, ["encrypted"])) : undefined;
+      const payload = withPayload ? this.#decrypt(number, readColumns(group, ["encrypted"])) : undefined;
       const chunks = group.chunks.filter(({ name }) => name !== "encrypted" && name !== "origin");
       return { group: { ...group, chunks }, payload };
     });
@@ -155,7 +155,7 @@ class FileRow implements Row {
   }
 }
 
-function arrayBufferOf(bytes: Buffer): ArrayBuffer {
+export function arrayBufferOf(bytes: Buffer): ArrayBuffer {
   const isComplete = bytes.byteOffset === 0 && bytes.length === bytes.buffer.byteLength;
   return (isComplete ? bytes : new Uint8Array(bytes)).buffer as ArrayBuffer;
 }

@@ -31,18 +31,17 @@ const SETTINGS = {
 
 const TABLE = `create or replace table messages (${COLUMNS.map((name) => `"${name}" ${TYPES[name]}`).join()})`;
 const SETUP = `
-  ${TABLE};
   set global TimeZone = 'UTC';
   set disabled_filesystems = 'LocalFileSystem';
   set lock_configuration = true`;
-const LINES = "(select unnest(string_split(decode($1), chr(10))) as line)";
+export const LINES = "(select unnest(string_split(decode($1), chr(10))) as line)";
 const DELETE = `delete from messages where position in (select (line ->> 'position')::bigint from ${LINES})`;
 const INSERT = `
   insert into messages select fields.*, line
   from (select json_transform(line, '${JSON.stringify(FIELDS)}') as fields, line from ${LINES})
   where fields.status <> 'deleted'`;
 
-/** One person's messages in a DuckDB database that can reach nothing else. */
+/** Messages in a DuckDB database that can reach nothing else. */
 export class Database {
   /** The size of all loaded messages as JSON. */
   size = 0;
@@ -58,10 +57,11 @@ export class Database {
     this.#writer = writer;
   }
 
-  static async create(): Promise<Database> {
+  /** @param tables - the SQL that creates them. The default is the table of one person. */
+  static async create(tables = TABLE): Promise<Database> {
     const instance = await DuckDBInstance.create(":memory:", SETTINGS);
     const writer = await instance.connect();
-    (await writer.run(SETUP)).closeSync();
+    (await writer.run(`${tables}; ${SETUP}`)).closeSync();
     return new Database(instance, writer);
   }
 
@@ -70,17 +70,25 @@ export class Database {
    * emptied and must be loaded again.
    */
   async plan(query: SqlQuery): Promise<void> {
-    using connection = await this.#reader();
-    // An invalid query reads nothing. Running it reports the cause.
-    const columns =
-      (await columnsRead(connection.value, query)) ?? ((await isValid(connection.value, query)) ? COLUMNS : []);
+    const columns = await this.inspect(query, columnsRead, COLUMNS);
     // Restoring the whole message takes every other column, and most of the time.
     const needed: readonly ColumnName[] = columns.includes("message") ? COLUMNS : ["position", ...columns];
     const filled = this.size === 0 ? [] : this.filled;
     if (needed.every((name) => filled.includes(name))) return;
     this.filled = COLUMNS.filter((name) => needed.includes(name) || filled.includes(name));
-    if (this.size > 0) await this.#write(TABLE);
+    if (this.size > 0) await this.write(TABLE);
     this.size = 0;
+  }
+
+  /** Finds out what a query reads. The result is `everything` for a valid query that has no plan. */
+  async inspect<Item>(
+    query: SqlQuery,
+    find: (connection: DuckDBConnection, query: SqlQuery) => Promise<readonly Item[] | undefined>,
+    everything: readonly Item[],
+  ): Promise<readonly Item[]> {
+    using connection = await this.#reader();
+    // An invalid query reads nothing. Running it reports the cause.
+    return (await find(connection.value, query)) ?? ((await isValid(connection.value, query)) ? everything : []);
   }
 
   /** Adds messages. With `replace`, lines of JSON replace or delete the rows with their positions. */
@@ -88,7 +96,7 @@ export class Database {
     this.size += bytes;
     // A large load is one transaction, because a commit copies its rows again unless they fill a row group of DuckDB.
     if (!this.#isInTransaction && bytes >= BATCH_BYTES) {
-      await this.#write("begin");
+      await this.write("begin");
       this.#isInTransaction = true;
     }
     for (const part of parts) {
@@ -99,7 +107,7 @@ export class Database {
 
   /** Makes the loaded messages visible to queries. */
   async commit(): Promise<void> {
-    if (this.#isInTransaction) await this.#write("commit");
+    if (this.#isInTransaction) await this.write("commit");
     this.#isInTransaction = false;
   }
 
@@ -125,10 +133,10 @@ export class Database {
 
   async #insertLines(lines: Uint8Array, replace: boolean): Promise<void> {
     const values = [blobValue(lines.subarray(0, -1))];
-    for (const sql of replace ? [DELETE, INSERT] : [INSERT]) await this.#write(sql, values);
+    for (const sql of replace ? [DELETE, INSERT] : [INSERT]) await this.write(sql, values);
   }
 
-  async #write(sql: string, values?: DuckDBValue[]): Promise<void> {
+  async write(sql: string, values?: DuckDBValue[]): Promise<void> {
     (await this.#writer.run(sql, values)).closeSync();
   }
 

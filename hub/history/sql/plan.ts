@@ -14,28 +14,36 @@ interface Node {
   readonly type?: unknown;
   readonly qname?: { readonly path: readonly string[] };
   readonly column_indexes?: readonly { readonly index: number }[];
+  readonly names?: readonly string[];
+  readonly function_data?: { readonly table?: string };
   readonly identifier?: string;
   readonly query_location?: number;
   readonly query_location_length?: number;
 }
+
+/** A read of a table. It is undefined if the plan does not show what a function reads. */
+export type Scan = { readonly table: string; readonly columns: readonly string[] } | undefined;
 
 /** Returns the columns of `messages` that a query can read, or undefined if DuckDB has no plan for it. */
 export async function columnsRead(
   connection: DuckDBConnection,
   query: SqlQuery,
 ): Promise<readonly ColumnName[] | undefined> {
+  return (await scansOf(connection, query))?.flatMap((scan) => (scan?.columns as ColumnName[] | undefined) ?? COLUMNS);
+}
+
+export async function scansOf(connection: DuckDBConnection, query: SqlQuery): Promise<readonly Scan[] | undefined> {
   const sql = /[?$]/.test(query.sql) ? await withValues(connection, query) : query.sql;
   if (sql === undefined) return undefined;
   const nodes = await nodesOf(connection, "json_serialize_plan($1::varchar, optimize := false)", sql);
   if (nodes[0]?.error !== false) return undefined;
   const scans = nodes.filter(({ type }) => type === "LOGICAL_GET");
-  return scans.flatMap(({ qname, column_indexes: indexes }) => {
+  return scans.flatMap(({ qname, column_indexes: indexes, names, function_data: data }): Scan[] => {
     const name = qname?.path.at(-1) ?? "";
     if (PURE_FUNCTIONS.has(name)) return [];
+    if (name !== "seq_scan" || !indexes || !names || data?.table === undefined) return [undefined];
     // The index of `rowid` is beyond the columns.
-    return name === "seq_scan" && indexes !== undefined
-      ? indexes.flatMap(({ index }) => COLUMNS[index] ?? [])
-      : COLUMNS;
+    return [{ table: data.table, columns: indexes.flatMap(({ index }) => names[index] ?? []) }];
   });
 }
 

@@ -2,12 +2,16 @@ import type { ErrorCode } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { Batch } from "./batches.ts";
+import type { JointChange, Reads, View } from "./joint.ts";
 import type { ColumnName } from "./table.ts";
 
-/** A request to a SQL process. `key` names the database of one person, which is created when it is first used. */
+/** A request to a SQL process. `key` names a database, which is created when it is first used. */
 export type SqlRequest =
   | { readonly kind: "plan"; readonly key: string; readonly query: SqlQuery }
   | { readonly kind: "load"; readonly key: string; readonly batch: Batch; readonly replace: boolean }
+  /** These two are for a database with several people. */
+  | { readonly kind: "view"; readonly key: string; readonly query: SqlQuery; readonly view: View }
+  | { readonly kind: "change"; readonly key: string; readonly change: JointChange }
   | { readonly kind: "query"; readonly key: string; readonly query: SqlQuery; readonly format: SqlFormat }
   | { readonly kind: "drop"; readonly key: string };
 
@@ -22,6 +26,8 @@ export interface Planned {
   readonly isEmpty: boolean;
   /** The columns that loads fill. Once it has all, no further query needs a plan. */
   readonly columns: readonly ColumnName[];
+  /** Present in the response to `view`. */
+  readonly reads?: Reads | undefined;
   /** Planning binds the query, so it counts towards the query's time. */
   readonly ms: number;
 }

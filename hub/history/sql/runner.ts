@@ -4,6 +4,7 @@ import { LIMITS } from "../model/limits.ts";
 import { type Hold, Pool } from "../model/pool.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { MessageSource } from "../parquet/message-source.ts";
+import type { JointSource } from "./joint.ts";
 import { SqlWorker, type WorkerLimits } from "./worker.ts";
 
 export const DEFAULT_LIMITS: WorkerLimits = { queryMs: LIMITS.sqlMs, keepMs: 60_000, historyBytes: 2 ** 30 };
@@ -28,7 +29,7 @@ export class SqlRunner {
    * @param caller - may lose a running query to a caller who has fewer
    */
   async query(
-    source: MessageSource,
+    source: MessageSource | JointSource,
     query: SqlQuery,
     format: SqlFormat,
     signal?: AbortSignal,
@@ -54,9 +55,9 @@ export class SqlRunner {
     }
   }
 
-  /** Drops every cached database with this key. */
-  forget(cacheKey: string): void {
-    for (const worker of this.#workers) worker.forget(cacheKey);
+  /** Drops every cached database whose key starts with this. */
+  forget(prefix: string): void {
+    for (const worker of this.#workers) worker.forget(prefix);
   }
 
   /** Rejects the running queries, and resolves when all processes have exited. */

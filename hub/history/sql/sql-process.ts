@@ -1,6 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { LIMITS } from "../model/limits.ts";
 import { Database } from "./database.ts";
+import { changeJoint, jointTables, planJoint } from "./joint-tables.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import type { Planned, SqlPiece, SqlRequest, SqlResponse } from "./protocol.ts";
 
@@ -18,11 +19,14 @@ async function handle(request: SqlRequest): Promise<void> {
     return;
   }
   try {
-    const database = databases.get(request.key) ?? (await Database.create());
+    const tables = request.kind === "view" ? jointTables(request.view) : undefined;
+    const database = databases.get(request.key) ?? (await Database.create(tables));
     databases.set(request.key, database);
     if (request.kind === "load") await database.load(request.batch, request.replace);
+    if (request.kind === "change") await changeJoint(database, request.change);
     if (request.kind === "query") await run(database, request);
-    respond(request.kind === "plan" ? { kind: "done", planned: await plan(database, request) } : { kind: "done" });
+    const isPlan = request.kind === "plan" || request.kind === "view";
+    respond(isPlan ? { kind: "done", planned: await plan(database, request) } : { kind: "done" });
   } catch (error) {
     // Other errors can quote messages, and the text of an internal error may be logged.
     const { code, message } = ConcordError.is(error)
@@ -39,11 +43,12 @@ function guarded({ size }: Database): Disposable {
   return { [Symbol.dispose]: () => guard.limitGrowth(Infinity) };
 }
 
-async function plan(database: Database, { query }: SqlRequest & { kind: "plan" }): Promise<Planned> {
+async function plan(database: Database, request: SqlRequest & { kind: "plan" | "view" }): Promise<Planned> {
   using _limit = guarded(database);
   const startMs = performance.now();
-  await database.plan(query);
-  return { isEmpty: database.size === 0, columns: database.filled, ms: performance.now() - startMs };
+  if (request.kind === "plan") await database.plan(request.query);
+  const reads = request.kind === "view" ? await planJoint(database, request.query, request.view) : undefined;
+  return { isEmpty: database.size === 0, columns: database.filled, reads, ms: performance.now() - startMs };
 }
 
 async function run(database: Database, { query, format }: SqlRequest & { kind: "query" }): Promise<void> {

@@ -18,3 +18,22 @@ export const FIELDS = {
 export const TYPES = { ...FIELDS, message: "JSON" } as const;
 export type ColumnName = keyof typeof TYPES;
 export const COLUMNS = Object.keys(TYPES) as readonly ColumnName[];
+
+/** The columns of the table `people`. They are the fields of `PersonInfo`. */
+export const PEOPLE_TYPES = {
+  name: "VARCHAR",
+  changed: "BIGINT",
+  displayName: "VARCHAR",
+  username: "VARCHAR",
+  language: "VARCHAR",
+  addresses: "VARCHAR[]",
+  linked: "VARCHAR[]",
+  attributes: "JSON",
+  optedOut: "BOOLEAN",
+  handledBy: "VARCHAR",
+  lastActive: "TIMESTAMPTZ",
+  waitingSince: "TIMESTAMPTZ",
+} as const;
+
+/** With NULL in these columns, a condition such as `not optedOut` would match nobody. */
+export const PERSON_DEFAULTS = { addresses: [], linked: [], optedOut: false, handledBy: "bot" };

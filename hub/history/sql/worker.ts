@@ -1,5 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { LRUCache } from "lru-cache";
+import { invariant } from "../../../common/assert.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
@@ -7,6 +8,7 @@ import { fitted } from "../model/memory.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { MessageSource } from "../parquet/message-source.ts";
 import { batchesOf, isWorthPlan, narrowed } from "./batches.ts";
+import { JointContents, type JointSource } from "./joint.ts";
 import {
   HUB_OUT_OF_MEMORY,
   OUT_OF_MEMORY,
@@ -33,6 +35,8 @@ interface Loaded {
   bytes: number;
   /** The columns that are filled. In a large history, these are the ones that queries have read so far. */
   columns: readonly ColumnName[];
+  /** Present if the database has several people. */
+  joint?: JointContents;
 }
 
 /** A response that the process owes, with the size of its request. */
@@ -110,7 +114,7 @@ export class SqlWorker {
     return this.#databases.has(key);
   }
 
-  async query(source: MessageSource, query: SqlQuery, format: SqlFormat): Promise<Uint8Array> {
+  async query(source: MessageSource | JointSource, query: SqlQuery, format: SqlFormat): Promise<Uint8Array> {
     const key = source.cacheKey;
     const active = { key, result: new ResultBuffer(), keep: true };
     this.#active = active;
@@ -118,11 +122,13 @@ export class SqlWorker {
     const loaded = this.#databases.peek(key, { allowStale: true }) ?? { changed: 0, bytes: 0, columns: COLUMNS };
     this.#databases.delete(key);
     try {
-      const planMs = await this.#load(source, loaded, query).catch((error: unknown) => {
-        // A process with half a load is in an unknown state.
-        this.stop(internal("The messages could not be loaded"));
-        throw error;
-      });
+      const planMs = await ("view" in source
+        ? this.#loadJoint(source, loaded, query)
+        : this.#load(source, loaded, query).catch((error: unknown) => {
+            // A process with half a load is in an unknown state.
+            this.stop(internal("The messages could not be loaded"));
+            throw error;
+          }));
       this.#send({ kind: "query", key, query, format });
       await this.#receive(planMs);
       return active.result.bytes();
@@ -134,9 +140,10 @@ export class SqlWorker {
     }
   }
 
-  forget(key: string): void {
-    if (this.#active?.key === key) this.#active.keep = false;
-    this.#databases.delete(key);
+  /** Drops the databases whose keys start with a prefix. */
+  forget(prefix: string): void {
+    if (this.#active?.key.startsWith(prefix) === true) this.#active.keep = false;
+    for (const key of [...this.#databases.keys()]) if (key.startsWith(prefix)) this.#databases.delete(key);
   }
 
   /** Kills the process, because DuckDB cannot interrupt every query. A running query rejects with this error. */
@@ -155,13 +162,11 @@ export class SqlWorker {
     const key = source.cacheKey;
     let planMs = 0;
     const catchUp = async (aheadBytes = -1): Promise<void> => {
-      while (this.#pending.length > 0 && this.#pending.reduce((sum, { bytes }) => sum + bytes, 0) > aheadBytes) {
-        const planned = await this.#receive();
-        if (planned === undefined) continue;
-        planMs = planned.ms;
-        loaded.columns = planned.columns;
-        if (planned.isEmpty && loaded.changed > 0) loaded.changed = loaded.bytes = 0;
-      }
+      const planned = await this.#catchUp(aheadBytes);
+      if (planned === undefined) return;
+      planMs = planned.ms;
+      loaded.columns = planned.columns;
+      if (planned.isEmpty && loaded.changed > 0) loaded.changed = loaded.bytes = 0;
     };
     const isNew = loaded.changed === 0;
     if (loaded.columns.length < COLUMNS.length) {
@@ -184,9 +189,36 @@ export class SqlWorker {
     return planMs;
   }
 
-  #send(request: SqlRequest): void {
+  /** Like `#load`, for several people. If reading them fails, the next query continues with the same database. */
+  async #loadJoint(source: JointSource, loaded: Loaded, query: SqlQuery): Promise<number> {
+    const { cacheKey: key, view } = source;
+    const contents = (loaded.joint ??= new JointContents());
+    this.#send({ kind: "view", key, query, view });
+    const planned = await this.#catchUp();
+    invariant(planned?.reads !== undefined, "A view must have a plan");
+    try {
+      for await (const change of contents.changes(source, planned.reads, this.#limits.historyBytes)) {
+        this.#send({ kind: "change", key, change }, change.kind === "add" ? change.lines.length : 0);
+        await this.#catchUp(READ_AHEAD_BYTES);
+      }
+    } finally {
+      loaded.bytes = contents.bytes;
+      await this.#catchUp();
+    }
+    return planned.ms;
+  }
+
+  /** Waits until the pending requests have at most this size. Returns the plan if a response had one. */
+  async #catchUp(aheadBytes = -1): Promise<Planned | undefined> {
+    let planned: Planned | undefined;
+    while (this.#pending.length > 0 && this.#pending.reduce((sum, { bytes }) => sum + bytes, 0) > aheadBytes)
+      planned = (await this.#receive()) ?? planned;
+    return planned;
+  }
+
+  #send(request: SqlRequest, bytes = request.kind === "load" ? request.batch.sentBytes : 0): void {
     if (this.#failure !== undefined) throw this.#failure;
-    if (request.kind !== "drop") this.#expectResponse(request.kind === "load" ? request.batch.sentBytes : 0);
+    if (request.kind !== "drop") this.#expectResponse(bytes);
     // If the process has died, its exit reports the cause.
     this.#child.send(request, () => undefined);
   }

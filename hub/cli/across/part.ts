@@ -1,0 +1,151 @@
+import { appendFileSync, createReadStream, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
+import { fileLocation } from "../../../common/objects/file-location.ts";
+import type { Message } from "../../history/model/schema.ts";
+import { MESSAGES, messagesIn, writeTable } from "./tables.ts";
+
+/** Engines skip a folder whose name starts with an underscore. */
+export const STATE = "_state";
+export const SPOOL = join(STATE, "spool");
+/** Downloaded messages beyond this size wait on the disk. */
+const HELD_CHARACTERS = 32 * 2 ** 20;
+/** No person has this version, so the next run reads them again. */
+const UNKNOWN = -1;
+
+/** The number of a person's messages on a day, and their highest `changed`. Every change moves one of the two. */
+type Tally = readonly [count: number, changed: number];
+
+interface Entry {
+  readonly changed: number;
+  readonly days: Record<string, Tally>;
+}
+
+/** A fixed set of people in the export. It has one file for each day, and records what those files hold. */
+export class Part {
+  readonly people: Map<string, Entry>;
+  readonly #folder: string;
+  readonly #number: number;
+
+  constructor(folder: string, number: number) {
+    this.#folder = folder;
+    this.#number = number;
+    const path = Part.statePath(folder, number);
+    this.people = new Map(existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as [string, Entry][]) : []);
+    // The messages of a file that somebody has removed are exported again.
+    const missing = new Set([...this.#days()].filter((day) => !existsSync(this.#pathOf(day))));
+    for (const [name, { days }] of this.people)
+      this.#doubt(
+        name,
+        Object.keys(days).filter((day) => missing.has(day)),
+      );
+  }
+
+  static statePath(folder: string, number: number): string {
+    return join(folder, STATE, `part-${number}.json`);
+  }
+
+  /**
+   * Replaces all messages of some people, and rewrites the days on which that changes anything.
+   *
+   * @param versions - has the last change of each person, or undefined for one who is to be removed
+   */
+  async replace(
+    versions: ReadonlyMap<string, number | undefined>,
+    pages: AsyncIterable<Message[]> | [],
+  ): Promise<void> {
+    if (versions.size === 0) return;
+    const spool = new Spool(join(this.#folder, SPOOL));
+    const fresh = new Map([...versions.keys()].map((name) => [name, {} as Entry["days"]]));
+    for await (const page of pages)
+      for (const message of page) {
+        const [days = {}, day] = [fresh.get(message.person), message.time.slice(0, 10)];
+        days[day] = [(days[day]?.[0] ?? 0) + 1, Math.max(days[day]?.[1] ?? 0, message.changed)];
+        spool.add(day, JSON.stringify(message));
+      }
+    const outdated = new Set<string>();
+    for (const [name, days] of fresh) {
+      const old = this.people.get(name)?.days ?? {};
+      const differing = Object.keys({ ...old, ...days }).filter((day) => old[day]?.join() !== days[day]?.join());
+      this.#doubt(name, differing);
+      for (const day of differing) outdated.add(day);
+    }
+    // After a kill, the next run must know every file that may have these people, in case one is erased meanwhile.
+    await this.#save();
+    for (const [name, changed] of versions)
+      if (changed === undefined) this.people.delete(name);
+      else this.people.set(name, { changed, days: fresh.get(name) ?? {} });
+    const [used, replaced] = [this.#days(), new Set(versions.keys())];
+    for (const day of outdated) await (used.has(day) ? this.#rewrite(day, replaced, spool) : this.#remove(day));
+    await this.#save();
+    rmSync(spool.folder, { recursive: true, force: true });
+  }
+
+  async #rewrite(day: string, replaced: ReadonlySet<string>, spool: Spool): Promise<void> {
+    const path = this.#pathOf(day);
+    async function* batches(): AsyncGenerator<readonly string[]> {
+      if (existsSync(path)) yield* messagesIn(path, replaced);
+      yield* spool.read(day);
+    }
+    mkdirSync(dirname(path), { recursive: true });
+    await writeTable(path, MESSAGES, batches());
+  }
+
+  async #remove(day: string): Promise<void> {
+    await fileLocation(this.#pathOf(day)).remove();
+    const folder = dirname(this.#pathOf(day));
+    if (existsSync(folder) && readdirSync(folder).length === 0) rmSync(folder, { recursive: true });
+  }
+
+  /** Records that a person's messages in the files of these days are not known. */
+  #doubt(name: string, doubted: readonly string[]): void {
+    if (doubted.length === 0) return;
+    const days = { ...this.people.get(name)?.days };
+    for (const day of doubted) days[day] = [UNKNOWN, UNKNOWN];
+    this.people.set(name, { changed: UNKNOWN, days });
+  }
+
+  #days(): Set<string> {
+    return new Set([...this.people.values()].flatMap(({ days }) => Object.keys(days)));
+  }
+
+  #save(): Promise<void> {
+    const json = Buffer.from(JSON.stringify([...this.people]));
+    return fileLocation(Part.statePath(this.#folder, this.#number)).write(Readable.from([json]));
+  }
+
+  #pathOf(day: string): string {
+    return join(this.#folder, "messages", `day=${day}`, `part-${this.#number}.parquet`);
+  }
+}
+
+/** Sorts lines by day, in bounded memory. */
+class Spool {
+  readonly folder: string;
+  readonly #held = new Map<string, string[]>();
+  #characters = 0;
+
+  constructor(folder: string) {
+    this.folder = folder;
+  }
+
+  add(day: string, line: string): void {
+    if (this.#held.get(day)?.push(line) === undefined) this.#held.set(day, [line]);
+    if ((this.#characters += line.length) < HELD_CHARACTERS) return;
+    mkdirSync(this.folder, { recursive: true });
+    for (const [each, lines] of this.#held) appendFileSync(join(this.folder, each), `${lines.join("\n")}\n`);
+    this.#held.clear();
+    this.#characters = 0;
+  }
+
+  async *read(day: string): AsyncGenerator<readonly string[]> {
+    const path = join(this.folder, day);
+    let rest = "";
+    for await (const text of existsSync(path) ? createReadStream(path, "utf8") : []) {
+      const lines = (rest + (text as string)).split("\n");
+      rest = lines.pop() ?? "";
+      yield lines;
+    }
+    yield this.#held.get(day) ?? [];
+  }
+}

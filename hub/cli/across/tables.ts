@@ -1,0 +1,92 @@
+import { asyncBufferFromFile, parquetMetadataAsync, parquetReadObjects } from "hyparquet";
+import { ByteWriter, type ColumnSource, ParquetWriter, schemaFromColumnData } from "hyparquet-writer";
+import { fileLocation } from "../../../common/objects/file-location.ts";
+import { PEOPLE_TYPES, PERSON_DEFAULTS, TYPES } from "../../history/sql/table.ts";
+
+// The Parquet files of the export of everything. They have the columns of the SQL tables, in types that every engine
+// reads, so JSON and lists are text.
+
+export interface Table {
+  readonly types: Readonly<Record<string, string>>;
+  /** Turns the JSON of a row into its values. */
+  readonly parse: (line: string) => Readonly<Record<string, unknown>>;
+}
+
+export const MESSAGES: Table = {
+  types: { person: "VARCHAR", ...TYPES, message: "TEXT" },
+  parse: (line) => Object.assign(JSON.parse(line) as object, { message: line }),
+};
+export const PEOPLE: Table = {
+  types: PEOPLE_TYPES,
+  parse: (line) => ({ ...PERSON_DEFAULTS, ...(JSON.parse(line) as object) }),
+};
+
+type Conversion = readonly [NonNullable<ColumnSource["type"]>, (value: never) => unknown];
+const same = (value: unknown): unknown => value;
+const CONVERSIONS: Readonly<Record<string, Conversion>> = {
+  VARCHAR: ["STRING", same],
+  TEXT: ["STRING", same],
+  BOOLEAN: ["BOOLEAN", same],
+  BIGINT: ["INT64", BigInt],
+  TIMESTAMPTZ: ["TIMESTAMP", (time: string) => new Date(time)],
+};
+const AS_JSON: Conversion = ["STRING", JSON.stringify];
+/** Engines read a timestamp as an instant only if its logical type says UTC, which the writer leaves out. */
+const UTC = { type: "TIMESTAMP", isAdjustedToUTC: true, unit: "MILLIS" } as const;
+/** One row group is in memory at a time. */
+const GROUP_CHARACTERS = 8 * 2 ** 20;
+
+function columnsOf({ types, parse }: Table, lines: readonly string[]): ColumnSource[] {
+  const rows = lines.map(parse);
+  return Object.entries(types).map(([name, sqlType]) => {
+    const [type, convert] = CONVERSIONS[sqlType] ?? AS_JSON;
+    const data = rows.map(({ [name]: value = null }) => (value === null ? null : convert(value as never)));
+    return { name, type, data, nullable: true, statistics: type !== "STRING", offsetIndex: false };
+  });
+}
+
+/** Replaces a file atomically with rows that are given as JSON. */
+export async function writeTable(path: string, table: Table, batches: AsyncIterable<readonly string[]>): Promise<void> {
+  const schema = schemaFromColumnData({ columnData: columnsOf(table, []) }).map((each) =>
+    table.types[each.name] === "TIMESTAMPTZ" ? { ...each, logical_type: UTC } : each,
+  );
+  const buffer = new ByteWriter();
+  const writer = new ParquetWriter({ writer: buffer, schema });
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for await (const lines of groupsOf(batches)) {
+      await writer.write({ columnData: columnsOf(table, lines), rowGroupSize: lines.length });
+      yield buffer.getBytes().slice();
+      // The writer tracks the offset in the file separately, so its buffer can be reused.
+      buffer.index = 0;
+    }
+    await writer.finish();
+    yield buffer.getBytes();
+  }
+  await fileLocation(path).write(chunks());
+}
+
+async function* groupsOf(batches: AsyncIterable<readonly string[]>): AsyncGenerator<string[]> {
+  let [group, characters] = [[] as string[], 0];
+  for await (const batch of batches)
+    for (const line of batch) {
+      group.push(line);
+      if ((characters += line.length) < GROUP_CHARACTERS) continue;
+      yield group;
+      [group, characters] = [[], 0];
+    }
+  if (group.length > 0) yield group;
+}
+
+/** Yields the JSON of the messages in a file of the export, without those of some people. */
+export async function* messagesIn(path: string, without: ReadonlySet<string>): AsyncGenerator<string[]> {
+  const file = await asyncBufferFromFile(path);
+  const metadata = await parquetMetadataAsync(file);
+  let rowStart = 0;
+  for (const { num_rows: count } of metadata.row_groups) {
+    const range = { rowStart, rowEnd: (rowStart += Number(count)) };
+    const rows = await parquetReadObjects({ file, metadata, columns: ["message"], ...range });
+    yield rows
+      .map((row) => row["message"] as string)
+      .filter((json) => !without.has((JSON.parse(json) as { person: string }).person));
+  }
+}

@@ -1,0 +1,152 @@
+import { createHash } from "node:crypto";
+import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
+import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import { gathered } from "../../cluster/hubs.ts";
+import type { Querying, SqlFormat } from "../model/backend.ts";
+import { checked, checkedName } from "../model/input.ts";
+import { Lanes } from "../model/lanes.ts";
+import { fitted } from "../model/memory.ts";
+import { tooLarge } from "../model/plain-input.ts";
+import { ExportRequest, type PersonInfo, SqlAllQuery, type SqlQuery } from "../model/schema.ts";
+import { ALL_TIME, type Period } from "../parquet/select.ts";
+import type { People } from "../partition/people.ts";
+import type { Runner } from "../partition/runner.ts";
+import { ALL_LIMITS, type JointSource, type Versions, WAY_OUT } from "../sql/joint.ts";
+import { SqlRunner } from "../sql/runner.ts";
+import { PERSON_DEFAULTS } from "../sql/table.ts";
+import { Gatherer } from "./gatherer.ts";
+
+/** The keys of all databases with several people start with this. */
+const JOINT = "joint ";
+const DAY_MS = 86_400_000;
+/** Loading many people takes seconds, so their table is kept longer than that of one person. */
+const KEEP_MS = 600_000;
+/** An erasure waits this long for other hubs to drop their tables. Their queries never see the person anyway. */
+const FORGET_MS = 2000;
+
+/** Runs SQL over the messages of several people, and reads them for the export of everything. */
+export class Across {
+  readonly #people: People;
+  readonly #gatherer: Gatherer;
+  readonly #directory: () => AsyncIterable<readonly PersonInfo[]>;
+  readonly #ofPersons: SqlRunner;
+  /** Queries over all people have their own process, so they take neither a place nor a cache from a person's query. */
+  readonly #ofAll = new SqlRunner({ keepMs: KEEP_MS });
+  /** They run one at a time, and so share their tables. Each caller has one query in this queue. */
+  readonly #running = new Mutex();
+  readonly #callers = new Lanes(1);
+  readonly #waiting = new Map<string, number>();
+  readonly #exporters = new Lanes(2);
+  readonly #forget: (args: undefined) => Promise<void>[];
+
+  /** @param directory - yields everybody, in pages */
+  constructor(people: People, runner: Runner, sql: SqlRunner, directory: () => AsyncIterable<readonly PersonInfo[]>) {
+    this.#people = people;
+    this.#gatherer = new Gatherer(people, runner);
+    this.#directory = directory;
+    this.#ofPersons = sql;
+    this.#forget = people.services.hubs.atEach("forgetJoint", () => {
+      for (const each of [sql, this.#ofAll]) each.forget(JOINT);
+      return Promise.resolve();
+    });
+  }
+
+  async sqlAll(given: SqlAllQuery, format: SqlFormat, { signal, caller = "library" }: Querying): Promise<Uint8Array> {
+    const { since, until, ...query } = checked("query", SqlAllQuery, given);
+    const period = {
+      sinceMs: timeOf("since", since) ?? ALL_TIME.sinceMs,
+      untilMs: timeOf("until", until) ?? ALL_TIME.untilMs,
+    };
+    if (period.sinceMs > period.untilMs) throw invalidArgument("query.since is after query.until. Swap them");
+    this.#people.services.hubs.requireUpgraded("SQL across people");
+    // Whole days are loaded, so that a period such as the last week finds its table again a moment later.
+    const sinceMs = DAY_MS * Math.floor(period.sinceMs / DAY_MS);
+    const untilMs = DAY_MS * Math.ceil(period.untilMs / DAY_MS);
+    const source: JointSource = {
+      cacheKey: `${JOINT}${sinceMs} ${untilMs}`,
+      view: { ...period, isAll: true },
+      survey: () => this.#survey(period),
+      messages: (people, fields) => this.#gatherer.messages(people, { sinceMs, untilMs, fields }),
+      people: () => linesOf(this.#directory()),
+    };
+    return this.#inTurn(caller, () => this.#ofAll.query(source, query, format, signal));
+  }
+
+  /** Queries the histories with these names as one. */
+  async sqlLinked(
+    names: readonly string[],
+    query: SqlQuery,
+    format: SqlFormat,
+    { signal, caller }: Querying,
+  ): Promise<Uint8Array> {
+    this.#people.services.hubs.requireUpgraded("SQL over linked histories");
+    const source: JointSource = {
+      cacheKey: JOINT + createHash("sha256").update(JSON.stringify(names.toSorted())).digest("hex"),
+      view: { ...ALL_TIME, isAll: false },
+      survey: async () =>
+        new Map(await mapInParallel(names, async (name) => [name, await this.#gatherer.versionOf(name)] as const)),
+      messages: (people, fields) => this.#gatherer.messages(people, { ...ALL_TIME, fields }),
+    };
+    return this.#ofPersons.query(source, query, format, signal, caller);
+  }
+
+  /** Returns the JSON of an `ExportPage`. */
+  async exportPage(given: unknown, caller = "library"): Promise<Buffer> {
+    const { people } = checked("export", ExportRequest, given);
+    people.forEach(({ name }, at) => checkedName(`export.people[${at}].name`, name));
+    this.#people.services.hubs.requireUpgraded("The export of all people");
+    await this.#exporters.enter(caller, 1);
+    const { lines, rest } = await this.#gatherer.page(people).finally(() => this.#exporters.leave(caller, 1));
+    return Buffer.from(`{"items":[${lines.slice(0, -1).replaceAll("\n", ",")}],"rest":${JSON.stringify(rest)}}`);
+  }
+
+  /** Drops the tables with several people at every hub, because one of them has been erased. */
+  async forget(): Promise<void> {
+    await gathered(this.#forget(undefined), FORGET_MS).catch(ignore);
+  }
+
+  close(): Promise<void> {
+    return this.#ofAll.close();
+  }
+
+  async #survey(period: Period): Promise<Versions> {
+    const { versions, messages } = await this.#gatherer.survey(period);
+    const limit = fitted(ALL_LIMITS.messages);
+    if (messages <= limit) return versions;
+    const [count, people, most] = [messages, versions.size, limit].map((each) => Math.round(each).toLocaleString("en"));
+    throw tooLarge(
+      `The query covers about ${count} messages of ${people} people, and the limit is ${most}. ${WAY_OUT}`,
+    );
+  }
+
+  async #inTurn<Result>(caller: string, work: () => Promise<Result>): Promise<Result> {
+    const count = (more: number): number => {
+      const total = (this.#waiting.get(caller) ?? 0) + more;
+      if (total === 0) this.#waiting.delete(caller);
+      else this.#waiting.set(caller, total);
+      return total;
+    };
+    using _counted = { [Symbol.dispose]: () => void count(-1) };
+    if (count(1) > ALL_LIMITS.queries)
+      throw new ConcordError(
+        "CONCORD_TOO_MANY_REQUESTS",
+        `This caller has ${ALL_LIMITS.queries} queries across people, which is the limit. Retry when one has finished`,
+      );
+    await this.#callers.enter(caller, 1);
+    return await this.#running.run(work).finally(() => this.#callers.leave(caller, 1));
+  }
+}
+
+function timeOf(field: string, text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const timeMs = /^[\d-]{10}([T ].*(Z|[+-]\d\d:?\d\d))?$/i.test(text) ? Date.parse(text) : NaN;
+  if (!Number.isNaN(timeMs) && new Date(text.slice(0, 10)).toISOString().startsWith(text.slice(0, 10))) return timeMs;
+  throw invalidArgument(
+    `query.${field} is not a valid time with a time zone, expected one like "2027-01-05T09:00:00Z"`,
+  );
+}
+
+async function* linesOf(pages: AsyncIterable<readonly PersonInfo[]>): AsyncGenerator<string> {
+  const lineOf = (info: PersonInfo): string => `${JSON.stringify({ ...PERSON_DEFAULTS, ...info })}\n`;
+  for await (const page of pages) if (page.length > 0) yield page.map(lineOf).join("");
+}

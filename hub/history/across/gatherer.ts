@@ -1,0 +1,114 @@
+import { ignore } from "../../../common/concurrency.ts";
+import type { AtOwner } from "../../cluster/hubs.ts";
+import { LIMITS } from "../model/limits.ts";
+import { ALL_TIME, type Period, type Selection, type Start } from "../parquet/select.ts";
+import type { People } from "../partition/people.ts";
+import type { ForPerson, Runner } from "../partition/runner.ts";
+import { cardsOf } from "../people/roster.ts";
+import type { Versions } from "../sql/joint.ts";
+import { type Page, PageReader, type PageRequest } from "./pages.ts";
+
+/** The people of one partition who may have messages in a period. */
+interface Found {
+  readonly versions: readonly (readonly [name: string, changed: number])[];
+  /** An estimate, which takes each person's messages to be spread evenly between their first and their last. */
+  readonly messages: number;
+}
+
+const PAGE_PEOPLE = 256;
+/** While one page is decoded, the files of the next ones are read. */
+const PAGES_AT_ONCE = 3;
+const REPEATABLE = { isRepeatable: true };
+
+/** Collects messages from the owners of all partitions. Each page goes to its current owner, so partitions can move. */
+export class Gatherer {
+  readonly #people: People;
+  readonly #find: AtOwner<{ number: number; period: Period }, Found>;
+  readonly #read: AtOwner<{ number: number } & PageRequest, Page>;
+  readonly #version: ForPerson<undefined, number>;
+
+  constructor(people: People, runner: Runner) {
+    const { hubs } = people.services;
+    this.#people = people;
+    this.#find = hubs.atOwner("peopleInPeriod", ({ number, period }) => find(people, number, period), REPEATABLE);
+    this.#read = hubs.atOwner(
+      "readPeople",
+      async ({ number, starts, selection }) =>
+        new PageReader(await people.running(number), runner, selection).read(starts),
+      REPEATABLE,
+    );
+    this.#version = runner.defineRead("version", ({ tail }) => tail.changed);
+  }
+
+  versionOf(name: string): Promise<number> {
+    return this.#version(this.#people.services.keys.pseudonymOf(name), undefined);
+  }
+
+  async survey(period: Period): Promise<{ readonly versions: Versions; readonly messages: number }> {
+    const versions: Versions = new Map();
+    let messages = 0;
+    await this.#people.services.hubs.forEachPartition(async (number) => {
+      const found = await this.#find(number, { number, period });
+      for (const [name, changed] of found.versions) versions.set(name, changed);
+      messages += found.messages;
+    });
+    return { versions, messages };
+  }
+
+  /** Yields the lines of all pages, in no particular order. */
+  async *messages(people: Versions, selection: Selection): AsyncGenerator<string> {
+    const waiting = new Map<number, PageRequest["starts"][number][]>();
+    const running: Promise<Page>[] = [];
+    const fill = (): void => {
+      for (const [number, starts] of waiting) {
+        while (starts.length > 0 && running.length < PAGES_AT_ONCE) {
+          const page = this.#read(number, { number, starts: starts.splice(-PAGE_PEOPLE), selection });
+          page.catch(ignore);
+          running.push(page);
+        }
+      }
+    };
+    const add = (start: PageRequest["starts"][number]): void => {
+      const number = this.#partitionOf(start);
+      if (waiting.get(number)?.push(start) === undefined) waiting.set(number, [start]);
+    };
+    for (const [name, changed] of people) add({ name, changed });
+    for (fill(); running.length > 0;) {
+      const { lines, rest } = await (running.shift() as Promise<Page>);
+      rest.forEach(add);
+      fill();
+      yield lines;
+    }
+  }
+
+  /** Reads one page of whole messages. */
+  async page(starts: readonly Start[]): Promise<Page> {
+    const rest: Start[] = [];
+    let lines = "";
+    for (const [number, own] of Map.groupBy(starts, (start) => this.#partitionOf(start))) {
+      const isFull = lines.length >= LIMITS.pageBytes;
+      const page = isFull
+        ? { lines: "", rest: own }
+        : await this.#read(number, { number, starts: own, selection: ALL_TIME });
+      lines += page.lines;
+      rest.push(...page.rest);
+    }
+    return { lines, rest };
+  }
+
+  #partitionOf({ name }: Start): number {
+    const { hubs, keys } = this.#people.services;
+    return hubs.partitionOf(keys.pseudonymOf(name));
+  }
+}
+
+async function find(people: People, number: number, { sinceMs, untilMs }: Period): Promise<Found> {
+  const cards = await cardsOf(await people.running(number));
+  const touched = cards.filter(({ firstMs, lastMs }) => lastMs >= sinceMs && firstMs < untilMs);
+  const shareOf = (firstMs: number, endMs: number): number =>
+    (Math.min(endMs, untilMs) - Math.max(firstMs, sinceMs)) / (endMs - firstMs);
+  return {
+    versions: touched.map(({ name, changed }) => [name, changed]),
+    messages: touched.reduce((sum, { firstMs, lastMs, messages }) => sum + messages * shareOf(firstMs, lastMs + 1), 0),
+  };
+}

@@ -1,0 +1,111 @@
+import { mapInParallel } from "../../../common/concurrency.ts";
+import type { PersonKey } from "../keys/keys.ts";
+import { isLive } from "../model/row.ts";
+import { stepTurn } from "../model/turns.ts";
+import { selectInWorker } from "../parquet/encoder.ts";
+import { isDamaged } from "../parquet/files.ts";
+import { ERASED, resolveFiles, type StoredFile } from "../parquet/layout.ts";
+import type { Selection, Start, Stretch } from "../parquet/select.ts";
+import type { Partition } from "../partition/partition.ts";
+import { consistently } from "../partition/reads.ts";
+import type { Runner } from "../partition/runner.ts";
+
+// Reads the messages of many people at their owner. It bypasses the caches of people and files, because one pass over
+// everyone would push the active people out of them.
+
+export interface PageRequest {
+  /** These people belong to one partition. With `changed`, most of their folders need not be listed. */
+  readonly starts: readonly (Start & { readonly changed?: number })[];
+  readonly selection: Selection;
+}
+
+export interface Page {
+  /** The JSON of messages. Each ends with a line break. */
+  readonly lines: string;
+  /** The request for the next page. */
+  readonly rest: readonly Start[];
+}
+
+/** No further file is read for a page once its files and tails have this size. */
+const PAGE_BYTES = 2 ** 20;
+/** All such reads share one lane, so together they get the turns of one caller. */
+const LANE = "\nall people";
+
+/** Reads one page. Each message is in one page, and is at least as new as it was when the first page was requested. */
+export class PageReader {
+  readonly #partition: Partition;
+  readonly #runner: Runner;
+  readonly #selection: Selection;
+  readonly #keys = new Map<string, PersonKey>();
+  #bytes = 0;
+
+  constructor(partition: Partition, runner: Runner, selection: Selection) {
+    this.#partition = partition;
+    this.#runner = runner;
+    this.#selection = selection;
+  }
+
+  async read(starts: PageRequest["starts"]): Promise<Page> {
+    const unread: Start[] = [];
+    const stretches = await mapInParallel(starts, async (start) => {
+      await stepTurn(LANE);
+      if (this.#bytes < PAGE_BYTES) return this.#person(start);
+      unread.push(start);
+      return [];
+    });
+    // Another hub may have accepted writes, which this one has not seen.
+    this.#partition.checkRunning();
+    const { lines, rest, damaged } = await selectInWorker({ stretches: stretches.flat(), selection: this.#selection });
+    const key = damaged && this.#keys.get(damaged.name);
+    if (damaged && key) throw this.#partition.services.files.damage(key, damaged.file, new Error(damaged.cause));
+    return { lines, rest: [...rest, ...unread] };
+  }
+
+  async #person(start: PageRequest["starts"][number]): Promise<Stretch[]> {
+    const pseudonym = this.#partition.services.keys.pseudonymOf(start.name);
+    try {
+      const stretches = this.#partition.peek(pseudonym) ? undefined : await this.#filed(pseudonym, start);
+      if (stretches !== undefined) return stretches;
+    } catch (error) {
+      // A flush may have replaced the file. If it is really missing, the next read fails too.
+      if (!isDamaged(error)) throw error;
+    }
+    return this.#runner.read(pseudonym, (person) =>
+      consistently(person, async () => {
+        if (person.key === undefined) return [];
+        const tail = new Map([...person.tail.rows].map(([position, row]) => [position, isLive(row) ? row.json : ""]));
+        const stretch = await this.#stretch(start, person.key, person.files);
+        for (const json of tail.values()) this.#bytes += json.length;
+        return [{ ...stretch, tail }];
+      }),
+    );
+  }
+
+  /** Reads a person who is not in memory, and so has only files. Returns undefined if the person must be loaded. */
+  async #filed(pseudonym: string, start: PageRequest["starts"][number]): Promise<Stretch[] | undefined> {
+    const { services, unconfirmedMerges } = this.#partition;
+    const key = await services.keys.find(pseudonym);
+    if (key === undefined) return [];
+    const [only, other] = key.marks?.files ?? [];
+    const isOnly = other === undefined && only?.startsWith("1-") === true && only.endsWith(`-${start.changed}.parquet`);
+    const names = isOnly ? [only] : await services.files.list(key);
+    if (names.includes(ERASED)) return undefined;
+    const { files } = resolveFiles(names, unconfirmedMerges.namesOf(pseudonym, key.id), key.marks?.files);
+    return [await this.#stretch(start, key, files)];
+  }
+
+  async #stretch({ name, position: first = 1 }: Start, key: PersonKey, all: readonly StoredFile[]): Promise<Stretch> {
+    const files: Stretch["files"][number][] = [];
+    const stretch = { name, key: key.cipher, first, next: Infinity, files, tail: new Map<number, string>() };
+    this.#keys.set(name, key);
+    for (const file of all) {
+      if (file.isLost || file.last < first) continue;
+      if (this.#bytes >= PAGE_BYTES && files.length > 0) return { ...stretch, next: file.first };
+      const bytes = await this.#partition.services.files.uncached(key, file, this.#selection);
+      if (bytes === undefined) continue;
+      files.push({ name: file.name, first: file.first, bytes });
+      this.#bytes += bytes.length;
+    }
+    return stretch;
+  }
+}

@@ -1,0 +1,123 @@
+import type { KeyObject } from "node:crypto";
+import type { FileMetaData } from "hyparquet";
+import { isoTime } from "../../../common/text/iso-time.ts";
+import { ConcordError } from "../../../common/errors.ts";
+import { isLive } from "../model/row.ts";
+import { ParquetFile } from "./format.ts";
+import { Payload, TEMPLATE_COLUMNS } from "./payload.ts";
+import { readColumns } from "./row-groups.ts";
+
+// Turns the files of many people into lines of JSON. It runs in a worker thread.
+
+/** A span of time in Unix milliseconds, without its end. */
+export interface Period {
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+export const ALL_TIME: Period = { sinceMs: Date.parse("0000-01-01"), untilMs: Date.parse("+010001-01-01") };
+
+/** The least that a reader needs. It can also get other fields, and messages from outside the period. */
+export interface Selection extends Period {
+  /** The default is the whole message. */
+  readonly fields?: readonly string[] | undefined;
+}
+
+/** A person's history from a position on. Without one, it starts at the beginning. */
+export interface Start {
+  readonly name: string;
+  readonly position?: number | undefined;
+}
+
+/** The positions of a history from `first` to before `next`. */
+export interface Stretch {
+  readonly name: string;
+  readonly key: KeyObject;
+  readonly first: number;
+  readonly next: number;
+  readonly files: readonly { readonly name: string; readonly first: number; readonly bytes: Uint8Array }[];
+  /** The JSON of the messages that are newer than the files, by position. That of a deleted one is empty. */
+  readonly tail: ReadonlyMap<number, string>;
+}
+
+export interface Select {
+  readonly stretches: readonly Stretch[];
+  readonly selection: Selection;
+}
+
+export interface Selected {
+  /** The JSON of the live messages. Each ends with a line break. */
+  readonly lines: string;
+  /** Where to continue. */
+  readonly rest: readonly Start[];
+  /** Present if a file cannot be decoded. The other fields are then incomplete. */
+  readonly damaged?: { readonly name: string; readonly file: string; readonly cause: string };
+}
+
+/** A result ends with the file that takes it past this size. */
+const PAGE_CHARACTERS = 4 * 2 ** 20;
+
+export async function select({ stretches, selection }: Select): Promise<Selected> {
+  const rest: Start[] = [];
+  let lines = "";
+  for (const stretch of stretches) {
+    const { name, first } = stretch;
+    let { next } = stretch;
+    for (const file of stretch.files) {
+      if (lines.length >= PAGE_CHARACTERS) {
+        next = Math.max(first, file.first);
+        break;
+      }
+      try {
+        const bytes = Buffer.from(file.bytes.buffer, file.bytes.byteOffset, file.bytes.length);
+        lines += await linesOf(new ParquetFile(bytes, file.name, stretch.key), stretch, selection);
+      } catch (error) {
+        if (ConcordError.is(error) && error.code === "CONCORD_DATA_NEWER") throw error;
+        return { lines, rest, damaged: { name, file: file.name, cause: (error as Error).message } };
+      }
+    }
+    for (const [position, json] of stretch.tail)
+      if (json !== "" && position >= first && position < next) lines += `${json}\n`;
+    if (next < Infinity) rest.push({ name, position: next });
+  }
+  return { lines, rest };
+}
+
+/** Tells from the statistics of a file which of its blocks may have messages in a period. */
+export function blocksTouching({ row_groups: groups }: FileMetaData, { sinceMs, untilMs }: Period): number[] {
+  return groups.flatMap(({ columns }, number) => {
+    const times = columns.find(({ meta_data: chunk }) => chunk?.path_in_schema[0] === "time")?.meta_data?.statistics;
+    return Number(times?.max_value) < sinceMs || Number(times?.min_value) >= untilMs ? [] : number;
+  });
+}
+
+async function linesOf(file: ParquetFile, { name, first, tail }: Stretch, selection: Selection): Promise<string> {
+  const { sinceMs, untilMs, fields } = selection;
+  const isCurrent = (position: number): boolean => position >= first && !tail.has(position);
+  let lines = "";
+  for (const number of blocksTouching(file.metadata, selection)) {
+    if (!file.hasPayloads) {
+      for (const row of await file.block(number)) if (isLive(row) && isCurrent(row.position)) lines += `${row.json}\n`;
+      continue;
+    }
+    const needsPayload = fields?.some((field) => field === "text" || field === "sender") ?? true;
+    const { group, payload: compressed } = await file.stored(number, needsPayload);
+    const columns = readColumns(group, ["position", "status", "time", ...(fields ?? TEMPLATE_COLUMNS)]);
+    const payload = compressed && new Payload(compressed, fields === undefined ? "template" : "sender");
+    const fieldAt = (field: string, row: number): string => {
+      const value = field === "text" || field === "sender" ? payload?.value(field, row) : columns[field]?.[row];
+      if (value === undefined || value === null) return "";
+      if (field === "time") return `,"time":"${isoTime(Number(value))}"`;
+      return `,"${field}":${typeof value === "string" && field !== "metadata" ? JSON.stringify(value) : (value as string)}`;
+    };
+    const start = `{"person":${JSON.stringify(name)}`;
+    for (let row = 0; row < group.rows; row += 1) {
+      const timeMs = Number(columns["time"]?.[row]);
+      if (timeMs < sinceMs || timeMs >= untilMs || columns["status"]?.[row] === "deleted") continue;
+      if (!isCurrent(Number(columns["position"]?.[row]))) continue;
+      lines += fields?.reduce((json, field) => json + fieldAt(field, row), start) ?? payload?.json(row, columns) ?? "";
+      lines += fields === undefined ? "\n" : "}\n";
+    }
+  }
+  return lines;
+}
