@@ -8,7 +8,6 @@ import {
   type Message,
   messageOf,
   type Person,
-  type PersonKey,
   personTurn,
   readAhead,
   rowInMemory,
@@ -43,9 +42,6 @@ export interface Call {
   readonly task: Task;
   readonly recorded: Promise<unknown>;
 }
-
-/** The task of a stream runs many times without a call. */
-type SendTask = Task & { readonly isStream?: true };
 
 /** One run of a task. Its mark stays only if this run or an earlier one may have reached the channel. */
 interface Run {
@@ -101,7 +97,7 @@ export class Sender {
       const isTracked = engine.hubs.ownership.olderHubs().length === 0;
       const task = { ...taskFor(queue, item), order, expiresMs, isBulk: bulk, isTracked };
       if (backlog?.feed.isReplaying === true) backlog.attempts.add(task);
-      queues.add(isOpen ? Object.assign(task, { isStream: true }) : task);
+      queues.add(task);
     } else if (status !== "accepted") queues.find(queue)?.cancel(item.personId, position);
     if (!mayBeSent(message)) backlog?.attempts.clear({ personId: item.personId, position });
     if (status === "interrupted" || (type === "accepted" && changed !== position))
@@ -151,13 +147,10 @@ export class Sender {
     }
   }
 
-  async #attempt(name: string, task: SendTask, run: Run): Promise<Outcome> {
-    // The mark may need a write. It comes first, so that the checks below are the last step before the call.
-    if (task.isStream !== true) await run.backlog.noteAttempt(task);
+  async #attempt(name: string, task: Task, run: Run): Promise<Outcome> {
     const due = await this.#context.engine.runner.read(task.pseudonym, (person) => dueFor(this.#context, person, task));
-    if (due === undefined || !this.scheduler.keeps(task, run.mayHaveArrived)) return SKIPPED;
-    if (this.#context.backlogs.of(task.pseudonym) !== run.backlog) throw movedError();
-    const { message, changedMs, key } = due;
+    if (due === undefined) return SKIPPED;
+    const { message, changedMs, person } = due;
     const account = this.#context.accounts.find(name);
     if (account === undefined) return this.#giveUp(name, task, { reason: "account_removed" });
     if (message.status === "open")
@@ -165,11 +158,14 @@ export class Sender {
         await run.backlog.noteAttempt(task);
         run.mayHaveArrived = true;
       });
-    if (message.part === 0 && isBlocked(key.profile, message, account))
-      return this.#giveUp(name, task, { reason: "opted_out" });
     const problem = problemOfStream(account, message);
     if (problem !== undefined) return this.#giveUp(name, task, problem);
-    if (task.isStream === true) await run.backlog.noteAttempt(task);
+    const isOptedOut = (): boolean => message.part === 0 && isBlocked(person.key?.profile ?? {}, message, account);
+    if (!isOptedOut()) await run.backlog.noteAttempt(task);
+    // The mark may have needed a write, so these checks follow it.
+    if (isOptedOut()) return this.#giveUp(name, task, { reason: "opted_out" });
+    if (!this.scheduler.keeps(task, run.mayHaveArrived) || person.key?.id !== task.personId) return SKIPPED;
+    if (this.#context.backlogs.of(task.pseudonym) !== run.backlog) throw movedError();
     const calls = this.#calls.get(name) ?? new InFlight();
     const recorded = this.#send(account, task, message, run);
     const call = { pseudonym: task.pseudonym, address: message.address, task, recorded };
@@ -268,12 +264,12 @@ export class Sender {
   }
 }
 
-/** A failed message of a campaign can be retried. */
-const mayBeSent = ({ status, campaign }: Message): boolean =>
+/** A failed message of a campaign can be retried, so it keeps its mark, unless it has certainly not arrived. */
+const mayBeSent = ({ status, campaign, error }: Message): boolean =>
   status === "accepted" ||
   status === "open" ||
   status === "interrupted" ||
-  (status === "failed" && campaign !== undefined);
+  (status === "failed" && campaign !== undefined && error?.reason !== "cancelled");
 
 async function recordProgress(person: Person, news: News): Promise<Message | undefined> {
   const row = await rowFor(person, news);
@@ -285,7 +281,7 @@ interface Due {
   readonly message: Outgoing;
   /** The time of an open message's last change. */
   readonly changedMs: number;
-  readonly key: PersonKey;
+  readonly person: Person;
 }
 
 /**
@@ -300,7 +296,7 @@ async function dueFor({ queues }: Context, person: Person, task: Task): Promise<
   const row = await rowFor(person, task);
   if (row?.status !== "accepted" && row?.status !== "open") return undefined;
   const message = await outgoingOf(person, messageOf(row));
-  return { message, changedMs: person.tail.open.get(row.position) ?? 0, key: person.existingKey };
+  return { message, changedMs: person.tail.open.get(row.position) ?? 0, person };
 }
 
 /** Checks the text of a stream, which was unknown when the message was accepted. Every stream has `split`. */

@@ -178,6 +178,8 @@ test.each(Array.from({ length: sized(2, 60) }, (_, seed) => seed))(
       expect(seen.has(id) && confirmed.has(id)).toBe(false);
     }
     expect(Math.min(confirmed.size, seen.size)).toBeGreaterThan(0);
-    await until(() => rig.storage.store.count({ prefix: "hub/data/tasks" })).toBe(0);
+    await until(async () => (await rig.storage.store.list({ prefix: "hub/data/tasks" })).map(({ key }) => key)).toEqual(
+      [],
+    );
   },
 );

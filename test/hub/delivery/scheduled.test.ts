@@ -1,3 +1,4 @@
+import { randomBytes, randomUUID } from "node:crypto";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
@@ -96,6 +97,24 @@ test.each(["restart", "crash", "restore"] as const)(
   },
 );
 
+test("parked rows and marks that were saved with another number of partitions move to their partition", async () => {
+  const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+  const { store } = rig.storage;
+  const keys = async () => (await store.list({ prefix: "hub/data/tasks-" })).map(({ key }) => key);
+  rig.channel.fault("fail", { address: "bob", ...ALWAYS });
+  const reminder = await rig.send("ann", "Reminder", { sendAt: inMs(HOUR_MS) });
+  await rig.send("bob", "Uncertain");
+  await until(keys).toHaveLength(2);
+  const before = await keys();
+  await rig.restart(async () => {
+    for (const { key, value } of await store.list({ prefix: "hub/data/tasks-" }))
+      await store.put(key.replace("/1/0/", "/16/11/"), value).then(() => store.delete(key));
+  });
+  expect(await keys()).toEqual(before);
+  skip(HOUR_MS);
+  await rig.reached("sent", reminder);
+});
+
 test("deleting, cancelling, erasing and removing the account each remove the parked rows", async () => {
   const rig = await DeliveryRig.open();
   const people = ["ann", "ann", "bob", "bob", "eve"];
@@ -115,6 +134,22 @@ test("deleting, cancelling, erasing and removing the account each remove the par
 });
 
 describe.runIf(RUNS_SLOW)("with many messages or much time", () => {
+  test("a full store delays a message that is due, which is sent once when there is space", async () => {
+    const rig = await DeliveryRig.open({}, {}, {}, { quotaBytes: 2 * MIB });
+    const { store } = rig.storage;
+    const reminder = await rig.send("ann", "Reminder", { sendAt: inMs(HOUR_MS) });
+    await rig.checkpoint();
+    for (const bytes of [MIB / 4, 1024, 1])
+      while (await store.put(`other/${randomUUID()}`, randomBytes(bytes)).catch(() => false));
+    skip(HOUR_MS);
+    await until(() => rig.errors).toContain("A task failed and will be retried");
+    expect(rig.channel.requests).toEqual([]);
+    await store.delete({ prefix: "other/" });
+    await store.compact(store.status().revision);
+    await rig.reached("sent", reminder);
+    expect(rig.channel.texts("ann")).toEqual(["Reminder"]);
+  });
+
   test("the retention counts from sendAt", async () => {
     const rig = await DeliveryRig.open({}, {}, { keepHistoryMs: 10 * DAY_MS });
     await rig.reached("sent", await rig.send("ann", "Old"));
