@@ -88,7 +88,7 @@ class Run {
 
   async play(): Promise<void> {
     // The rate leaves messages to pause and to cancel, whatever the size.
-    const settings = { perSecond: Math.max(200, this.#options.recipients / 50), optOutWords: ["stop"] };
+    const settings = { perSecond: this.#options.rate + this.#options.recipients / 50, optOutWords: ["stop"] };
     await this.#request("PUT", "accounts/shop", { ...this.#channel.account, ...settings });
     await this.#optOut("before the campaign", 0);
     const stop = new AbortController();
@@ -262,11 +262,12 @@ class Run {
 
   /** Waits for a value for as long as it keeps changing. */
   async #until(what: string, read: () => number | Promise<number>, wanted: number): Promise<void> {
-    for (let [last, sinceMs] = [NaN, 0]; ; await delay(50)) {
+    for (let [last, sinceMs] = [NaN, 0];;) {
       const value = await read();
       if (value === wanted) return;
       if (value !== last) [last, sinceMs] = [value, performance.now()];
       if (performance.now() - sinceMs > STALL_MS) throw new Error(`${what} stay at ${value}, expected ${wanted}`);
+      await delay(50);
     }
   }
 
