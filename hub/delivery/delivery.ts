@@ -281,7 +281,7 @@ export class Delivery {
         for (const { name } of this.accounts.all().filter(isOwn)) await this.#prune(name);
         for (const { name } of this.endpoints.all().filter(isOwn))
           await this.#logged("cleanup of failed events", () => this.webhooks.prune(name));
-        await this.#logged("cleanup of campaigns", () => this.campaigns.prune());
+        await this.#logged("cleanup of campaigns", () => this.campaigns.prune(this.#stopping.signal));
       }),
     ]);
     this.#keepers.use(this.accounts.start());

@@ -21,7 +21,7 @@ import { commitStep } from "../progress.ts";
 import { DELIVERY_LIMITS, type RetryReport } from "../schema.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
 import { checkShelves } from "../send/outbox.ts";
-import { type Failed, KEEP_MS, Ledger, pagesBelow } from "./ledger.ts";
+import { type Failed, KEEP_MS, KEEP_SENT_MS, Ledger, pagesBelow } from "./ledger.ts";
 import { type Campaign, checkNotCancelled, quoted } from "./states.ts";
 
 /** A pause or a cancellation waits this long for the calls that are running. */
@@ -138,10 +138,12 @@ export class Campaigns {
     return { retried };
   }
 
-  /** Removes the campaigns that have been finished for `KEEP_MS`. One hub does this for all. */
-  async prune(): Promise<void> {
+  /** Removes old rows, and the campaigns that have been finished for `KEEP_MS`. One hub does this for all. */
+  async prune(stopping: AbortSignal): Promise<void> {
     const { campaigns, engine } = this.#context;
     if (!engine.hubs.owns(engine.hubs.partitionOfName("campaigns"))) return;
+    if (campaigns.all().every(([, { created }]) => Date.parse(created) > Date.now() - KEEP_SENT_MS)) return;
+    await this.#sync();
     const isOld = (timeMs: number): boolean => timeMs < Date.now() - KEEP_MS;
     for (const [id] of campaigns.all().filter(([, { usedMs }]) => isOld(usedMs))) {
       const { counts, changedMs } = await this.ledger.total(id);
@@ -149,10 +151,12 @@ export class Campaigns {
         await campaigns.change(id, (old) => (old && isOld(old.usedMs) ? { ...old, isRemoved: true } : old));
     }
     const ids = campaigns.all().flatMap(([id, { isRemoved }]) => (isRemoved === true ? id : []));
-    if (ids.length === 0) return;
-    await this.#sync(ids[0]);
-    await this.ledger.remove(new Set(ids));
-    for (const id of ids) await campaigns.change(id, (old) => (old?.isRemoved === true ? undefined : old));
+    if (ids.length > 0) await this.#sync(ids[0]);
+    await this.ledger.prune(stopping);
+    for (const id of stopping.aborted ? [] : ids) {
+      await this.ledger.remove(id);
+      await campaigns.change(id, (old) => (old?.isRemoved === true ? undefined : old));
+    }
   }
 
   /** Resolves when the saved counts reflect every acknowledged write. */

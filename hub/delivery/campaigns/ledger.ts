@@ -7,14 +7,16 @@ import type { Failure, Message, Person } from "../../history/internal.ts";
 import { type Context, type Pointer, rowFor } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
 
-/** A campaign is removed when it has no waiting message, and nothing has changed for this long. */
+/** The rows of a failed message are kept for this long, and so is a campaign in which nothing waits or changes. */
 export const KEEP_MS = 30 * 86_400_000;
+/** The row of a sent message is kept for this long. Later receipts are not counted. */
+export const KEEP_SENT_MS = 7 * 86_400_000;
 /** A message needs up to three operations, so a transaction stays below the store's limit. */
 const TXN_MESSAGES = 128;
 
 type State = "accepted" | "sent" | Failure["reason"];
-/** The row of a message: the id of its campaign, how it is counted, and the change that says so. */
-type Counted = readonly [campaign: string, state: State, changed: number];
+/** The row of a message: the id of its campaign, how it is counted, and the number and time of that change. */
+type Counted = readonly [campaign: string, state: State, changed: number, timeMs: number];
 
 export interface Tally {
   readonly counts: Partial<Record<State, number>>;
@@ -30,7 +32,9 @@ export interface Failed extends Pointer {
 /** The newest state of a message, which has not been counted yet. */
 interface News extends Pointer {
   readonly pseudonym: string;
-  readonly seen?: { readonly name: string; readonly account: string; readonly isOld: boolean; readonly as: Counted };
+  readonly seen?: { readonly name: string; readonly account: string; readonly as: Counted };
+  /** The message has been seen waiting, or is too young for its row to have expired. */
+  readonly isRecent?: true;
   readonly isDeleted?: true;
 }
 
@@ -59,9 +63,9 @@ export class Ledger {
       this.#note(backlogs.of(pseudonym), { pseudonym, personId, position, isDeleted: true });
     const state = stateOf(message);
     if (name === undefined || account === undefined || state === undefined || type === "stored") return;
-    const isOld = state !== "accepted" && Date.parse(message.time) < Date.now() - KEEP_MS;
-    const seen = { name, account, isOld, as: [campaigns.idOf(name), state, changed] } as const;
-    this.#note(backlogs.of(pseudonym), { pseudonym, personId, position, seen });
+    const isRecent = state === "accepted" || Date.parse(message.time) > Date.now() - KEEP_SENT_MS;
+    const seen = { name, account, as: [campaigns.idOf(name), state, changed, Date.now()] } as const;
+    this.#note(backlogs.of(pseudonym), { pseudonym, personId, position, seen, ...(isRecent && { isRecent }) });
   }
 
   /** Counts the changes that have been consumed. This must finish before the feed's position is saved. */
@@ -79,6 +83,7 @@ export class Ledger {
   /** Removes the rows of a person who is gone. The feed has caught up. Waiting messages count as cancelled. */
   async forget(backlog: Backlog, pseudonym: string, personId: string): Promise<void> {
     const { news, saving } = this.#of(backlog);
+    if (this.#context.campaigns.isEmpty && news.size === 0) return;
     await saving.run(async () => {
       const own = new Map([...news].filter(([, each]) => each.personId === personId));
       for (const { key } of await this.#rowsOf(personId))
@@ -113,16 +118,26 @@ export class Ledger {
     return total;
   }
 
-  /** Deletes all rows of campaigns that no hub counts any more. */
-  async remove(ids: ReadonlySet<string>): Promise<void> {
-    const { store, signal } = this.#context;
+  /** Deletes the old rows of finished messages, which stay in the tallies. */
+  async prune(stopping: AbortSignal): Promise<void> {
     for await (const rows of pagesBelow(this.#context, `${this.#prefix}messages/`)) {
-      signal.throwIfAborted();
-      const then = rows.filter((row) => ids.has((row.json() as Counted)[0])).map(({ key }) => op.delete(key));
-      if (then.length > 0) await store.txn({ then });
+      if (stopping.aborted) return;
+      await mapInParallel(rows, async (row) => {
+        const [id, state, , timeMs] = row.json() as Counted;
+        if (state === "accepted" || timeMs > Date.now() - (state === "sent" ? KEEP_SENT_MS : KEEP_MS)) return;
+        const then = [op.delete(row.key), op.delete(this.#failedKey(id, row.key))];
+        await this.#context.store.txn({ if: [when.modRevision(row.key, row.modRevision)], then });
+      });
     }
-    for (const id of ids)
-      for (const kind of ["failed", "counts"]) await store.delete({ prefix: `${this.#prefix}${kind}/${id}/` });
+  }
+
+  /** Deletes the tallies of a campaign that no hub counts any more. */
+  async remove(id: string): Promise<void> {
+    await this.#context.store.delete({ prefix: `${this.#prefix}counts/${id}/` });
+  }
+
+  #failedKey(id: string, messageKey: string): string {
+    return this.failedPrefix(id) + messageKey.split("/").slice(-2).join("-");
   }
 
   #of(backlog: Backlog): { readonly news: Map<string, News>; readonly saving: Mutex } {
@@ -148,22 +163,23 @@ export class Ledger {
     const { replies } = await store.txn({ then: [...batch.keys()].map((key) => op.get({ key })) });
     const writes: Operation[] = [];
     const differences = new Map<string, Tally>();
-    for (const [at, [key, { pseudonym, personId, position, seen, isDeleted = isErased }]] of [...batch].entries()) {
+    for (const [at, [key, news]] of [...batch].entries()) {
+      const { pseudonym, personId, position, seen, isRecent = false, isDeleted = isErased } = news;
       const value = replies[at]?.type === "range" ? replies[at].rows[0]?.value : undefined;
       const old = value && (JSON.parse(Buffer.from(value).toString()) as Counted);
-      // An old message without a row belongs to a campaign that has been removed.
-      const isNews = seen !== undefined && (old === undefined ? !seen.isOld : seen.as[2] > old[2]);
+      // An old message without a row has been counted, and its row has expired.
+      const isNews = seen !== undefined && (old === undefined ? isRecent : seen.as[2] > old[2]);
       const newest = isNews ? seen.as : old;
       if (newest === undefined) continue;
       // A restore can bring back messages without their campaign, and another hub may have just created it.
       if (isNews && old === undefined) await campaigns.use(seen.name, seen.account);
       const [id, reached, changed] = newest;
       const state = isDeleted && reached === "accepted" ? "cancelled" : reached;
-      const failedKey = `${this.failedPrefix(id)}${personId}-${position}`;
+      const failedKey = this.#failedKey(id, key);
       if (isErased) writes.push(op.delete(key));
       if (isFailure(old?.[1]) && (isDeleted || !isFailure(state))) writes.push(op.delete(failedKey));
       if (state === old?.[1] || campaigns.find(id) === undefined) continue;
-      if (!isErased) writes.push(op.put(key, JSON.stringify([id, state, changed] satisfies Counted)));
+      if (!isErased) writes.push(op.put(key, JSON.stringify([id, state, changed, Date.now()] satisfies Counted)));
       if (isFailure(state) && !isDeleted)
         writes.push(op.put(failedKey, JSON.stringify({ pseudonym, personId, position, reason: state })));
       const difference = differences.get(id) ?? { counts: {}, changedMs: Date.now() };

@@ -64,6 +64,8 @@ export class CampaignStates {
     if (name === "." || name === "..")
       throw invalidArgument(`A campaign cannot be named "${name}", because no URL can contain that. Use another name`);
     const check = (old: Campaign | undefined): void => {
+      if (old?.isRemoved === true)
+        throw new ConcordError("CONCORD_UNHEALTHY", `The old campaign ${quoted(name)} is being removed. Try again`);
       checkNotCancelled(old);
       if (old?.accounts.includes(account) === true) return;
       if (this.all().filter(([, { accounts }]) => accounts.includes(account)).length < CAMPAIGNS_FOR_ACCOUNT) return;
@@ -83,10 +85,8 @@ export class CampaignStates {
       old !== undefined && old.accounts.includes(account) && old.usedMs > Date.now() - DAY_MS;
     if (isCurrent(this.find(this.idOf(name)))) return;
     await this.change(this.idOf(name), (old) => {
-      if (old?.isRemoved === true)
-        throw new ConcordError("CONCORD_UNHEALTHY", `The old campaign ${quoted(name)} is being removed. Try again`);
       check?.(old);
-      if (isCurrent(old)) return old;
+      if (isCurrent(old) || old?.isRemoved === true) return old;
       const accounts = [...new Set([...(old?.accounts ?? []), account])].sort();
       return { name, state: "active", created: new Date().toISOString(), ...old, accounts, usedMs: Date.now() };
     });

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/campaigns/states.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
@@ -183,6 +184,15 @@ test("changes that are counted, and replayed after a crash, count once", async (
   expect(await rig.delivery.campaigns.failed("spring")).toEqual({ items: [] });
 });
 
+test("a message that expired while its hub was down for weeks is counted", async () => {
+  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  rig.channel.fault("hang");
+  const message = await rig.send("ann", "Offer", SPRING);
+  await rig.crash(() => skip(14 * DAY_MS));
+  await rig.reached("failed", message);
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 0, failed: 1, expired: 1 });
+});
+
 test("a deletion or an erasure cancels a waiting message, and no row is left of an erased person", async () => {
   const rig = await DeliveryRig.open();
   rig.channel.fault(rejection("content"), { ...ALWAYS, address: "p0" });
@@ -223,29 +233,48 @@ test("after a restore, the counts follow the histories", async () => {
   expect(await rig.delivery.campaigns.get("summer")).toMatchObject({ counts: { sent: 1 } });
 });
 
+test("with a full store, the counts can be read and a recipient can be erased", async () => {
+  const rig = await DeliveryRig.open({}, {}, {}, { quotaBytes: 1 << 20 });
+  await offer(rig, 2);
+  await settle(rig, { sent: 2 });
+  await rig.checkpoint();
+  const { id } = (await rig.engine.keyOf(rig.engine.pseudonymOf("shop:p0")))!;
+  const fill = async (): Promise<never> => {
+    for (let at = 0; ; at++) await rig.storage.store.put(`filler/${at}`, randomBytes(100_000));
+  };
+  await expect(fill()).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  await rig.engine.erase("shop:p0");
+  expect((await campaignRows(rig)).filter(({ key }) => key.includes(id))).toEqual([]);
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 2, failed: 0 });
+});
+
 test("a finished campaign goes away after 30 days, and its name starts anew", async () => {
   const rig = await DeliveryRig.open();
   rig.channel.fault(rejection("content"), { address: "p0" });
   const [, old] = await offer(rig, 2);
   await settle(rig, { sent: 1, failed: 1, content: 1 });
   skip(29 * DAY_MS);
-  await rig.delivery.campaigns.prune();
+  await rig.delivery.campaigns.prune(new AbortController().signal);
   await settle(rig, { sent: 1, failed: 1, content: 1 });
   skip(2 * DAY_MS);
-  await rig.delivery.campaigns.prune();
+  await rig.delivery.campaigns.prune(new AbortController().signal);
   expect((await campaignRows(rig)).map(({ key }) => key)).toEqual(["hub/data/campaigns"]);
   await rig.send("ann", "Offer", SPRING);
   await receipt(rig, old!, "read");
   await settle(rig, { sent: 1 });
 });
 
-test("a campaign with a waiting message stays", async () => {
+test("a campaign with a waiting message stays, and the rows of its finished messages go", async () => {
   const rig = await pausedRig();
   await offer(rig, 1);
   await countsAt(rig);
   skip(60 * DAY_MS);
-  await rig.delivery.campaigns.prune();
+  await rig.delivery.campaigns.prune(new AbortController().signal);
+  expect((await campaignRows(rig)).filter(({ key }) => key.includes("messages"))).toHaveLength(1);
+  await receipt(rig, (await rig.history("shop:first"))[0]!, "read");
   expect(await countsAt(rig)).toEqual({ accepted: 1, sent: 1, failed: 0 });
+  await rig.delivery.campaigns.setState("spring", "active");
+  await settle(rig, { sent: 2 });
 });
 
 test.runIf(RUNS_SLOW)("an account has a limit of campaigns, which does not affect another account", async () => {

@@ -73,6 +73,8 @@ class Run {
   readonly #stopped: Period[] = [];
   readonly #replies: { readonly to: string; readonly text: string }[] = [];
   #accepted = 0;
+  /** The people who got the message in an interrupted call, and opted out before its repeat. */
+  #unrepeated = 0;
 
   constructor(hubs: readonly HubProcess[], channel: MockService, options: CampaignOptions) {
     [this.#hubs, this.#channel, this.#options] = [hubs, channel, options];
@@ -144,7 +146,11 @@ class Run {
     for (const [name, count] of Object.entries(reported)) findings.count(`1 the campaign counts as ${name}`, count);
     const reached = addresses.filter((address) => this.#channel.texts(address).includes(OFFER)).length;
     findings.count("1 people who got the message", reached);
-    findings.require(reached === info.counts.sent, 1, `${reached} people got the message, not ${info.counts.sent}`);
+    findings.require(
+      reached - this.#unrepeated === info.counts.sent,
+      1,
+      `${reached} people got the message, not ${info.counts.sent}`,
+    );
     for (const reason of ["cancelled", "opted_out", "unreachable"])
       findings.require(reason in reasons, 1, `No message failed as ${reason}, so the run was too small to test that`);
   }
@@ -155,10 +161,14 @@ class Run {
     const firstMs = calls[0]?.atMs ?? -Infinity;
     const expected =
       calls.length === 0 ? ["cancelled", "opted_out"] : [isUnreachable(address) ? "unreachable" : "sent"];
-    findings.require(expected.includes(outcome), 2, `${address} had ${calls.length} calls, and is ${outcome}`);
+    const wasKilled = ({ pid, atMs }: Call): boolean => (this.#killedMs.get(pid) ?? Infinity) < atMs + INTERRUPTED_MS;
+    if (outcome === "opted_out" && calls.length > 0 && calls.every(wasKilled)) {
+      findings.count("2 interrupted calls that an opt-out kept from being repeated");
+      this.#unrepeated += Number(!isUnreachable(address));
+    } else findings.require(expected.includes(outcome), 2, `${address} had ${calls.length} calls, and is ${outcome}`);
     findings.count("2 messages both cancelled and sent", Number(outcome === "cancelled" && calls.length > 0));
-    for (const [at, { pid, atMs }] of calls.slice(0, -1).entries()) {
-      const isInterrupted = (this.#killedMs.get(pid) ?? Infinity) < atMs + INTERRUPTED_MS && calls[at + 1]?.pid !== pid;
+    for (const [at, call] of calls.slice(0, -1).entries()) {
+      const isInterrupted = wasKilled(call) && calls[at + 1]?.pid !== call.pid;
       findings.require(isInterrupted, 2, `${address} had a repeat of a call that was not interrupted`);
     }
     findings.count("2 repeats of interrupted calls", Math.max(0, calls.length - 1));
@@ -262,7 +272,7 @@ class Run {
 
   /** Waits for a value for as long as it keeps changing. */
   async #until(what: string, read: () => number | Promise<number>, wanted: number): Promise<void> {
-    for (let [last, sinceMs] = [NaN, 0];;) {
+    for (let [last, sinceMs] = [NaN, 0]; ;) {
       const value = await read();
       if (value === wanted) return;
       if (value !== last) [last, sinceMs] = [value, performance.now()];
