@@ -17,8 +17,10 @@ export const ADDRESSES_MAX = 16;
 /** Matches the ids that `replyId` gives to the replies of turns. */
 const TURN_REPLY = /^re_\d+_\d+_/;
 
-const isActive = ({ bulk, campaign, sendAt, reaction, direction, role }: Message): boolean =>
-  bulk !== true && (campaign ?? sendAt ?? reaction) === undefined && (direction !== undefined || role !== "system");
+function isActive({ bulk, campaign, time, sendAt = time, reaction, direction, role }: Message): boolean {
+  const isAutomatic = bulk === true || campaign !== undefined || sendAt > time;
+  return !isAutomatic && reaction === undefined && (direction !== undefined || role !== "system");
+}
 
 /** Returns who has spoken, if the message can start or end a wait. */
 function sideOf(message: Message): "person" | "reply" | undefined {

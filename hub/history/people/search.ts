@@ -13,6 +13,7 @@ const ACCENTS = /[\u0300-\u036f\u0591-\u05bd\u05c1\u05c2\u064b-\u065f\u0670\u064
 /** These scripts have no spaces between words or between the parts of a name, so a word can begin anywhere. */
 const UNSPACED = /[\p{scx=Han}\p{scx=Hira}\p{scx=Kana}\p{scx=Hang}\p{sc=Thai}\p{sc=Laoo}\p{sc=Khmr}\p{sc=Mymr}]/u;
 const WORD = /[\p{L}\p{N}\p{M}]+|\p{So}/gu;
+const NUMBER = /(?<= )\d{8,15}(?= |$)/g;
 /** Fewer digits would fit the numbers of too many people. */
 const NATIONAL_DIGITS_MIN = 3;
 const ENDING_DIGITS = 6;
@@ -43,7 +44,7 @@ export async function matcherFor(query: string): Promise<(text: string) => boole
   const hasAll = (needles: readonly string[]) => (text: string) => needles.every((needle) => text.includes(needle));
   const [, prefix = "", typed] = /^([^:]*:)?\s*([+(\d].*)$/s.exec(toAscii(query.trim())) ?? [];
   const number = withoutSeparators(typed ?? "");
-  if (/^\+?\d+$/.test(number)) {
+  if (/^\+?0*[1-9]\d*$/.test(number)) {
     const [hasPrefix, hasNumber] = [hasAll(needlesIn(prefix)), await numberMatcherFor(number)];
     // The digits may also be words of a name, as in `order-2027-01`.
     const hasWords = number.startsWith("+") ? () => false : hasAll(needlesIn(query));
@@ -58,25 +59,23 @@ async function numberMatcherFor(number: string): Promise<(text: string) => boole
   const { getCountries, getCountryCallingCode, parsePhoneNumberFromString: parse } = await import("libphonenumber-js");
   const codes = new Set<string>(getCountries().map((country) => getCountryCallingCode(country)));
   const international = number.replace(/^(\+|00)/, "");
-  const national = number.startsWith("+") ? "" : number.replace(/^0/, "");
-  const hasNational = (word: string): boolean =>
-    national.length >= NATIONAL_DIGITS_MIN && word.length > 7 && word.startsWith(national, codeOf(word)?.length ?? 0);
-  const codeOf = (word: string): string | undefined =>
-    [1, 2, 3].map((length) => word.slice(0, length)).find((code) => codes.has(code));
-  const dialled = new Map<string | undefined, readonly (string | undefined)[]>();
-  const isDialled = (word: string): boolean => {
-    const code = codeOf(word);
-    if (!dialled.has(code)) {
-      const digits = parse(number, code === undefined ? {} : { defaultCallingCode: code })?.number.slice(1);
-      // Someone in North America dials 011 before a foreign number.
-      dialled.set(code, [digits, digits && otherFormOf(digits), /^011(\d+)$/.exec(number)?.[1]]);
-    }
+  // Most countries leave out a leading zero after their code, but Italy keeps it.
+  const nationals = international === number ? [number.replace(/^0/, ""), number] : [];
+  const dialled = new Map<string, readonly (string | undefined)[]>();
+  const dialledIn = (code: string): readonly (string | undefined)[] => {
+    const digits = parse(number, { defaultCallingCode: code })?.number.slice(1);
+    // In North America, a foreign number begins with 011.
+    return [digits, digits && otherFormOf(digits), /^011(\d+)$/.exec(number)?.[1]];
+  };
+  const fits = (word: string): boolean => {
+    const code = [1, 2, 3].map((length) => word.slice(0, length)).find((each) => codes.has(each));
+    if (code === undefined) return false;
+    if (nationals.some((each) => each.length >= NATIONAL_DIGITS_MIN && word.startsWith(each, code.length))) return true;
+    if (!dialled.has(code)) dialled.set(code, dialledIn(code));
     return dialled.get(code)?.includes(word) === true;
   };
   // Every form of a number has the same last digits, which rules out most people at once.
-  const ending = international.slice(-Math.min(ENDING_DIGITS, national.length || ENDING_DIGITS));
+  const ending = (nationals[0] ?? international).slice(-ENDING_DIGITS);
   return (text) =>
-    text.includes(ending) &&
-    (text.includes(` ${international}`) ||
-      (text.match(/(?<= )\d+(?= |$)/g) ?? []).some((word) => hasNational(word) || isDialled(word)));
+    text.includes(ending) && (text.includes(` ${international}`) || (text.match(NUMBER) ?? []).some(fits));
 }

@@ -1,0 +1,165 @@
+import { expect, test } from "vitest";
+import type { Engine } from "../../../hub/history/engine.ts";
+import type { MessageInput } from "../../../hub/history/model/messages.ts";
+import type { Message } from "../../../hub/history/model/schema.ts";
+import { repairActivity } from "../../../hub/history/partition/activity.ts";
+import { findRow } from "../../../hub/history/partition/reads.ts";
+import { appendMessages } from "../../../hub/history/partition/writes.ts";
+import { commitProgress } from "../../../hub/delivery/progress.ts";
+import { DeliveryRig, until } from "../delivery/rig.ts";
+import { Rig } from "../model/rig.ts";
+import { Prng } from "../../../test/support/prng.ts";
+
+const ANN = "shop:ann";
+const HOUR_MS = 3_600_000;
+const ago = (ms: number): string => new Date(Date.now() - ms).toISOString();
+const CHANNEL = { account: "shop", conversation: "shop", address: "ann", text: "Text" } as const;
+const IN = { ...CHANNEL, direction: "in", status: "received" } as const;
+const OUT = { ...CHANNEL, direction: "out", status: "accepted" } as const;
+
+/** Stores messages as the delivery does, and returns the last. */
+async function add(engine: Engine, ...inputs: MessageInput[]): Promise<Message> {
+  const write = engine.runner.write(engine.pseudonymOf(ANN), (person) => appendMessages(person, ANN, inputs, {}));
+  return (await write).messages.at(-1)!;
+}
+
+const advance = (engine: Engine, { id }: Message, status: "sent" | "failed" | "delivered") =>
+  engine.runner.write(engine.pseudonymOf(ANN), async (person) =>
+    commitProgress(person, (await findRow(person, id))!, { status }),
+  );
+
+async function waitingSince(engine: Engine): Promise<string | undefined> {
+  const { items } = await engine.people({ waiting: true });
+  const info = await engine.getPerson(ANN);
+  expect(items).toEqual(info.waitingSince === undefined ? [] : [info]);
+  return info.waitingSince;
+}
+
+test("a person waits from their oldest unanswered message, and again from then if the reply fails", async () => {
+  await using rig = await Rig.open();
+  const { engine } = rig;
+  await add(engine, IN, OUT);
+  const first = await add(engine, { ...IN, time: ago(HOUR_MS) });
+  await add(engine, IN);
+  expect(await waitingSince(engine)).toBe(first.time);
+  const reply = await add(engine, OUT);
+  expect(await waitingSince(engine)).toBeUndefined();
+  await engine.flush();
+  await advance(engine, reply, "failed");
+  expect(await waitingSince(engine)).toBe(first.time);
+  await advance(engine, reply, "delivered");
+  expect(await waitingSince(engine)).toBeUndefined();
+});
+
+test("bulk and scheduled messages, reactions and notices are neither activity nor replies", async () => {
+  await using rig = await Rig.open();
+  const question = await add(rig.engine, { ...IN, time: ago(HOUR_MS) });
+  const others = [{ bulk: true }, { campaign: "spring" }, { sendAt: ago(-HOUR_MS) }, { reaction: "👍" }];
+  await add(rig.engine, ...others.map((fields) => ({ ...OUT, ...fields })), { role: "system", text: "Notice" });
+  const [info] = (await rig.engine.people({ sort: "active", last: true })).items;
+  expect(info).toMatchObject({ lastActive: question.time, waitingSince: question.time, last: question });
+  await add(rig.engine, OUT, { ...IN, reaction: "👍" });
+  expect(await waitingSince(rig.engine)).toBeUndefined();
+});
+
+test.each(["before", "after"])("a bot's message %s a handover leaves the person waiting for a human", async (when) => {
+  const rig = await DeliveryRig.open();
+  const { engine, delivery } = rig;
+  await add(engine, IN, { ...OUT, status: "sent" });
+  await delivery.endpoints.put("bot", { pull: true });
+  await rig.receive(rig.channel.hook({ messages: [{ from: "ann", text: "A human, please" }] }));
+  const { time } = (await rig.history(ANN)).at(-1)!;
+  const [turn] = (await delivery.turns.next("bot", { quietMs: 0, waitMs: 20_000 })).items;
+  const reply = () => delivery.turns.reply("bot", { lease: turn!.lease, text: "A colleague will answer" });
+  if (when === "before") await reply();
+  await engine.updatePerson(ANN, { handledBy: "human", lease: turn!.lease });
+  if (when === "after") await reply();
+  await rig.receive(rig.channel.hook({ messages: [{ from: "ann", text: "Hello?" }] }));
+  await rig.send("ann", "A reminder", { sendAt: ago(-HOUR_MS) });
+  expect(await waitingSince(engine)).toBe(time);
+  await rig.crash();
+  expect(await waitingSince(rig.engine)).toBe(time);
+  await rig.send("ann", "I am here");
+  expect(await waitingSince(rig.engine)).toBeUndefined();
+});
+
+test("a web chat waits by its roles, and old messages neither start nor end a wait", async () => {
+  await using rig = await Rig.open();
+  const { engine } = rig;
+  await engine.append(ANN, [{ role: "user", text: "Imported", time: "2019-05-01T10:00:00Z" }]);
+  expect(await waitingSince(engine)).toBeUndefined();
+  const { time } = await add(engine, { role: "user", text: "Now" });
+  await add(engine, { role: "assistant", text: "Old", time: ago(HOUR_MS) }, { role: "tool", text: "42", time });
+  await add(engine, { ...OUT, status: "read", synced: true, time: ago(HOUR_MS) });
+  expect(await engine.getPerson(ANN)).toMatchObject({ waitingSince: time, lastActive: time });
+  const { id } = await add(engine, { role: "assistant", status: "open" });
+  expect(await waitingSince(engine)).toBeUndefined();
+  await engine.update(ANN, id, { status: "interrupted" });
+  expect(await waitingSince(engine)).toBe(time);
+});
+
+test("a name that was set by hand survives later messages, and clearing it restores the channel's", async () => {
+  await using rig = await Rig.open();
+  await add(rig.engine, { ...IN, senderName: "ann 🌸", senderUsername: "ann_x", senderLanguage: "de" });
+  await rig.engine.updatePerson(ANN, { displayName: "Ann Example", attributes: { customer: 1017 } });
+  await add(rig.engine, { ...IN, senderName: "Annie" }, { ...IN, sender: "77", senderName: "A member of a group" });
+  await rig.restart();
+  expect(await rig.engine.getPerson(ANN)).toMatchObject({ displayName: "Ann Example", language: "de" });
+  const info = await rig.engine.updatePerson(ANN, { displayName: null });
+  expect(info).toMatchObject({ displayName: "Annie", attributes: { customer: 1017 } });
+  expect(info.username).toBeUndefined();
+  expect((await rig.engine.people({ search: "example" })).items).toEqual([]);
+});
+
+test("deleted and expired messages leave neither their name nor their time", async () => {
+  await using rig = await Rig.open({ keepHistoryMs: 10 * HOUR_MS });
+  const old = await add(rig.engine, { ...IN, senderName: "Oldname", time: ago(11 * HOUR_MS) });
+  const kept = await add(rig.engine, { ...IN, time: ago(HOUR_MS) });
+  await rig.engine.delete(ANN, (await add(rig.engine, { ...IN, senderName: "Newname" })).id);
+  expect(await rig.engine.getPerson(ANN)).toMatchObject({ lastActive: kept.time });
+  await rig.restart();
+  await until(() => waitingSince(rig.engine).catch(String)).toBe(kept.time);
+  await rig.engine.flush();
+  const { marks } = (await rig.engine.keyOf(rig.engine.pseudonymOf(ANN)))!;
+  expect(JSON.stringify(marks)).not.toMatch(new RegExp(`name"|${Date.parse(old.time)}`));
+  expect((await rig.engine.people({ search: "oldname" })).items).toEqual([]);
+});
+
+test.each([1, 2, 3])("the entry always equals one that is read from the messages (seed %i)", async (seed) => {
+  await using rig = await Rig.open();
+  const random = new Prng(seed);
+  const stored: Message[] = [];
+  let timeMs = Date.now() - HOUR_MS;
+  const kinds: MessageInput[] = [IN, IN, { ...IN, senderName: "Ann" }, OUT, OUT, { ...OUT, sender: "Maria" }];
+  kinds.push({ ...OUT, bulk: true }, { role: "user", text: "Web" }, { role: "assistant", text: "Web" });
+  if (seed === 3) kinds.push({ role: "assistant", text: "Imported", time: "2019-05-01T10:00:00Z" });
+  for (let step = 0; step < 120; step++) {
+    const { engine } = rig;
+    const [roll, recent] = [random.below(20), stored.at(-1 - random.below(4))];
+    if (roll < 11 || recent === undefined)
+      stored.push(await add(engine, { time: new Date((timeMs += 1001)).toISOString(), ...random.pick(kinds) }));
+    else if (roll < 13) await engine.delete(ANN, recent.id);
+    else if (roll < 17) {
+      const now = await engine.get(ANN, recent.id);
+      if (now?.direction === "out") await advance(engine, now, random.pick(["sent", "failed", "delivered"] as const));
+    } else if (roll < 18) await engine.flush();
+    else if (roll < 19 && step > 60) await engine.updatePerson(ANN, { handledBy: "human" });
+    else {
+      rig.crash();
+      await rig.recover();
+    }
+    if (random.below(3) > 0) continue;
+    const kept = await rig.engine.people({ sort: "active", last: true });
+    await rig.engine.runner.use(rig.engine.pseudonymOf(ANN), async (person) => {
+      const { messages, firstMs, lastMs } = person.activity;
+      person.activity.stale = "all";
+      await repairActivity(person);
+      expect([messages, firstMs, lastMs]).toEqual([
+        person.activity.messages,
+        person.activity.firstMs,
+        person.activity.lastMs,
+      ]);
+    });
+    expect(kept).toEqual(await rig.engine.people({ sort: "active", last: true }));
+  }
+});
