@@ -52,14 +52,6 @@ export interface Activity {
   asked?: Stamp | undefined;
 }
 
-/** One half of a link between two histories. The link holds only if both have their half. */
-export interface StoredLink {
-  readonly pseudonym: string;
-  readonly id: string;
-  /** Who has made the link. It is `nobody` if the link was removed. */
-  readonly by: "request" | "channel" | "nobody";
-}
-
 /** One half of a link. It names the other history, and holds only if that history has the other half. */
 export interface StoredLink {
   readonly pseudonym: string;
