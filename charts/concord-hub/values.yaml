@@ -148,6 +148,9 @@ ingress:
     - /v1/typing
     - /v1/me
     - /v1/people
+    - /v1/sql
+    - /v1/export
+    - /v1/campaigns
     - /v1/events
     - /v1/accounts
     - /v1/endpoints

@@ -1,5 +1,6 @@
 """Schemathesis hooks for the hub. They keep its calls on loopback, and seed the data that requests refer to."""
 
+from datetime import datetime, timedelta, timezone
 from itertools import cycle
 import json
 import os
@@ -21,7 +22,7 @@ ACCOUNTS = {
     "sandbox": {},
     "webhook": {"url": MOCK_URL, "secret": SECRET},
     "telegram": {"token": "1:token", "apiUrl": MOCK_URL},
-    "whatsapp": {"phoneNumberId": "1", **META},
+    "whatsapp": {"phoneNumberId": "1", "businessAccountId": "4", **META},
     "messenger": {"pageId": "2", **META},
     "instagram": {"userId": "3", **META},
 }
@@ -69,9 +70,19 @@ def new_lease() -> dict[str, str]:
     return {**names, "lease": page["items"][0]["lease"]}
 
 
+def new_campaign() -> dict[str, str]:
+    """Creates a campaign with a message that is scheduled for tomorrow."""
+    name = new_name()
+    tomorrow = (datetime.now(timezone.utc) + timedelta(days=1)).isoformat()
+    request = {"account": "sandbox", "to": name, "text": "Hello", "campaign": name, "sendAt": tomorrow}
+    message = call("POST", "/v1/messages", json=request)
+    return {"name": name, "person": message["person"], "id": message["id"]}
+
+
 TURN_OPERATIONS = ("next", "extend", "confirm", "fail", "reply", "context")
 SEEDS = {
     "/v1/people/": new_person,
+    "/v1/campaigns/": new_campaign,
     "/v1/accounts/": new_account,
     "/v1/hooks/": new_account,
     "/v1/endpoints/": new_endpoint,
@@ -87,6 +98,7 @@ BODIES = {
     "typing": RECIPIENT,
     "update": {"metadata": {}},
     "sql": {"sql": "select * from messages"},
+    "sqlAll": {"sql": "select * from messages join people on name = person limit 5"},
     "putAccount": {"type": "sandbox"},
     "putEndpoint": {"url": MOCK_URL},
     "updatePerson": {"handledBy": "human"},
@@ -143,8 +155,19 @@ def seed(case: Case) -> None:
     hooks.pin(case.query, "conversation", "parcel")
     if operation == "upload":
         hooks.pin(case.query, "type", "image/png")
-    elif operation == "sql":
-        hooks.pin(body, "sql", BODIES["sql"]["sql"])
+    elif operation in ("sql", "sqlAll"):
+        hooks.pin(body, "sql", BODIES[operation]["sql"])
+        hooks.pin(body, "since", "2020-01-01")
+        hooks.pin(body, "until", "2100-01-01")
+    elif operation in ("link", "unlink"):
+        other = new_name()
+        call("POST", f"/v1/people/{other}/messages", json={"text": "Hello"})
+        hooks.pin(body, "person", other)
+        hooks.set_names(case, {"other": other})
+    elif operation == "cancel":
+        hooks.set_names(case, shared(new_campaign))
+    elif operation == "listTemplates":
+        hooks.set_names(case, shared(new_account, "whatsapp"))
     elif operation == "putEndpoint":
         hooks.pin(body, "secret", SECRET)
     elif operation == "verifyHook":
@@ -157,6 +180,7 @@ def seed(case: Case) -> None:
             hooks.pin(message, "account", RECIPIENT["account"])
             hooks.pin(message, "id", new_name())
             hooks.pin(message, "time", "2027-01-05T09:00:00Z")
+            hooks.pin(message, "sendAt", "2020-01-05T09:00:00Z")
 
 
 def messages_in(body: object) -> list:

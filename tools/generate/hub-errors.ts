@@ -20,12 +20,14 @@ export const HUB_ERROR_GROUPS: readonly (readonly [title: string, codes: Meaning
         "The caller lacks [a permission](../hub/security.md#permissions), the web page is not in `--allow-origins`, or " +
         "Meta's challenge has a wrong `verifyToken`.",
       CONCORD_NOT_FOUND:
-        "The account, endpoint, message or attachment does not exist, or the person was erased during the request. An " +
+        "The account, endpoint, campaign, message or attachment does not exist, or the person was erased during the request. An " +
         "unknown route also has the header `Concord-Unknown-Route: true`. An unknown person has an empty history.",
       CONCORD_METHOD_NOT_ALLOWED: "The header `Allow` lists the methods of the route.",
       CONCORD_IDEMPOTENCY_CONFLICT: "The message's `id` or the idempotency key was already used with other content.",
       CONCORD_CONDITION_FAILED:
-        "A delta has a wrong `offset`, its message is no longer open, or `next` was called on an endpoint that is disabled or has a URL.",
+        "A delta has a wrong `offset` or a closed message, it is too late to cancel, the campaign is cancelled, a link " +
+        "cannot be changed, the channel has not listed its templates, or `next` was called on an endpoint that is " +
+        "disabled or has a URL.",
       CONCORD_LEASE_NOT_FOUND: "The lease of a [turn](../hub/bots.md) has ended. Stop working on the turn.",
       CONCORD_MEMBERS_TOO_OLD:
         "A hub of the cluster lacks the feature, or cannot read [the new file format](../hub/storage.md#convert-a-history).",
@@ -79,7 +81,7 @@ export const HUB_ERROR_GROUPS: readonly (readonly [title: string, codes: Meaning
 const REASONS: Readonly<Record<(typeof FAILURE_REASONS)[number], string>> = {
   window_closed: "The person last wrote more than 24 hours ago. On WhatsApp, send a template.",
   unreachable: "The address does not exist, or the person has blocked the account.",
-  opted_out: "The person has turned off marketing messages.",
+  opted_out: "The person has [opted out](../hub/opt-outs.md), or has turned off marketing messages at the channel.",
   held_back: "The channel chose not to deliver a marketing message.",
   template: "The template does not exist, is paused, or has the wrong values.",
   content: "The channel rejected the content, or an attachment was deleted before it was sent.",

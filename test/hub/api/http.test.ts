@@ -19,6 +19,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub, type TestHub, type TestRequest } from "../../support/hub/hub.ts";
 import { serverTls } from "../../support/server-tls.ts";
+import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 
 let hub: TestHub;
 beforeAll(
@@ -104,6 +105,20 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("fail", bot, { json: { lease } });
   await call("updatePerson", {}, { json: { handledBy: "human" } });
   await call("retry");
+  await call("link", {}, { json: { person: "sandbox:ann" } });
+  await call("sqlAll", {}, { json: { sql: "select count(*) as n from people", since: "2020-01-01" } });
+  await call("exportMessages", {}, { json: { people: [{ name: "described" }] } });
+  await call("unlink", { other: "sandbox:ann" });
+  const later = { account: "described", to: "ann", text: "a", sendAt: new Date(Date.now() + 86_400_000) };
+  await call("send", {}, { json: { ...later, id: "later", campaign: "described" } });
+  await call("send", {}, { json: { messages: [later, { ...later, text: "" }] } });
+  await call("cancel", { person: "sandbox:ann", id: "later" });
+  for (const verb of ["pause", "resume", "retry", "cancel"]) await call(`${verb}Campaign`);
+  await using whatsApp = await new MockWhatsApp().start();
+  const { businessAccountId } = whatsApp;
+  await call("putAccount", { name: "wa" }, { json: { ...whatsApp.account, businessAccountId } });
+  await call("listTemplates", { name: "wa" });
+  await call("deleteAccount", { name: "wa" });
   await vi.waitUntil(async () => (await hub.delivery.failed("described")).items.length > 0, { timeout: 60_000 });
   const meta = { token: "token", appSecret: "secret", verifyToken: "verify", apiUrl: hub.url };
   await call("putAccount", { name: "page" }, { json: { type: "messenger", pageId: "1", ...meta } });
@@ -365,7 +380,7 @@ describe("files", () => {
 
   test("a failure at the start of an export is a problem, and a later one breaks the connection", async () => {
     const failAfter = (chunks: number) =>
-      vi.spyOn(hub.engine, "export").mockImplementationOnce(async function* () {
+      vi.spyOn(hub.engine, "exportWith").mockImplementationOnce(async function* () {
         for (let sent = 0; sent < chunks; sent += 1) yield await Promise.resolve(Buffer.alloc(100_000));
         throw new ConcordError("CONCORD_STORAGE_DAMAGED");
       });

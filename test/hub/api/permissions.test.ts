@@ -9,9 +9,15 @@ const REQUIRED: Record<string, string[]> = {
   read: ["list", "get", "conversations", "follow", "sql", "download", "export", "createToken", "getPerson"],
   write: ["append", "update", "upload", "importSalt", "updatePerson"],
   delete: ["delete", "deleteConversation", "deleteFile", "erase"],
-  readAll: ["followAll"],
+  readAll: ["followAll", "sqlAll", "exportMessages"],
+  link: ["link", "unlink"],
+  list: ["people"],
+  cancel: ["cancel"],
+  seeAccount: ["getCampaign", "listCampaignFailures", "listTemplates"],
+  controlCampaign: ["pauseCampaign", "resumeCampaign", "cancelCampaign", "retryCampaign"],
+  usersToken: ["listCampaigns"],
   send: ["send", "typing", "receiveHook"],
-  admin: ["people", "status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages"].concat([
+  admin: ["status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages"].concat([
     "getEndpoint",
     "listEndpoints",
     "listFailed",
@@ -32,6 +38,15 @@ const REQUIRED: Record<string, string[]> = {
   nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi"],
   verifyToken: ["verifyHook"],
 };
+/** Each of these requirements is met by any of several permissions. */
+const MET_BY: Record<string, string[]> = {
+  link: ["writeAll"],
+  list: ["admin", "readAll"],
+  cancel: ["send"],
+  seeAccount: ["admin", "send"],
+  controlCampaign: ["operate", "send"],
+};
+const BODIES: Record<string, object> = { send: { account: "sandbox" }, link: { person: "x" } };
 const ALL = ["read", "write", "delete"];
 const DENIED = "CONCORD_PERMISSION_DENIED";
 
@@ -46,7 +61,7 @@ async function issueAnnsTokens(): Promise<void> {
 
 beforeAll(async () => {
   hub = await securedHub();
-  callers["root"] = { token: hub.root, has: [...ALL, "readAll", "send", "admin", "operate", "endpoint"] };
+  callers["root"] = { token: hub.root, has: [...ALL, "readAll", "writeAll", "send", "admin", "operate", "endpoint"] };
   callers["bot"] = { token: await hub.user("bot", "write hub/endpoint/x"), has: ["endpoint"] };
   callers["other bot"] = { token: await hub.user("bot2", "write hub/endpoint/x2", "read hub/endpoint/x"), has: [] };
   callers["send"] = { token: await hub.user("send", "write hub/account/sandbox"), has: ["send"] };
@@ -58,12 +73,13 @@ beforeAll(async () => {
   callers["other"] = { token: await hub.user("other", ...others, "delete hub/admin"), has: [] };
   callers["prefix"] = {
     token: await hub.user("prefix", "read,write,delete hub/person/ --prefix"),
-    has: [...ALL, "readAll"],
+    has: [...ALL, "readAll", "writeAll"],
   };
   for (const verb of ALL) {
     callers[verb] = { token: await hub.user(verb, `${verb} hub/person/ann`), has: [verb] };
   }
   await issueAnnsTokens();
+  await hub.call(hub.root, "POST /v1/messages", { account: "sandbox", to: "x", id: "x", text: "x", campaign: "x" });
   for (const name of ["an", "anna", "ann/", "ann ", "Ann", "../admin", "../account/sandbox"])
     callers[`${name}'s all`] = { token: await hub.personToken(name, { verbs: ALL }), has: [] };
 });
@@ -81,11 +97,11 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
   async (id, route) => {
     const required = Object.keys(REQUIRED).find((name) => REQUIRED[name]!.includes(id))!;
     const line = `${route.method} ${route.path
-      .replace("{person}", "ann")
-      .replace("{account}", "sandbox")
+      .replace("{person}", id === "cancel" ? "sandbox:x" : "ann")
+      .replace(/\{account\}|\{name\}(?=\/templates)/, "sandbox")
       .replace(/\{\w+\}/g, "x")}`;
     const outcome = async (token: string | undefined) => {
-      const { status, code } = await hub.call(token, line, required === "send" ? { account: "sandbox" } : undefined);
+      const { status, code } = await hub.call(token, line, id === "unlink" ? undefined : BODIES[required]);
       expect(status).toBeLessThan(500);
       return status === 401 || status === 403 ? `${status} ${String(code)}` : "admitted";
     };
@@ -97,7 +113,9 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
       const may =
         isPublic ||
         required === "anyToken" ||
-        (has.includes(required) && !(["createToken", "updatePerson"].includes(id) && name.includes("'s")));
+        (required === "usersToken" && !name.includes("'s")) ||
+        ((MET_BY[required] ?? [required]).some((each) => has.includes(each)) &&
+          !(["createToken", "updatePerson"].includes(id) && name.includes("'s")));
       expect([name, await outcome(token)]).toEqual([name, may ? "admitted" : `403 ${DENIED}`]);
       // An erasure revokes the person's tokens.
       if (id === "erase" && may) await issueAnnsTokens();

@@ -42,6 +42,13 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect((await client.people()).items).toContainEqual(expect.objectContaining({ name: person }));
     await client.updatePerson(person, { handledBy: "human" });
     expect(await client.getPerson(person)).toMatchObject({ name: person, handledBy: "human" });
+    await client.append(name, { text: "On the web" });
+    expect(await client.link(person, name)).toMatchObject({ linked: [name] });
+    expect((await client.sql(person, "FROM messages", undefined, { linked: true })).rows).toHaveLength(2);
+    await client.unlink(person, name);
+    const everyone = await client.sqlAll("SELECT text FROM messages WHERE person = ?", [name], { since: new Date(0) });
+    expect(everyone.rows).toEqual([{ text: "On the web" }]);
+    expect(await client.exportMessages([{ name }])).toMatchObject({ items: [{ text: "On the web" }], rest: [] });
     await client.deleteFile(person, file.id);
     await client.delete(person, id);
     await client.deleteConversation(person, "trip");
@@ -53,6 +60,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect(await client.verifyHook(name, challenge)).toBe("4711");
     expect(await client.getAccount(name)).toMatchObject({ name, type: "whatsapp" });
     expect((await client.listAccounts({ limit: 1 })).items).toMatchObject([{ name }]);
+    await expect(client.listTemplates(name)).rejects.toThrow("businessAccountId");
     await client.deleteAccount(name);
     expect(await client.checkAccount("sandbox")).toEqual({ findings: [] });
     const to = { account: "sandbox", to: name };
@@ -63,7 +71,19 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
       ]),
     ).toMatchObject([{ text: "One" }, { text: "Two" }]);
     await client.typing(to);
-    expect(await client.listFailedMessages("sandbox")).toEqual({ items: [] });
+    const sendAt = new Date(Date.now() + 86_400_000).toISOString();
+    const later = await client.send({ ...to, text: "Later", sendAt, campaign: name });
+    expect(await client.pauseCampaign(name)).toMatchObject({ state: "paused", counts: { accepted: 1 } });
+    expect(await client.resumeCampaign(name)).toMatchObject({ state: "active" });
+    const cancelled = await client.cancel(later.person, later.id);
+    expect((await client.listCampaignFailures(name)).items).toMatchObject([{ id: cancelled.id }]);
+    expect((await client.listFailedMessages("sandbox")).items.map(({ text }) => text)).not.toContain("One");
+    expect(await client.retryCampaign(name)).toEqual({ retried: 0 });
+    expect(await client.cancelCampaign(name)).toEqual(await client.getCampaign(name));
+    expect((await client.listCampaigns({ limit: 1 })).items).toMatchObject([{ name, reasons: { cancelled: 1 } }]);
+    await expect(client.send([to, { ...to, text: "Valid" }, to])).rejects.toMatchObject({
+      details: { errors: [{ index: 0 }, { index: 2 }] },
+    });
 
     await client.putEndpoint(name, { pull: true });
     expect((await client.listEndpoints()).items).toMatchObject([await client.getEndpoint(name)]);

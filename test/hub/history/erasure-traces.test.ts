@@ -28,9 +28,18 @@ const TEXTS = {
   fileName: unique("file"),
   download: unique("download"),
   profile: unique("profile"),
+  displayName: unique("name"),
+  attribute: unique("attribute"),
+  scheduled: unique("scheduled"),
+  campaign: unique("campaign"),
+  paused: unique("paused"),
+  linked: unique("linked"),
 };
-const SECRETS = [NAME, PHONE, ...Object.values(TEXTS)];
+const LINKED = unique("web:");
+const SECRETS = [NAME, PHONE, LINKED, ...Object.values(TEXTS)];
 const P = `/v1/people/${NAME}`;
+/** The rows of scheduled messages and campaigns that belong to one person. */
+const ROWS = ["tasks-parked/", "campaign-messages/", "campaign-failed/"];
 const POLL = { timeout: 60_000, interval: 200 };
 
 async function startShop(keepHistoryMs?: number) {
@@ -64,9 +73,27 @@ async function startShop(keepHistoryMs?: number) {
     for (const { key } of bucket.uploads.values()) pieces.push([key, Buffer.from(`unfinished ${key}`)]);
     return tracesOf(texts, await decrypter.decrypted(pieces));
   };
-  return { bucket, whatsApp, app, hub, keepFor, call, traces, unfinished: () => services.erasures.unfinished() };
+  /** Returns the keys in the store below these folders. */
+  const keys = async (folders: readonly string[]): Promise<string[]> =>
+    (await services.store.list({ prefix: "hub/data/" }, { keysOnly: true }))
+      .map(({ key }) => key.slice("hub/data/".length))
+      .filter((key) => folders.some((folder) => key.startsWith(folder)));
+  const unfinished = () => services.erasures.unfinished();
+  return { bucket, whatsApp, app, hub, keepFor, call, traces, keys, unfinished };
 }
 type Shop = Awaited<ReturnType<typeof startShop>>;
+
+/** Counts the results of the searches and queries across people, which keep what they have read in memory. */
+async function found(call: Shop["call"]): Promise<number[]> {
+  const sql = (text: string) => call("POST /v1/sql", { sql: text });
+  const results = [
+    await call(`GET /v1/people?search=${TEXTS.displayName}`),
+    await call("GET /v1/people?optedOut=true"),
+    await sql(`from messages where text = '${TEXTS.linked}'`),
+    await sql(`from people where displayName = '${TEXTS.displayName}'`),
+  ];
+  return results.map(({ items, rows }) => ((items ?? rows) as unknown[]).length);
+}
 
 /** Returns the texts that must be found before the removal, and not after it. */
 async function useEverything({ bucket, whatsApp, app, hub, call }: Shop): Promise<string[]> {
@@ -117,6 +144,18 @@ async function useEverything({ bucket, whatsApp, app, hub, call }: Shop): Promis
   await call(`GET ${P}/export`);
   await call(`GET ${P}/events?after=0`, undefined, {}, (await call(`POST ${P}/tokens`))["token"] as string);
 
+  await call(`PATCH ${P}`, { displayName: TEXTS.displayName, attributes: { note: TEXTS.attribute } });
+  await call(`POST /v1/people/${LINKED}/messages`, { text: TEXTS.linked });
+  await call(`POST ${P}/links`, { person: LINKED });
+  const later = { account: "wa", to: PHONE, sendAt: new Date(Date.now() + 86_400_000).toISOString() };
+  await call("POST /v1/messages", { ...later, id: "scheduled", text: TEXTS.scheduled });
+  await call("POST /v1/messages", { ...later, id: "paused", text: TEXTS.paused, campaign: "winter" });
+  await call("POST /v1/campaigns/winter/pause");
+  await call(`PATCH ${P}`, { optedOut: true });
+  await call("POST /v1/messages", { account: "wa", to: PHONE, text: TEXTS.campaign, campaign: "spring" });
+  await expect.poll(() => call("GET /v1/campaigns/spring"), POLL).toMatchObject({ reasons: { opted_out: 1 } });
+  expect(await found(call)).toEqual([1, 1, 1, 1]);
+
   // The person is a member, a sender and a group. Half of that is in files, and half only in the journal.
   const chat = async () => {
     await call("POST /v1/people/group:hikers/messages", { sender: NAME, text: "Saturday?", copyTo: [NAME, "bob"] });
@@ -137,7 +176,13 @@ async function useEverything({ bucket, whatsApp, app, hub, call }: Shop): Promis
   return [...SECRETS, key.storedWith({ files: [], gaps: [] }).secret, `unfinished ${upload}`];
 }
 
-async function expectNoTraces({ hub, call, traces }: Shop, secrets: readonly string[]): Promise<void> {
+async function expectNoTraces({ hub, call, traces, keys }: Shop, secrets: readonly string[]): Promise<void> {
+  expect(await found(call)).toEqual([0, 0, 0, 0]);
+  for (const name of ["spring", "winter"])
+    expect(await call(`GET /v1/campaigns/${name}`)).toMatchObject({ counts: { accepted: 0, failed: 1 } });
+  expect(await keys(ROWS)).toEqual([]);
+  // Only the opt-out remains, under a hash of each of the two addresses.
+  expect(await keys(["opt-outs/"])).toHaveLength(2);
   const target = join(hub.dataDir, "backup");
   await call("POST /v1/backup", { target });
   expect(await traces(secrets, target)).toEqual({});
@@ -155,7 +200,16 @@ test.runIf(RUNS_SLOW)(
     const secrets = [...(await useEverything(shop)), shop.hub.engine.pseudonymOf(`whatsapp:${USER_ID}`)];
     expect(Object.keys(await shop.traces(secrets))).toEqual(secrets);
 
-    await shop.call(`DELETE ${P}`);
+    for (const folder of ROWS) expect(await shop.keys([folder]), folder).not.toEqual([]);
+    await shop.call(`POST ${P}/links`, { person: "bob" });
+    // The caller may not erase Bob, whose half of the link must go all the same.
+    const bob = shop.hub.engine.pseudonymOf("bob");
+    const { id } = (await shop.hub.engine.keyOf(shop.hub.engine.pseudonymOf(NAME)))!;
+    expect(JSON.stringify((await shop.hub.engine.keyOf(bob))?.profile)).toContain(id);
+
+    const report = await shop.hub.engine.erase(NAME, {}, { may: (name) => name !== "bob" });
+    expect(report).toMatchObject({ linked: [LINKED], others: ["bob"], keptOptOut: true });
+    expect(JSON.stringify((await shop.hub.engine.keyOf(bob))?.profile)).not.toContain(id);
     expect((await shop.hub.engine.list("bob")).items.map(({ text }) => text)).toEqual(["Saturday?", "Saturday?"]);
     await expectNoTraces(shop, secrets);
   },
@@ -172,8 +226,8 @@ test.runIf(RUNS_SLOW)(
 
     keepFor(1);
     const texts = async () => (await hub.engine.list(NAME)).items.map(({ text }) => text);
-    await expect.poll(texts, POLL).toEqual([TEXTS.waiting]);
-    await call(`DELETE ${P}/messages/waiting`);
+    await expect.poll(texts, POLL).toEqual([TEXTS.waiting, TEXTS.paused, TEXTS.scheduled]);
+    for (const id of ["waiting", "paused", "scheduled"]) await call(`DELETE ${P}/messages/${id}`);
     await call("DELETE /v1/endpoints/app");
     await expect.poll(async () => (await hub.engine.people()).items, POLL).toEqual([]);
     await expect.poll(() => shop.unfinished(), POLL).toEqual([]);
