@@ -62,7 +62,7 @@ export class RemoteBackend implements Backend {
     const certainlyNew = idempotencyKey === undefined ? withoutId : 0;
     const call = { method: "POST", path, headers, json: { messages }, effect: "repeatable" } as const;
     return this.connection.call(call, async (response) => ({
-      ...(await changeOf<{ messages: schema.Message[] }>(response)),
+      ...(await withWarning<{ messages: schema.Message[] }>(response)),
       added: Math.max(certainlyNew, Number(response.header("concord-added"))),
     }));
   }
@@ -96,13 +96,13 @@ export class RemoteBackend implements Backend {
     );
     const headers = options.isMinimal === true ? { prefer: "return=minimal" } : {};
     const effect = isRepeatable ? "repeatable" : "write";
-    return this.connection.call({ method: "PATCH", path, headers, json, effect }, changeOf<schema.Message>);
+    return this.connection.call({ method: "PATCH", path, headers, json, effect }, withWarning<schema.Message>);
   }
 
   async delete(person: string, id: string, onChannel = false): Promise<void> {
     // A hub of version 0.2.0 rejects the parameter, even if it is false.
     const path = pathOf(`${P}/messages/{id}`, { person, id }, onChannel ? { onChannel } : {});
-    await this.connection.call({ method: "DELETE", path, effect: "repeatable" }, changeOf);
+    await this.connection.call({ method: "DELETE", path, effect: "repeatable" }, withWarning);
   }
 
   async conversations(
@@ -187,7 +187,8 @@ export class RemoteBackend implements Backend {
   }
 
   async people(options: schema.PeopleOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
-    return this.#get(pathOf("/v1/people", {}, this.#check("options", options, "people")));
+    const path = pathOf("/v1/people", {}, this.#check("options", options, "people"));
+    return this.connection.call({ method: "GET", path, effect: "read" }, withWarning<schema.Page<schema.PersonInfo>>);
   }
 
   async getPerson(person: string): Promise<schema.PersonInfo> {
@@ -255,8 +256,8 @@ async function jsonOf<Result>(response: RemoteResponse): Promise<Result> {
   return (text === "" ? undefined : JSON.parse(text)) as Result;
 }
 
-/** Reads the response to a change of messages. The hub warns if the change has not reached the message's channel. */
-function changeOf<Result>(response: RemoteResponse): Promise<Result> {
+/** Reads a response and reports its warning, such as that a change has not reached the channel. */
+function withWarning<Result>(response: RemoteResponse): Promise<Result> {
   const warning = /^299 - "(.*)"$/.exec(response.header("warning") ?? "")?.[1];
   if (warning !== undefined) warnOnce(warning);
   return jsonOf(response);
