@@ -10,21 +10,41 @@ import { DATE_ORDERS } from "../history/transfer/formats/whatsapp-time.ts";
 import type { ImportOptions } from "../history/transfer/import.ts";
 import { clientCommand, type ClientFlags, connectOptions, withHub } from "./client.ts";
 import { formatErasure, formatMatches, formatReport, formatResult, oneLine } from "./format.ts";
-import { option, TEXT } from "./options.ts";
+import { quoted, registerLinks } from "./links.ts";
+import { option, switchOption, TEXT } from "./options.ts";
+
+interface ScopeFlags extends ClientFlags {
+  readonly alone?: boolean;
+}
+
+interface EraseFlags extends ScopeFlags {
+  readonly removeOptOut?: boolean;
+}
+
+const KEPT_OPT_OUT =
+  "The opt-out was kept as a keyed hash, so that no campaign reaches this address. " +
+  "To remove it, run erase --remove-opt-out with each erased name\n";
+
+/** A hub of 0.2.0 rejects the parameter, so it is sent only if it differs from the default. */
+const scopeOf = ({ alone }: ScopeFlags): { linked?: false } => (alone === true ? { linked: false } : {});
 
 /** The commands that query, move, erase and convert histories. */
 export function registerCommands(hub: Command, io: StreamingIo): void {
   const command = clientCommand.bind(undefined, hub);
-  command("sql <person> <sql>", "run one SELECT over the table `messages` of a person").action(
-    async (person: string, sql: string, flags: ClientFlags) => {
+  const alone = (): Option => switchOption("--alone", "leave out the histories that are linked to this one");
+  registerLinks(hub, io);
+  command("sql <person> <sql>", "run one SELECT over the table `messages` of a person")
+    .addOption(switchOption("--linked", "include the histories that are linked to this one"))
+    .action(async (person: string, sql: string, flags: ClientFlags & { readonly linked?: boolean }) => {
       await using history = await connect(flags);
-      const result = await history.sql(person, sql);
+      // `*` is a valid name, so this is not an error.
+      if (person === "*") io.stderr('Warning: "*" names one person. To query everybody, use sql --all "SELECT ..."\n');
+      const result = await history.sql(person, sql, undefined, flags.linked === true ? { linked: true } : {});
       print(io, flags.output, result, () => formatResult(result));
-    },
-  );
-  command("export <person> <zip>", "save a person's messages and attachments, decrypted, in a ZIP file").action(
-    (person: string, path: string, flags: ClientFlags) => exportTo(person, path, flags, io),
-  );
+    });
+  command("export <person> <zip>", "save a person's messages and attachments, decrypted, in a ZIP file")
+    .addOption(alone())
+    .action((person: string, path: string, flags: ScopeFlags) => exportTo(person, path, flags, io));
   command("import <person> <file>", "add an export of Concord, ChatGPT, Telegram or WhatsApp, or JSON Lines")
     .addOption(new Option("--date-order <order>", "order of ambiguous dates").choices(DATE_ORDERS))
     .addOption(option("--time-zone <zone>", "zone of times that have none, such as Europe/Oslo", TEXT))
@@ -37,15 +57,10 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
         .finally(() => io.progress(""));
       print(io, flags.output, report, () => formatReport(report));
     });
-  command(
-    "erase <person>",
-    "permanently delete a person's key, messages and attachments; prompts on a terminal",
-  ).action(async (person: string, flags: ClientFlags) => {
-    await using history = await connect(flags);
-    await confirm(`Erase the history of "${oneLine(person)}"? This cannot be undone.`, "erased", io);
-    const { found, ...report } = await history.erase(person, { report: true });
-    print(io, flags.output, { ...report, erased: found }, () => formatErasure({ found, ...report }));
-  });
+  command("erase <person>", "permanently delete a person's key, messages and attachments; prompts on a terminal")
+    .addOption(alone())
+    .addOption(switchOption("--remove-opt-out", "also remove the record that the person has opted out"))
+    .action((person: string, flags: EraseFlags) => erase(person, flags, io));
   command("convert", "switch to the compressed file format 2, which 0.2.0 cannot read; prompts on a terminal").action(
     (flags: ClientFlags) => convert(flags, io),
   );
@@ -65,18 +80,20 @@ async function connect(flags: ClientFlags): Promise<History> {
   return History.connect(connectOptions(flags));
 }
 
-async function exportTo(person: string, path: string, flags: ClientFlags, io: StreamingIo): Promise<void> {
+async function exportTo(person: string, path: string, flags: ScopeFlags, io: StreamingIo): Promise<void> {
   // The finished file is renamed to this path, which would replace a device or a pipe.
   if (existsSync(path) && !statSync(path).isFile())
     throw usageError(`"${path}" is not a regular file. Name the ZIP file to write`);
   const interrupted = io.interrupted();
+  let linked: readonly string[] | undefined;
   await withHub(flags, (hub) => {
     // Closing fails the download, and the partial file with decrypted messages is then removed.
     interrupted.addEventListener("abort", () => void hub.close());
     return fileLocation(path).write(
       hub.export(person, {
+        ...scopeOf(flags),
         onStart(subject) {
-          person = subject.person;
+          ({ person, linked } = subject);
           if (!subject.found || subject.others.length > 0) io.stderr(`Warning: ${formatMatches(subject, "exported")}`);
         },
       }),
@@ -85,8 +102,22 @@ async function exportTo(person: string, path: string, flags: ClientFlags, io: St
     throw interrupted.aborted ? new ConcordError("CONCORD_CANCELLED", "The export was interrupted") : error;
   });
   const { size: bytes } = statSync(path);
-  print(io, flags.output, { person, file: path, bytes }, () => `Saved ${bytes} bytes in ${path}\n`);
+  const text = `Saved ${bytes} bytes in ${path}\n${linkedLine(linked)}`;
+  print(io, flags.output, { person, linked, file: path, bytes }, () => text);
 }
+
+async function erase(person: string, flags: EraseFlags, io: StreamingIo): Promise<void> {
+  await using history = await connect(flags);
+  const also = flags.alone === true ? "" : " and any linked ones";
+  await confirm(`Erase the history of "${oneLine(person)}"${also}? This cannot be undone.`, "erased", io);
+  const options = { ...scopeOf(flags), ...(flags.removeOptOut === true && { keepOptOut: false }) };
+  const { found, ...report } = await history.erase(person, { ...options, report: true });
+  const notes = linkedLine(report.linked) + (report.keptOptOut === true ? KEPT_OPT_OUT : "");
+  print(io, flags.output, { ...report, erased: found }, () => formatErasure({ found, ...report }) + notes);
+}
+
+const linkedLine = (names: readonly string[] = []): string =>
+  names.length > 0 ? `This includes the linked histories ${quoted(names)}\n` : "";
 
 async function convert(flags: ClientFlags, io: StreamingIo): Promise<void> {
   await using history = await connect(flags);

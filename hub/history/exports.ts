@@ -22,6 +22,11 @@ interface PageRequest {
   readonly last: number;
 }
 
+/** The part of the directory that the caller may see. */
+interface View extends Pick<Scope, "hasAttributes"> {
+  readonly names: readonly string[];
+}
+
 interface Page {
   /** The JSON of each live message. */
   readonly lines: string[];
@@ -40,7 +45,8 @@ export function defineExport(
   describe: (pseudonym: string) => Promise<PersonInfo | undefined>,
 ): ForPerson<Scope | undefined, AsyncIterable<Uint8Array>> {
   const page = runner.defineRead("exportPage", readPage);
-  function exported(pseudonym: string, historyId: string | undefined, names: string[], last?: number): Exported {
+  /** @param last - the last position to export. The default is the last one when the history's turn comes */
+  function exported(pseudonym: string, historyId: string | undefined, view: View, last?: number): Exported {
     async function* read(): AsyncGenerator<string[]> {
       for (let first = 1; first <= (last ?? 0);) {
         const { lines, next } = await page(pseudonym, { historyId, first, last: last ?? 0 });
@@ -59,19 +65,19 @@ export function defineExport(
       const found = await describe(pseudonym);
       if (found === undefined || (await people.keyOf(pseudonym))?.id !== historyId) throw erased();
       last ??= found.changed;
-      // The caller may not be allowed to learn the names that the directory has.
-      const { linked: _, ...own } = found;
-      return names.length > 1 ? { ...own, linked: names.filter((name) => name !== own.name) } : own;
+      const { attributes, ...own } = found;
+      const linked = view.names.filter((name) => name !== own.name);
+      return { ...own, linked, ...(view.hasAttributes && attributes !== undefined && { attributes }) };
     }
     return { source: { lane: pseudonym, read }, files: files(), describe: info };
   }
   return runner.defineUse("export", ({ pseudonym, key, tail }, scope: Scope | undefined) => {
-    const { covered = [], others = [] } = scope ?? {};
-    const names = [key?.name ?? "", ...covered.map(({ name }) => name), ...others];
+    const { covered = [], others = [], hasAttributes = false } = scope ?? {};
+    const view = { names: [key?.name ?? "", ...covered.map(({ name }) => name), ...others], hasAttributes };
     const linked = new Map<string, Exported | undefined>();
-    for (const member of covered) linked.set(member.name, exported(member.pseudonym, member.id, names));
+    for (const member of covered) linked.set(member.name, exported(member.pseudonym, member.id, view));
     for (const name of others) linked.set(name, undefined);
-    return new Stream(undefined, exportArchive(exported(pseudonym, key?.id, names, tail.changed), linked));
+    return new Stream(undefined, exportArchive(exported(pseudonym, key?.id, view, tail.changed), linked));
   });
 }
 

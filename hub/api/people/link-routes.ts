@@ -5,6 +5,7 @@ import type { Admission } from "../access/access.ts";
 import { personKey, type Verb } from "../access/caller.ts";
 import { actingOf } from "../access/narrow-tokens.ts";
 import { type Call, json, type Route, route } from "../route.ts";
+import { visibleTo } from "./directory-routes.ts";
 
 /** Returns the limits within which a request follows links. A person's token follows none. */
 export const coveringOf = ({ caller }: Admission, verb: Verb): Covering => ({
@@ -27,8 +28,8 @@ export const LINK_ROUTES: readonly Route[] = [
       const { engine, admission, names, body } = call;
       const { person } = checked("body", LinkRequest, body);
       const info = await change(call, person, (other) => engine.link(names.person, other));
-      const { name, changed, linked } = info;
-      return admission.caller.may("read", personKey(name)) ? info : { name, changed, linked };
+      const { name, changed } = info;
+      return admission.caller.may("read", personKey(name)) ? visibleTo(admission.caller, info) : { name, changed };
     },
   }),
   route({

@@ -23,6 +23,8 @@ export interface Scope {
   readonly covered: readonly Member[];
   /** The names of the linked histories that it leaves out. */
   readonly others: readonly string[];
+  /** False for a person's token, which must not read what the application has noted about them. */
+  readonly hasAttributes: boolean;
 }
 
 interface Entry extends Member {
@@ -105,12 +107,12 @@ export class Links {
   }
 
   /** Decides what an export or an erasure covers. */
-  async scopeOf(name: string, linked: boolean | undefined, { may, isByPerson }: Covering = {}): Promise<Scope> {
-    const first = isByPerson === true ? undefined : await this.#find(this.#pseudonymOf(name));
+  async scopeOf(name: string, linked: boolean | undefined, { may, isByPerson = false }: Covering = {}): Promise<Scope> {
+    const first = isByPerson ? undefined : await this.#find(this.#pseudonymOf(name));
     const group = (await this.#groupOf(first)).slice(1);
     const covered = group.filter((entry) => linked !== false && (may?.(entry.name) ?? true));
     const others = group.filter((entry) => !covered.includes(entry));
-    return { covered: covered.map(memberOf), others: others.map((entry) => entry.name) };
+    return { covered: covered.map(memberOf), others: others.map((entry) => entry.name), hasAttributes: !isByPerson };
   }
 
   /** Returns whether a member's name still stands for the same history. */

@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { unzipSync } from "fflate";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -67,6 +68,8 @@ test("a link grants no permission, and the audit log has each link and each hist
 
 test("a person's token reaches only its own history, and learns no other name", async () => {
   await chain("ann", "hidden");
+  await shop.root(`PATCH ${of("ann")}`, { attributes: { note: "hidden" }, handledBy: "human" });
+  expect((await exported("ann", shop.hub.root)).text).toMatch(/"handledBy":"human".*"attributes":{"note":"hidden"}/);
   const token = await shop.hub.personToken("ann", ALL_VERBS);
   const call = (line: string, body?: unknown) => shop.hub.call(token, line, body);
   expect((await call(`POST ${of("ann")}/links`, { person: "ann" })).status).toBe(403);
@@ -75,11 +78,12 @@ test("a person's token reaches only its own history, and learns no other name", 
     await call(`GET ${of("ann")}`),
     await call(`GET ${of("ann")}/messages?linked=true`),
     await call(`GET ${of("ann")}/conversations?linked=true`),
+    await call(`POST ${of("ann")}/sql?linked=true`, { sql: "SELECT person FROM messages" }),
     await exported("ann", token),
     await call(`DELETE ${of("ann")}?linked=true`),
   ];
   for (const { headers, text } of responses) expect(JSON.stringify([...headers, text])).not.toContain("hidden");
-  expect(responses.slice(0, -1).map(({ text }) => text.includes('"ann"'))).toEqual([true, true, true, true]);
+  expect(responses.slice(0, -1).filter(({ text }) => !text.includes('"ann"'))).toEqual([]);
   expect([await shop.texts("ann"), await shop.texts("hidden")]).toEqual([[], ["I am hidden"]]);
 });
 
@@ -137,4 +141,37 @@ test("a reply in a web chat cannot be scheduled", async () => {
   const [turn] = ((await shop.root("POST /v1/endpoints/web/next", { quietMs: 0 })).json as TurnPage).items;
   const reply = { lease: turn?.lease, text: "Later", sendAt: new Date(Date.now() + 1e9) };
   expect((await shop.root("POST /v1/endpoints/web/reply", reply)).text).toContain("is on no channel");
+});
+
+test("the commands link, query, export and erase, and say what they have covered and kept", async () => {
+  const ann = "whatsapp:15555550120";
+  await shop.fromWhatsApp("15555550120", "Hello");
+  await chain("shop:1", "shop:2");
+  await shop.root(`PATCH ${of(ann)}`, { optedOut: true });
+  const out = async (...argv: string[]) => (await shop.command(...argv)).out;
+  expect(await out("person", "link", "+1 555 555 0120", "shop:1")).toBe(`"${ann}" is linked to "shop:1", "shop:2"\n`);
+  expect(await out("person", "unlink", "shop:1", "shop:2")).toContain("no link");
+  const people = await out(
+    "sql",
+    "shop:1",
+    "SELECT DISTINCT person FROM messages ORDER BY 1",
+    "--linked",
+    "-o",
+    "json",
+  );
+  expect(JSON.parse(people)).toMatchObject({ rows: [{ person: "shop:1" }, { person: ann }] });
+  const wildcard = await shop.command("sql", "*", "SELECT 1");
+  expect([wildcard.status, wildcard.err]).toEqual([0, expect.stringContaining("sql --all")]);
+
+  const zip = join(shop.hub.dataDir, "ann.zip");
+  expect((await shop.command("export", ann, zip, "--alone")).err).toContain('were not exported: "shop:1"');
+  expect(await out("export", ann, zip)).toContain('includes the linked histories "shop:1"');
+  expect(unzipSync(await readFile(zip))).toHaveProperty(["linked/1/messages.jsonl"]);
+  expect(await out("erase", "shop:1")).toMatch(/Messages: 2.*\n.*histories "whatsapp.*\n.*was kept.*--remove-opt-out/);
+  expect(await out("erase", ann)).toContain("was kept");
+  expect(await out("erase", ann, "--remove-opt-out")).not.toContain("was kept");
+  expect([await out("erase", ann), await shop.texts("shop:2")]).toEqual([
+    expect.not.stringContaining("was kept"),
+    ["I am shop:2"],
+  ]);
 });

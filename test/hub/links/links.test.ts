@@ -44,6 +44,15 @@ test("links form a group that survives a restart, and removing one splits it", a
   expect(await profileOf(engine, "nobody")).toBeUndefined();
 });
 
+test("the library links, and reads a transcript across histories", async () => {
+  await using history = await History.open({ memory: true });
+  await history.append("a", { role: "user", text: "Where is Oslo?", time: "2026-01-01T00:00:00Z" });
+  await history.record("b", [{ role: "assistant", text: "x".repeat(300_000) }]);
+  await history.link("a", "b");
+  expect((await history.transcript("a", { linked: true })).map(({ text }) => text.length)).toEqual([14, 300_000]);
+  expect(await history.erase("b", { report: true })).toMatchObject({ messages: 2, files: 1, linked: ["a"] });
+});
+
 test("a group stays within its limit, also when links are made at the same time", async () => {
   const names = Array.from({ length: LIMITS.linkedHistories + 3 }, (_, at) => `p${at}`);
   await using rig = await open(names);
