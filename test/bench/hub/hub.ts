@@ -14,6 +14,7 @@ import { type ExportFormat, importExport } from "./imports.ts";
 import type { Job } from "./library.ts";
 import { missingForQueue } from "./peers.ts";
 import { scheduled } from "./scheduled.ts";
+import { directory as peopleDirectory, MEMORY, NEWEST, SEARCH, SHARE } from "./people.ts";
 import { file, followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
@@ -36,6 +37,7 @@ const SIZES = options.quick
       messages: [5000, 40_000],
       queried: [30_000],
       people: [50, 500],
+      customers: [300, 3000],
       followers: 2000,
       mebibytes: 256,
       exports: { ChatGPT: 20, WhatsApp: 1 },
@@ -49,6 +51,7 @@ const SIZES = options.quick
       messages: [10_000, 1_000_000],
       queried: [200_000, 1_000_000],
       people: [1000, 100_000],
+      customers: [10_000, 100_000],
       followers: 50_000,
       mebibytes: 2048,
       exports: { ChatGPT: 1000, WhatsApp: 50 },
@@ -141,6 +144,16 @@ const SECTIONS: Record<string, Section> = {
   people: {
     measure: () => scaled(SIZES.people, (subject, people) => run(subject, ["fill", "person"], { people })),
     checks: (small, large) => grows(small, large, STEADY),
+  },
+  directory: {
+    measure: () =>
+      columns(SIZES.customers, format, (people) => inDirectory((directory) => peopleDirectory(directory, people))),
+    checks: (_, large) => [
+      ["search vs. the target", large[SEARCH], 2, 50],
+      ["newest conversations vs. the target", large[NEWEST], 2, 50],
+      ["memory vs. the target", large[MEMORY], 2, 500],
+      ["share of a send vs. the target", large[SHARE], 2, 10],
+    ],
   },
   bytes: {
     measure: () => inDirectory((directory) => bytesAtRest(directory, options.corpus)),
