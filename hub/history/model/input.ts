@@ -110,7 +110,7 @@ function checkFile(what: string, { id, url }: FileReference): void {
 
 const RFC_3339 = /^(\d{4}-\d\d-\d\d)[T ](?:[01]\d|2[0-3]):\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/i;
 
-function utcTime(what: string, text: string): string {
+export function utcTime(what: string, text: string): string {
   const day = RFC_3339.exec(text)?.[1];
   const time = new Date(text);
   const year = time.getUTCFullYear();
