@@ -100,6 +100,13 @@ test("send fills a template in order or by name", async () => {
   expect((await call("send", "shop", "+4915100000001", "Hi", "--dry-run")).err).toContain("apply to a list");
 });
 
+test("send schedules a message of a campaign", async () => {
+  const due = new Date(Date.now() + 86_400_000).toISOString();
+  const { out } = await call("send", "shop", "+4915100000002", "Soon", `--at=${due}`, "--campaign=reminders");
+  expect(out).toContain(`accepted, due at ${due}`);
+  expect(await historyOf("4915100000002")).toMatchObject([{ sendAt: due, campaign: "reminders" }]);
+});
+
 test("an account's opt-out words are a list", async () => {
   await call("account", "add", "words", "sandbox", "--set=optOutWords=stop, no more", "--set=optInWords=start");
   expect(await hub.delivery.accounts.get("words")).toMatchObject({

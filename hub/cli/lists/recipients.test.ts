@@ -62,6 +62,7 @@ test("a code page is reported, and can be chosen", async () => {
 test.each<[string | Buffer, string]>([
   ["PK\x03\x04", 'save the list as "CSV UTF-8"'],
   ["\n,,\n", "The list is empty"],
+  ["name,phone\n", "only a header"],
   ["Ann,+4915123456789", 'no column for the recipients: line 1 has "Ann", "+4915123456789"'],
   ["phone,mobile\n1,2", "several columns for the recipients"],
   ['name,phone\n\n"Ann,+4915123456789\nBob,+447400123456', "Line 3 has a quotation mark"],

@@ -53,6 +53,7 @@ export function readList(text: string, pattern: Pattern, { connector, column, co
   if (/^[\s,;]*$/.test(text)) throw invalidArgument("The list is empty. Add a header, and a row for each recipient");
   const choose = `Name it "${hasIds ? "chat id" : "phone"}" in a header row, or choose it with --column`;
   const toAt = onlyColumn(header, isWanted, column === undefined ? "the recipients" : `--column ${column}`, choose);
+  if (rows.length === 0) throw invalidArgument("The list has only a header. Add a row for each recipient");
   const isPhone = country !== undefined || isPhoneColumn(header.cells[toAt] ?? "");
   if (hasIds && isPhone)
     throw usageError(
