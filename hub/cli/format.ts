@@ -115,7 +115,8 @@ export function formatErasure(report: ErasureReport): string {
 /** Explains which histories an erasure or an export has not reached. */
 export function formatMatches({ person, found, others }: ErasureReport, done: "erased" | "exported"): string {
   const [name, ...names] = [person, ...others].map((each) => `"${oneLine(each)}"`);
-  if (found) return `Other histories have this address, and were not ${done}: ${names.join(", ")}. Use their names\n`;
+  if (found)
+    return `Other histories are linked or have this address, and were not ${done}: ${names.join(", ")}. Use their names\n`;
   return names.length > 0
     ? `Nothing was ${done}: ${name} fits several people. Use an exact name: ${names.join(", ")}\n`
     : `Nothing was ${done}: there is no such person as ${name}. Check the name, or use a number with its plus sign\n`;

@@ -118,7 +118,7 @@ function checkShape({ cells }: Row, header: Row): void {
     throw invalidArgument("A quotation mark is not closed, so the row includes the next lines. Close it, or remove it");
   if (cells.length > header.cells.length)
     throw invalidArgument(
-      `The row has ${cells.length} cells, but the header has ${header.cells.length}. Put a value with a delimiter in quotation marks`,
+      `The row has ${cells.length} cells, but the header has ${header.cells.length}. Quote values that have a delimiter`,
     );
 }
 
