@@ -63,6 +63,8 @@ export class Sender {
   /** A result reaches the history even if its partition has moved during the call. */
   readonly #progress: ForPerson<News, Message | undefined>;
   readonly #addStranded: (pseudonym: string) => Promise<boolean>;
+  /** No hub of 0.2.0 can take a task and attempt it without a mark. Each sweep has this checked again. */
+  #isUpgraded: boolean | undefined;
 
   /** @param addStranded - after a restore, returns true if it may have added earlier messages to the queue */
   constructor(context: Context, paces: Paces, addStranded: (pseudonym: string) => Promise<boolean>) {
@@ -94,7 +96,7 @@ export class Sender {
     if (isForShelf(message)) this.scheduler.consume(backlogs.of(item.pseudonym), item);
     else if (type === "accepted" || isOpen) {
       const [order, expiresMs] = [isOpen ? position : changed, Date.parse(expires ?? "")];
-      const isTracked = engine.hubs.ownership.olderHubs().length === 0;
+      const isTracked = (this.#isUpgraded ??= engine.hubs.ownership.olderHubs().length === 0);
       const task = { ...taskFor(queue, item), order, expiresMs, isBulk: bulk, isTracked };
       if (backlog?.feed.isReplaying === true) backlog.attempts.add(task);
       queues.add(task);
@@ -111,6 +113,7 @@ export class Sender {
    */
   async sweep(): Promise<void> {
     const { queues } = this.#context;
+    this.#isUpgraded = undefined;
     for (const name of queues.names("send"))
       for (const tasks of queues.get(`send/${name}`).takeExpired(Date.now())) {
         for (const task of tasks) if (!queues.get(`expire/${name}`).add(task)) queues.finish(task);
