@@ -86,7 +86,7 @@ export class Engine implements Backend {
     this.linkedPages = new LinkedPages(runner);
     const eraser = new Eraser(people, runner, flusher, groups, this.links);
     const directory = (this.directory = new PeopleDirectory(people, runner, this.links));
-    this.across = new Across(people, runner, this.#sql, () => directory.pages());
+    this.across = new Across(people, runner, this.#sql, directory);
     this.revocations = people.services.erasures.revocations;
     this.hubs = people.services.hubs;
     this.transfers = new FileTransfers(people, runner);

@@ -1,7 +1,7 @@
 import { asyncBufferFromFile, parquetMetadataAsync, parquetReadObjects } from "hyparquet";
 import { ByteWriter, type ColumnSource, ParquetWriter, schemaFromColumnData } from "hyparquet-writer";
 import { fileLocation } from "../../../common/objects/file-location.ts";
-import { PEOPLE_TYPES, PERSON_DEFAULTS, TYPES } from "../../history/sql/table.ts";
+import { JOINT_TYPES, PEOPLE_TYPES, PERSON_DEFAULTS } from "../../history/sql/table.ts";
 
 // The Parquet files of the export of everything. They have the columns of the SQL tables, in types that every engine
 // reads, so JSON and lists are text.
@@ -13,7 +13,7 @@ export interface Table {
 }
 
 export const MESSAGES: Table = {
-  types: { person: "VARCHAR", ...TYPES, message: "TEXT" },
+  types: { ...JOINT_TYPES, message: "VARCHAR" },
   parse: (line) => Object.assign(JSON.parse(line) as object, { message: line }),
 };
 export const PEOPLE: Table = {
@@ -25,7 +25,6 @@ type Conversion = readonly [NonNullable<ColumnSource["type"]>, (value: never) =>
 const same = (value: unknown): unknown => value;
 const CONVERSIONS: Readonly<Record<string, Conversion>> = {
   VARCHAR: ["STRING", same],
-  TEXT: ["STRING", same],
   BOOLEAN: ["BOOLEAN", same],
   BIGINT: ["INT64", BigInt],
   TIMESTAMPTZ: ["TIMESTAMP", (time: string) => new Date(time)],

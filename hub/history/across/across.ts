@@ -7,17 +7,21 @@ import { checked, checkedName } from "../model/input.ts";
 import { Lanes } from "../model/lanes.ts";
 import { fitted } from "../model/memory.ts";
 import { tooLarge } from "../model/plain-input.ts";
-import { ExportRequest, type PersonInfo, SqlAllQuery, type SqlQuery } from "../model/schema.ts";
+import { ExportRequest, SqlAllQuery, type SqlQuery } from "../model/schema.ts";
+import { stepTurn } from "../model/turns.ts";
 import { ALL_TIME, type Period } from "../parquet/select.ts";
 import type { People } from "../partition/people.ts";
 import type { Runner } from "../partition/runner.ts";
-import { ALL_LIMITS, type JointSource, type Versions, WAY_OUT } from "../sql/joint.ts";
+import type { PeopleDirectory } from "../people/directory.ts";
+import { ALL_LIMITS, type JointSource, UNKNOWN, type Versions, WAY_OUT } from "../sql/joint.ts";
 import { SqlRunner } from "../sql/runner.ts";
 import { PERSON_DEFAULTS } from "../sql/table.ts";
 import { Gatherer } from "./gatherer.ts";
+import { LANE } from "./pages.ts";
 
 /** The keys of all databases with several people start with this. */
 const JOINT = "joint ";
+const BATCH_PEOPLE = 2000;
 const DAY_MS = 86_400_000;
 /** Loading many people takes seconds, so their table is kept longer than that of one person. */
 const KEEP_MS = 600_000;
@@ -28,7 +32,7 @@ const FORGET_MS = 2000;
 export class Across {
   readonly #people: People;
   readonly #gatherer: Gatherer;
-  readonly #directory: () => AsyncIterable<readonly PersonInfo[]>;
+  readonly #directory: PeopleDirectory;
   readonly #ofPersons: SqlRunner;
   /** Queries over all people have their own process, so they take neither a place nor a cache from a person's query. */
   readonly #ofAll = new SqlRunner({ keepMs: KEEP_MS });
@@ -39,8 +43,7 @@ export class Across {
   readonly #exporters = new Lanes(2);
   readonly #forget: (args: undefined) => Promise<void>[];
 
-  /** @param directory - yields everybody, in pages */
-  constructor(people: People, runner: Runner, sql: SqlRunner, directory: () => AsyncIterable<readonly PersonInfo[]>) {
+  constructor(people: People, runner: Runner, sql: SqlRunner, directory: PeopleDirectory) {
     this.#people = people;
     this.#gatherer = new Gatherer(people, runner);
     this.#directory = directory;
@@ -65,9 +68,14 @@ export class Across {
     const source: JointSource = {
       cacheKey: `${JOINT}${sinceMs} ${untilMs}`,
       view: { ...period, isAll: true },
-      survey: () => this.#survey(period),
-      messages: (people, fields) => this.#gatherer.messages(people, { sinceMs, untilMs, fields }),
-      people: () => linesOf(this.#directory()),
+      messages: {
+        versions: () => this.#survey(period),
+        read: (people, fields) => this.#gatherer.messages(people, { sinceMs, untilMs, fields }),
+      },
+      people: {
+        versions: async () => (await this.#gatherer.survey()).versions,
+        read: (people) => this.#rowsOf(people),
+      },
     };
     return this.#inTurn(caller, () => this.#ofAll.query(source, query, format, signal));
   }
@@ -83,9 +91,11 @@ export class Across {
     const source: JointSource = {
       cacheKey: JOINT + createHash("sha256").update(JSON.stringify(names.toSorted())).digest("hex"),
       view: { ...ALL_TIME, isAll: false },
-      survey: async () =>
-        new Map(await mapInParallel(names, async (name) => [name, await this.#gatherer.versionOf(name)] as const)),
-      messages: (people, fields) => this.#gatherer.messages(people, { ...ALL_TIME, fields }),
+      messages: {
+        versions: async () =>
+          new Map(await mapInParallel(names, async (name) => [name, await this.#gatherer.versionOf(name)] as const)),
+        read: (people, fields) => this.#gatherer.messages(people, { ...ALL_TIME, fields }),
+      },
     };
     return this.#ofPersons.query(source, query, format, signal, caller);
   }
@@ -119,6 +129,18 @@ export class Across {
     );
   }
 
+  async *#rowsOf(people: Versions): AsyncGenerator<string> {
+    const lineOf = async (name: string): Promise<string> => {
+      await stepTurn(LANE);
+      const info = await this.#directory.find(this.#people.services.keys.pseudonymOf(name));
+      // `linked` also changes with the links of the other histories.
+      if (info?.linked?.[0] !== undefined) people.set(name, UNKNOWN);
+      return info === undefined ? "" : `${JSON.stringify({ ...PERSON_DEFAULTS, ...info })}\n`;
+    };
+    for (const names = [...people.keys()]; names.length > 0;)
+      yield (await mapInParallel(names.splice(-BATCH_PEOPLE), lineOf)).join("");
+  }
+
   async #inTurn<Result>(caller: string, work: () => Promise<Result>): Promise<Result> {
     const count = (more: number): number => {
       const total = (this.#waiting.get(caller) ?? 0) + more;
@@ -144,9 +166,4 @@ function timeOf(field: string, text: string | undefined): number | undefined {
   throw invalidArgument(
     `query.${field} is not a valid time with a time zone, expected one like "2027-01-05T09:00:00Z"`,
   );
-}
-
-async function* linesOf(pages: AsyncIterable<readonly PersonInfo[]>): AsyncGenerator<string> {
-  const lineOf = (info: PersonInfo): string => `${JSON.stringify({ ...PERSON_DEFAULTS, ...info })}\n`;
-  for await (const page of pages) if (page.length > 0) yield page.map(lineOf).join("");
 }

@@ -1,16 +1,17 @@
+import { randomInt } from "node:crypto";
 import { ignore } from "../../../common/concurrency.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { LIMITS } from "../model/limits.ts";
 import { ALL_TIME, type Period, type Selection, type Start } from "../parquet/select.ts";
 import type { People } from "../partition/people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
-import { cardsOf } from "../people/roster.ts";
+import { type Card, cardsOf } from "../people/roster.ts";
 import type { Versions } from "../sql/joint.ts";
 import { type Page, PageReader, type PageRequest } from "./pages.ts";
 
 /** The people of one partition who may have messages in a period. */
 interface Found {
-  readonly versions: readonly (readonly [name: string, changed: number])[];
+  readonly versions: readonly (readonly [name: string, version: number])[];
   /** An estimate, which takes each person's messages to be spread evenly between their first and their last. */
   readonly messages: number;
 }
@@ -23,7 +24,7 @@ const REPEATABLE = { isRepeatable: true };
 /** Collects messages from the owners of all partitions. Each page goes to its current owner, so partitions can move. */
 export class Gatherer {
   readonly #people: People;
-  readonly #find: AtOwner<{ number: number; period: Period }, Found>;
+  readonly #find: AtOwner<{ number: number; period: Period | undefined }, Found>;
   readonly #read: AtOwner<{ number: number } & PageRequest, Page>;
   readonly #version: ForPerson<undefined, number>;
 
@@ -44,7 +45,8 @@ export class Gatherer {
     return this.#version(this.#people.services.keys.pseudonymOf(name), undefined);
   }
 
-  async survey(period: Period): Promise<{ readonly versions: Versions; readonly messages: number }> {
+  /** Returns the versions of the messages in a period, or without one those of all entries of the directory. */
+  async survey(period?: Period): Promise<{ readonly versions: Versions; readonly messages: number }> {
     const versions: Versions = new Map();
     let messages = 0;
     await this.#people.services.hubs.forEachPartition(async (number) => {
@@ -102,8 +104,10 @@ export class Gatherer {
   }
 }
 
-async function find(people: People, number: number, { sinceMs, untilMs }: Period): Promise<Found> {
+async function find(people: People, number: number, period: Period | undefined): Promise<Found> {
   const cards = await cardsOf(await people.running(number));
+  if (period === undefined) return { versions: cards.map((card) => [card.name, serialOf(card)]), messages: 0 };
+  const { sinceMs, untilMs } = period;
   const touched = cards.filter(({ firstMs, lastMs }) => lastMs >= sinceMs && firstMs < untilMs);
   const shareOf = (firstMs: number, endMs: number): number =>
     (Math.min(endMs, untilMs) - Math.max(firstMs, sinceMs)) / (endMs - firstMs);
@@ -111,4 +115,14 @@ async function find(people: People, number: number, { sinceMs, untilMs }: Period
     versions: touched.map(({ name, changed }) => [name, changed]),
     messages: touched.reduce((sum, { firstMs, lastMs, messages }) => sum + messages * shareOf(firstMs, lastMs + 1), 0),
   };
+}
+
+const SERIALS = new WeakMap<Card, number>();
+/** The random start keeps the numbers of different hubs apart. */
+let lastSerial = randomInt(2 ** 47);
+
+/** Each change to a person replaces their card, so a number for each card tells whether they have changed. */
+function serialOf(card: Card): number {
+  if (!SERIALS.has(card)) SERIALS.set(card, (lastSerial += 1));
+  return SERIALS.get(card) ?? 0;
 }

@@ -29,7 +29,7 @@ export interface Page {
 /** No further file is read for a page once its files and tails have this size. */
 const PAGE_BYTES = 2 ** 20;
 /** All such reads share one lane, so together they get the turns of one caller. */
-const LANE = "\nall people";
+export const LANE = "\nall people";
 
 /** Reads one page. Each message is in one page, and is at least as new as it was when the first page was requested. */
 export class PageReader {

@@ -149,11 +149,11 @@ export class Payload {
     return json + end;
   }
 
-  /** Returns the JSON of a message's `content`, without restoring the rest of the message. */
-  content(row: number): string | undefined {
+  /** Returns the JSON of a field that is not in `FIELDS`, without restoring the rest of the message. */
+  field(name: string, row: number): string | undefined {
     const template = this.value("template", row) ?? "";
-    if (!template.includes('"content":')) return undefined;
-    return JSON.stringify((JSON.parse(template.replaceAll(PLACEHOLDER, "0")) as Message).content);
+    if (!template.includes(`"${name}":`)) return undefined;
+    return JSON.stringify((JSON.parse(template.replaceAll(PLACEHOLDER, "0")) as Record<string, unknown>)[name]);
   }
 
   /** Returns the memory at once, so that the next block can reuse it. A small payload is part of a shared buffer. */

@@ -4,7 +4,7 @@ import { isoTime } from "../../../common/text/iso-time.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { isLive } from "../model/row.ts";
 import { ParquetFile } from "./format.ts";
-import { Payload, TEMPLATE_COLUMNS } from "./payload.ts";
+import { type Columns, Payload, TEMPLATE_COLUMNS } from "./payload.ts";
 import { readColumns } from "./row-groups.ts";
 
 // Turns the files of many people into lines of JSON. It runs in a worker thread.
@@ -100,15 +100,13 @@ async function linesOf(file: ParquetFile, { name, first, tail }: Stretch, select
       for (const row of await file.block(number)) if (isLive(row) && isCurrent(row.position)) lines += `${row.json}\n`;
       continue;
     }
-    const needsPayload = fields?.some((field) => field === "text" || field === "sender") ?? true;
+    const needsPayload = fields?.some((field) => !TEMPLATE_COLUMNS.includes(field)) ?? true;
     const { group, payload: compressed } = await file.stored(number, needsPayload);
     const columns = readColumns(group, ["position", "status", "time", ...(fields ?? TEMPLATE_COLUMNS)]);
-    const payload = compressed && new Payload(compressed, fields === undefined ? "template" : "sender");
+    const payload = compressed && new Payload(compressed);
     const fieldAt = (field: string, row: number): string => {
-      const value = field === "text" || field === "sender" ? payload?.value(field, row) : columns[field]?.[row];
-      if (value === undefined || value === null) return "";
-      if (field === "time") return `,"time":"${isoTime(Number(value))}"`;
-      return `,"${field}":${typeof value === "string" && field !== "metadata" ? JSON.stringify(value) : (value as string)}`;
+      const json = jsonOf(field, row, columns, payload);
+      return json === undefined ? "" : `,"${field}":${json}`;
     };
     const start = `{"person":${JSON.stringify(name)}`;
     for (let row = 0; row < group.rows; row += 1) {
@@ -120,4 +118,12 @@ async function linesOf(file: ParquetFile, { name, first, tail }: Stretch, select
     }
   }
   return lines;
+}
+
+function jsonOf(field: string, row: number, columns: Columns, payload: Payload | undefined): string | undefined {
+  if (field === "text" || field === "sender") return JSON.stringify(payload?.value(field, row));
+  if (columns[field] === undefined) return payload?.field(field, row);
+  const value = (columns[field][row] ?? undefined) as string | bigint | undefined;
+  if (field === "time") return `"${isoTime(Number(value))}"`;
+  return typeof value === "bigint" || field === "metadata" ? value?.toString() : JSON.stringify(value);
 }

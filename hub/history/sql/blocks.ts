@@ -103,6 +103,6 @@ function fromPayload(name: ColumnName, payload: Payload, columns: Columns): Stri
     return stringsIn(bytes, starts, ends);
   }
   const jsonAt = (row: number): string | undefined =>
-    name === "message" ? payload.json(row, columns) : payload.content(row);
+    name === "message" ? payload.json(row, columns) : payload.field(name, row);
   return stringsOf(Array.from({ length: payload.rows }, (_, row) => jsonAt(row)));
 }

@@ -1,9 +1,9 @@
 import { blobValue } from "@duckdb/node-api";
 import type { SqlQuery } from "../model/schema.ts";
 import { type Database, LINES } from "./database.ts";
-import type { JointChange, Reads, View } from "./joint.ts";
+import type { JointChange, Reads, TableName, View } from "./joint.ts";
 import { scansOf } from "./plan.ts";
-import { COLUMNS, FIELDS, PEOPLE_TYPES, TYPES } from "./table.ts";
+import { JOINT_TYPES, PEOPLE_TYPES } from "./table.ts";
 
 // The tables of a database with several people, in a SQL process. `loaded.messages` can have more than a query asks
 // for, so the query gets a view of it.
@@ -12,16 +12,20 @@ const columnsOf = (types: object): string =>
   Object.entries(types)
     .map(([name, type]) => `"${name}" ${type as string}`)
     .join();
-const MESSAGES = `(${columnsOf({ person: "VARCHAR", ...TYPES })})`;
+const TABLES = {
+  messages: { name: "loaded.messages", key: "person", types: JOINT_TYPES },
+  people: { name: "people", key: "name", types: PEOPLE_TYPES },
+};
+const creation = (table: TableName): string =>
+  `create or replace table ${TABLES[table].name} (${columnsOf(TABLES[table].types)})`;
 
 export const jointTables = ({ isAll }: View): string =>
-  `create schema loaded; create table loaded.messages ${MESSAGES}` +
-  (isAll ? `; create table people (${columnsOf(PEOPLE_TYPES)})` : "");
+  `create schema loaded; ${creation("messages")}${isAll ? `; ${creation("people")}` : ""}`;
 
 /** Sets the view for a query, and returns what the query can read. */
 export async function planJoint(database: Database, query: SqlQuery, view: View): Promise<Reads> {
   // The plan of a view reads all its columns, so an empty table stands in for it.
-  await database.write(`drop view if exists messages; create table messages ${MESSAGES}`);
+  await database.write(`drop view if exists messages; create table messages (${columnsOf(JOINT_TYPES)})`);
   const scans = await database.inspect(query, scansOf, [undefined]);
   await database.write(`
     drop table messages;
@@ -30,25 +34,27 @@ export async function planJoint(database: Database, query: SqlQuery, view: View)
     ${view.isAll ? "" : "order by time, person, position"}`);
   const ofMessages = scans.filter((scan) => scan?.table !== "people");
   return {
-    columns: ofMessages.length === 0 ? undefined : ofMessages.flatMap((scan) => scan?.columns ?? COLUMNS),
+    columns:
+      ofMessages.length === 0 ? undefined : ofMessages.flatMap((scan) => scan?.columns ?? Object.keys(JOINT_TYPES)),
     hasPeople: scans.some((scan) => scan?.table !== "messages"),
   };
 }
 
 export async function changeJoint(database: Database, change: JointChange): Promise<void> {
+  const { name, key, types } = TABLES[change.table];
+  if (change.kind === "clear") return database.write(creation(change.table));
   if (change.kind === "remove") {
     const names = `select unnest(json_transform($1::varchar, '["VARCHAR"]'))`;
-    return database.write(`delete from loaded.messages where person in (${names})`, [JSON.stringify(change.names)]);
+    return database.write(`delete from ${name} where ${key} in (${names})`, [JSON.stringify(change.names)]);
   }
-  const isPeople = change.table === "people";
-  const table = isPeople ? "people" : "loaded.messages";
-  if (change.kind === "clear")
-    return database.write(`create or replace table ${table} ${isPeople ? `(${columnsOf(PEOPLE_TYPES)})` : MESSAGES}`);
-  const types = JSON.stringify(isPeople ? PEOPLE_TYPES : { person: "VARCHAR", ...FIELDS });
-  if (!isPeople) database.size += change.lines.length;
+  const fields = JSON.stringify(
+    types,
+    change.columns.filter((column) => column !== "message"),
+  );
+  database.size += change.lines.length;
   await database.write(
-    `insert into ${table} select fields.* ${isPeople ? "" : change.isWhole ? ", line" : ", null"}
-     from (select json_transform(line, '${types}') as fields, line from ${LINES})`,
+    `insert into ${name} by name select fields.* ${change.columns.includes("message") ? ", line as message" : ""}
+     from (select json_transform(line, '${fields}') as fields, line from ${LINES})`,
     [blobValue(Buffer.from(change.lines).subarray(0, -1))],
   );
 }

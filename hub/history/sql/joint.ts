@@ -1,6 +1,6 @@
 import type { Period, Selection } from "../parquet/select.ts";
 import { tooLarge } from "../model/plain-input.ts";
-import { COLUMNS } from "./table.ts";
+import { JOINT_TYPES, PEOPLE_TYPES } from "./table.ts";
 
 // Decides how a database with the messages of several people is brought up to date.
 
@@ -10,21 +10,27 @@ export interface View extends Period {
   readonly isAll: boolean;
 }
 
-/** The number of each person's last change, by name. */
+/** A number for each person's name, which changes when their rows do. */
 export type Versions = Map<string, number>;
+
+/** The rows that people have in one table. */
+export interface Rows {
+  /** Returns the people whose rows the view needs. */
+  versions(): Promise<Versions>;
+  /** Yields lines of JSON with their rows. It sets a version to `UNKNOWN` if the next query must read it again. */
+  read(people: Versions, fields: Selection["fields"]): AsyncIterable<string>;
+}
 
 /** The messages of several people, as SQL reads them. */
 export interface JointSource {
-  /** Sources with the same key read the same messages for a person. */
+  /** Sources with the same key read the same rows for a person. */
   readonly cacheKey: string;
   readonly view: View;
-  /** Returns the people whose messages the view needs. */
-  survey(): Promise<Versions>;
-  /** Yields lines of JSON with the messages of these people. */
-  messages(people: Versions, fields: Selection["fields"]): AsyncIterable<string>;
-  /** Yields lines of JSON with the rows of `people`. */
-  people?(): AsyncIterable<string>;
+  readonly messages: Rows;
+  readonly people?: Rows;
 }
+
+export type TableName = "messages" | "people";
 
 /** The parts of the tables that a query can read. */
 export interface Reads {
@@ -33,55 +39,82 @@ export interface Reads {
   readonly hasPeople: boolean;
 }
 
-export type JointChange =
-  | { readonly kind: "clear"; readonly table: "messages" | "people" }
+export type JointChange = { readonly table: TableName } & (
+  | { readonly kind: "clear" }
   | { readonly kind: "remove"; readonly names: readonly string[] }
-  | { readonly kind: "add"; readonly table: "messages" | "people"; readonly lines: string; readonly isWhole: boolean };
+  | { readonly kind: "add"; readonly lines: string; readonly columns: readonly string[] }
+);
 
-/** No person has this version, so one whose load was interrupted is loaded again. */
-const UNKNOWN = -1;
+/** No person has this version. */
+export const UNKNOWN = -1;
 
-/** Records which messages a database has. */
+/** Records which rows a database has. */
 export class JointContents {
-  /** The size of the loaded JSON, including messages that have been replaced since. */
-  bytes = 0;
-  readonly #versions: Versions = new Map();
-  /** Undefined once the messages are whole. */
-  #fields: readonly string[] | undefined = [];
+  readonly #messages = new TableContents("messages", []);
+  readonly #people = new TableContents("people", Object.keys(PEOPLE_TYPES));
 
-  /** Yields the changes that a query needs. They cover only the people whose version has moved. */
-  async *changes(source: JointSource, { columns, hasPeople }: Reads, bytesMax: number): AsyncGenerator<JointChange> {
-    if (columns !== undefined) yield* this.#messages(source, columns, bytesMax);
-    if (!hasPeople || source.people === undefined) return;
-    yield { kind: "clear", table: "people" };
-    for await (const lines of source.people()) yield { kind: "add", table: "people", lines, isWhole: false };
+  /** The size of the loaded JSON, including rows that have been replaced since. */
+  get bytes(): number {
+    return this.#messages.bytes + this.#people.bytes;
   }
 
-  async *#messages(source: JointSource, columns: readonly string[], bytesMax: number): AsyncGenerator<JointChange> {
-    const current = await source.survey();
-    const needed = COLUMNS.filter((name) => name === "time" || columns.includes(name));
-    if (needed.some((name) => this.#fields?.includes(name) === false)) {
-      // A load takes about as long for all columns as for a few, so there is never a third one.
-      const isWhole = this.#versions.size > 0 || needed.includes("message") || needed.includes("content");
-      this.#fields = isWhole ? undefined : needed;
-      this.#versions.clear();
-      this.bytes = 0;
-      yield { kind: "clear", table: "messages" };
+  /** Yields the changes that a query needs. */
+  async *changes(source: JointSource, { columns, hasPeople }: Reads, bytesMax: number): AsyncGenerator<JointChange> {
+    if (columns !== undefined) {
+      const current = await source.messages.versions();
+      yield* this.#messages.widen(["person", "time", ...columns]);
+      yield* this.#messages.refresh(source.messages, current, bytesMax);
     }
-    const stale = [...this.#versions].flatMap(([name, changed]) => (current.get(name) === changed ? [] : name));
-    if (stale.length > 0) yield { kind: "remove", names: stale };
+    if (hasPeople && source.people)
+      yield* this.#people.refresh(source.people, await source.people.versions(), bytesMax);
+  }
+}
+
+class TableContents {
+  bytes = 0;
+  readonly #table: TableName;
+  readonly #versions: Versions = new Map();
+  #columns: readonly string[];
+
+  constructor(table: TableName, columns: readonly string[]) {
+    this.#table = table;
+    this.#columns = columns;
+  }
+
+  /** Empties the messages if they lack a column. Opening the files takes longest, so a second load takes more. */
+  *widen(needed: readonly string[]): Generator<JointChange> {
+    if (needed.every((name) => this.#columns.includes(name))) return;
+    const isFirst = this.#versions.size === 0;
+    this.#columns = Object.keys(JOINT_TYPES).filter(
+      (name) => needed.includes("message") || needed.includes(name) || (!isFirst && name !== "message"),
+    );
+    this.#versions.clear();
+    this.bytes = 0;
+    yield { kind: "clear", table: this.#table };
+  }
+
+  /** Replaces the people whose version has moved. */
+  async *refresh(rows: Rows, current: Versions, bytesMax: number): AsyncGenerator<JointChange> {
+    const [table, columns] = [this.#table, this.#columns];
+    const stale: string[] = [];
+    for (const [name, version] of this.#versions) if (current.get(name) !== version) stale.push(name);
+    if (stale.length > 0) yield { kind: "remove", table, names: stale };
     for (const name of stale) this.#versions.delete(name);
-    const missing = new Map([...current].filter(([name]) => !this.#versions.has(name)));
+    const missing: Versions = new Map();
+    for (const [name, version] of current) if (!this.#versions.has(name)) missing.set(name, version);
+    // If the load fails, the next one removes what it has left.
     for (const name of missing.keys()) this.#versions.set(name, UNKNOWN);
-    const startBytes = stale.length > 0 ? this.bytes : 0;
-    for await (const lines of source.messages(missing, this.#fields)) {
-      if ((this.bytes += lines.length) - startBytes > bytesMax)
+    // Replaced rows count too. They only remove the database from the cache.
+    const limit = bytesMax + (stale.length > 0 ? this.bytes : 0);
+    const fields = columns.includes("message") ? undefined : columns.filter((name) => name !== "person");
+    for await (const lines of rows.read(missing, fields)) {
+      if ((this.bytes += lines.length) > limit)
         throw tooLarge(
-          `The query reads more than ${bytesMax / 2 ** 20} MiB of messages, which is the limit. ${WAY_OUT}`,
+          `The query reads more than ${bytesMax / 2 ** 20} MiB of ${table}, which is the limit. ${WAY_OUT}`,
         );
-      if (lines !== "") yield { kind: "add", table: "messages", lines, isWhole: this.#fields === undefined };
+      if (lines !== "") yield { kind: "add", table, lines, columns };
     }
-    for (const [name, changed] of missing) this.#versions.set(name, changed);
+    for (const [name, version] of missing) this.#versions.set(name, version);
   }
 }
 

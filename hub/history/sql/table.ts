@@ -19,6 +19,17 @@ export const TYPES = { ...FIELDS, message: "JSON" } as const;
 export type ColumnName = keyof typeof TYPES;
 export const COLUMNS = Object.keys(TYPES) as readonly ColumnName[];
 
+/** The columns of `messages` in a query over several people. Reports need the added ones, and `message` is slow. */
+export const JOINT_TYPES = {
+  person: "VARCHAR",
+  ...FIELDS,
+  bulk: "BOOLEAN",
+  campaign: "VARCHAR",
+  sendAt: "TIMESTAMPTZ",
+  error: "JSON",
+  message: "JSON",
+} as const;
+
 /** The columns of the table `people`. They are the fields of `PersonInfo`. */
 export const PEOPLE_TYPES = {
   name: "VARCHAR",

@@ -24,30 +24,33 @@ function watchReads(rig: Rig): () => string[] {
   return () => paths.splice(0);
 }
 
-test.each([true, false])("every query agrees with the lists after random changes, encryption: %s", async (encryption) => {
-  await using rig = await Rig.open({ partitions: 2, encryption });
-  const random = new Prng(58);
-  const names = ["ann", "\uFEFFbob", `o'"x\\`, "__proto__"];
-  for (let round = 0; round < 24; round++) {
-    for (const name of names.filter(() => random.below(2) === 0)) {
-      const { engine } = rig;
-      const old = (await engine.list(name)).items.at(-1);
-      const kind = random.below(8);
-      if (old !== undefined && kind === 0) await engine.delete(name, old.id);
-      else if (old !== undefined && kind === 1) await engine.update(name, old.id, { text: `edit ${round}` });
-      else if (round === 9) await engine.erase(name);
-      else await engine.append(name, [{ ...on(1 + random.below(9), `"${round}"\n🙂`), metadata: { round } }]);
+test.each([true, false])(
+  "every query agrees with the lists after random changes, encryption: %s",
+  async (encryption) => {
+    await using rig = await Rig.open({ partitions: 2, encryption });
+    const random = new Prng(58);
+    const names = ["ann", "\uFEFFbob", `o'"x\\`, "__proto__"];
+    for (let round = 0; round < 24; round++) {
+      for (const name of names.filter(() => random.below(2) === 0)) {
+        const { engine } = rig;
+        const old = (await engine.list(name)).items.at(-1);
+        const kind = random.below(8);
+        if (old !== undefined && kind === 0) await engine.delete(name, old.id);
+        else if (old !== undefined && kind === 1) await engine.update(name, old.id, { text: `edit ${round}` });
+        else if (round === 9) await engine.erase(name);
+        else await engine.append(name, [{ ...on(1 + random.below(9), `"${round}"\n🙂`), metadata: { round } }]);
+      }
+      if (random.below(2) === 0) await rig.engine.flush();
+      if (round === 14) await rig.restart();
+      const lists = await Promise.all(names.map((name) => rig.engine.list(name)));
+      const messages = lists.flatMap(({ items }) => items).filter(({ time }) => time >= "2026-01-03T12");
+      const column = round > 19 ? "message" : "{person: person, id: id, text: text, time: time, metadata: metadata}";
+      const rows = await all(rig.engine, `select ${column} as m from messages`, { since: "2026-01-03T13:00:00+01:00" });
+      const byId = (a: { id: string }, b: { id: string }) => a.id.localeCompare(b.id);
+      expect(messages.sort(byId)).toMatchObject(rows.map(({ m }) => m as { id: string }).sort(byId));
     }
-    if (random.below(2) === 0) await rig.engine.flush();
-    if (round === 14) await rig.restart();
-    const lists = await Promise.all(names.map((name) => rig.engine.list(name)));
-    const messages = lists.flatMap(({ items }) => items).filter(({ time }) => time >= "2026-01-03T12");
-    const column = round > 19 ? "message" : "{person: person, id: id, text: text, time: time, metadata: metadata}";
-    const rows = await all(rig.engine, `select ${column} as m from messages`, { since: "2026-01-03T13:00:00+01:00" });
-    const byId = (a: { id: string }, b: { id: string }) => a.id.localeCompare(b.id);
-    expect(messages.sort(byId)).toMatchObject(rows.map(({ m }) => m as { id: string }).sort(byId));
-  }
-});
+  },
+);
 
 test("a query reads only the people of its period, and a repeated one only those who have changed", async () => {
   await using rig = await Rig.open();
@@ -81,18 +84,38 @@ test("a query reads only the people of its period, and a repeated one only those
   expect(reads(), "The erasure has dropped the table").toHaveLength(1);
 });
 
+test("the table of people follows every change of the directory, also of a link between two others", async () => {
+  await using rig = await Rig.open({ partitions: 2 });
+  const { engine } = rig;
+  for (const name of ["ann", "bob", "cy"]) await engine.append(name, [on(1)]);
+  const ann = async () => (await all(engine, "from people where name = 'ann'"))[0];
+  expect(await ann()).toMatchObject({ displayName: null, linked: [], optedOut: false, lastActive: on(1).time });
+  for (const patch of [{ displayName: "Ann" }, { attributes: { tier: 2 } }, { optedOut: true }]) {
+    await engine.directory.update(engine.pseudonymOf("ann"), patch);
+    expect(await ann()).toMatchObject(patch);
+  }
+  await engine.link("ann", "bob");
+  expect(await ann()).toMatchObject({ linked: ["bob"] });
+  await engine.link("bob", "cy");
+  expect((await ann())?.["linked"]).toHaveLength(2);
+});
+
 test("a history of many pages is read once, with its edits, and a large file outside the period is skipped", async () => {
   await using rig = await Rig.open();
   const random = new Prng(1);
   for (let day = 1; day <= 4; day++) {
     const text = () => Array.from({ length: 18_000 }, () => random.below(1e9).toString(36)).join("");
-    await rig.engine.append("ann", Array.from({ length: 12 }, (_, at) => ({ ...on(day, text()), id: `${day}-${at}` })));
+    await rig.engine.append(
+      "ann",
+      Array.from({ length: 12 }, (_, at) => ({ ...on(day, text()), id: `${day}-${at}` })),
+    );
     await rig.engine.flush();
   }
   await rig.engine.update("ann", "1-0", { text: "edited" });
   await rig.engine.delete("ann", "3-0");
   await rig.engine.append("ann", [on(4)]);
-  const counts = "select count(*) as n, count(distinct id) as ids, count(*) filter (text = 'edited') as edited from messages";
+  const counts =
+    "select count(*) as n, count(distinct id) as ids, count(*) filter (text = 'edited') as edited from messages";
   expect(await all(rig.engine, counts)).toEqual([{ n: 48, ids: 48, edited: 1 }]);
   const reads = watchReads(rig);
   expect(await all(rig.engine, counts, { since: "2026-01-04" })).toEqual([{ n: 13, ids: 13, edited: 0 }]);
@@ -130,7 +153,10 @@ test("a query is confined, and bad input is rejected with the cause", async () =
 
 test("a query over too many messages is rejected with its size before any file is read", async () => {
   await using rig = await Rig.open();
-  await rig.engine.append("ann", Array.from({ length: 30 }, (_, at) => on(at + 1)));
+  await rig.engine.append(
+    "ann",
+    Array.from({ length: 30 }, (_, at) => on(at + 1)),
+  );
   await rig.restart();
   const reads = watchReads(rig);
   const limit = ALL_LIMITS.messages;
@@ -173,12 +199,19 @@ test("any hub answers for all hubs, also after a handover and after an erasure a
   await b.engine.append(bob, [on(2)]);
   const sql = "select name, count(*) as n from people join messages on name = person group by all order by all";
   const counts = async () => (await all(a.engine, sql)).map(({ name, n }) => [name, n]);
-  expect(await counts()).toEqual([[ann, 1], [bob, 2], [cy, 1]]);
+  expect(await counts()).toEqual([
+    [ann, 1],
+    [bob, 2],
+    [cy, 1],
+  ]);
   await a.engine.link(ann, bob);
   const linked = await a.call(`POST /v1/people/${bob}/sql?linked=true`, { sql: "select text from messages" });
   expect(linked.json["rows"]).toEqual([{ text: ann }, { text: bob }, { text: "day 2" }]);
   await b.engine.erase(cy);
   await b.engine.append(bob, [on(3)]);
   await b.leave();
-  expect(await counts()).toEqual([[ann, 1], [bob, 3]]);
+  expect(await counts()).toEqual([
+    [ann, 1],
+    [bob, 3],
+  ]);
 });
