@@ -8,10 +8,13 @@ import { ConcordError, usageError } from "../../common/errors.ts";
 import type { History } from "../history/history.ts";
 import { DATE_ORDERS } from "../history/transfer/formats/whatsapp-time.ts";
 import type { ImportOptions } from "../history/transfer/import.ts";
+import { type AllFlags, exportAllTo, sqlAll, subjectOf, withAllOptions } from "./across/commands.ts";
 import { clientCommand, type ClientFlags, connectOptions, withHub } from "./client.ts";
 import { formatErasure, formatMatches, formatReport, formatResult, oneLine } from "./format.ts";
 import { quoted, registerLinks } from "./links.ts";
 import { option, switchOption, TEXT } from "./options.ts";
+
+type Argument = string | undefined;
 
 interface ScopeFlags extends ClientFlags {
   readonly alone?: boolean;
@@ -33,18 +36,24 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
   const command = clientCommand.bind(undefined, hub);
   const alone = (): Option => switchOption("--alone", "leave out the histories that are linked to this one");
   registerLinks(hub, io);
-  command("sql <person> <sql>", "run one SELECT over the table `messages` of a person")
+  withAllOptions(command("sql [person] [sql]", "run one SELECT over the messages of a person, or of all people"))
     .addOption(switchOption("--linked", "include the histories that are linked to this one"))
-    .action(async (person: string, sql: string, flags: ClientFlags & { readonly linked?: boolean }) => {
+    .action(async (first: Argument, second: Argument, flags: AllFlags & { readonly linked?: boolean }) => {
+      const [person, sql] = subjectOf(first, second, flags, "the SQL in quotes");
+      if (person === undefined) return sqlAll(sql, flags, io);
       await using history = await connect(flags);
       // `*` is a valid name, so this is not an error.
       if (person === "*") io.stderr('Warning: "*" names one person. To query everybody, use sql --all "SELECT ..."\n');
       const result = await history.sql(person, sql, undefined, flags.linked === true ? { linked: true } : {});
       print(io, flags.output, result, () => formatResult(result));
     });
-  command("export <person> <zip>", "save a person's messages and attachments, decrypted, in a ZIP file")
+  command("export [person] [path]", "save a person's messages and attachments, decrypted, in a ZIP file")
     .addOption(alone())
-    .action((person: string, path: string, flags: ScopeFlags) => exportTo(person, path, flags, io));
+    .addOption(switchOption("--all", "save or update everybody as Parquet files in the folder at path; give no person"))
+    .action((first: Argument, second: Argument, flags: ScopeFlags & AllFlags) => {
+      const [person, path] = subjectOf(first, second, flags, "the path to write");
+      return person === undefined ? exportAllTo(path, flags, io) : exportTo(person, path, flags, io);
+    });
   command("import <person> <file>", "add an export of Concord, ChatGPT, Telegram or WhatsApp, or JSON Lines")
     .addOption(new Option("--date-order <order>", "order of ambiguous dates").choices(DATE_ORDERS))
     .addOption(option("--time-zone <zone>", "zone of times that have none, such as Europe/Oslo", TEXT))

@@ -5,7 +5,7 @@ import { print } from "../../../node/cli/output.ts";
 import type { StreamingIo } from "../../../node/cli/program.ts";
 import { type ClientFlags, withHub } from "../client.ts";
 import { formatResult } from "../format.ts";
-import { option, type Parser } from "../options.ts";
+import { option, type Parser, switchOption } from "../options.ts";
 import type { ExportReport } from "./export-all.ts";
 
 // The forms of `sql` and `export` that cover all people.
@@ -18,13 +18,16 @@ export interface AllFlags extends ClientFlags {
 
 const TIME: Parser = {
   expected: "a date such as 2027-01-05, a time such as 2027-01-05T09:00:00Z, or an age such as 7d or 12h",
-  parse: (text) =>
-    /^\d{4}-/.test(text) ? text : (new Date(Date.now() - (durationMs(text) ?? NaN)).toJSON() ?? undefined),
+  parse(text) {
+    if (/^\d{4}-/.test(text)) return text;
+    const time = new Date(Date.now() - (durationMs(text) ?? NaN));
+    return Number.isNaN(time.getTime()) ? undefined : time.toISOString();
+  },
 };
 
 export const withAllOptions = (sql: Command): Command =>
   sql
-    .option("--all", "query the tables `people` and `messages` of everybody; give no person")
+    .addOption(switchOption("--all", "query the tables `people` and `messages` of everybody; give no person"))
     .addOption(option("--since <time>", "with --all: only messages from this date, time or age such as 7d", TIME))
     .addOption(option("--until <time>", "with --all: only messages before this date, time or age", TIME));
 

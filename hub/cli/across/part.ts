@@ -56,7 +56,7 @@ export class Part {
   ): Promise<void> {
     if (versions.size === 0) return;
     const spool = new Spool(join(this.#folder, SPOOL));
-    const fresh = new Map([...versions.keys()].map((name) => [name, {} as Entry["days"]]));
+    const fresh = new Map<string, Entry["days"]>([...versions.keys()].map((name) => [name, {}]));
     for await (const page of pages)
       for (const message of page) {
         const [days = {}, day] = [fresh.get(message.person), message.time.slice(0, 10)];

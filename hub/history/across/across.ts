@@ -3,7 +3,7 @@ import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { Querying, SqlFormat } from "../model/backend.ts";
-import { checked, checkedName } from "../model/input.ts";
+import { checked, checkedName, utcTime } from "../model/input.ts";
 import { Lanes } from "../model/lanes.ts";
 import { fitted } from "../model/memory.ts";
 import { tooLarge } from "../model/plain-input.ts";
@@ -161,9 +161,5 @@ export class Across {
 
 function timeOf(field: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  const timeMs = /^[\d-]{10}([T ].*(Z|[+-]\d\d:?\d\d))?$/i.test(text) ? Date.parse(text) : NaN;
-  if (!Number.isNaN(timeMs) && new Date(text.slice(0, 10)).toISOString().startsWith(text.slice(0, 10))) return timeMs;
-  throw invalidArgument(
-    `query.${field} is not a valid time with a time zone, expected one like "2027-01-05T09:00:00Z"`,
-  );
+  return Date.parse(utcTime(`query.${field}`, /^[\d-]{10}$/.test(text) ? `${text}T00:00Z` : text));
 }

@@ -75,7 +75,8 @@ export class Gatherer {
       if (waiting.get(number)?.push(start) === undefined) waiting.set(number, [start]);
     };
     for (const [name, changed] of people) add({ name, changed });
-    for (fill(); running.length > 0;) {
+    fill();
+    while (running.length > 0) {
       const { lines, rest } = await (running.shift() as Promise<Page>);
       rest.forEach(add);
       fill();

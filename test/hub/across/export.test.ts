@@ -5,6 +5,7 @@ import { afterAll, expect, test } from "vitest";
 import { exportAll } from "../../../hub/cli/across/export-all.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { ExportPage } from "../../../hub/history/model/schema.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
 import { dataDirectory } from "../../support/hub/history-sql.ts";
 import { Prng } from "../../support/prng.ts";
 import { HubCluster } from "../cluster/rig.ts";
@@ -25,7 +26,9 @@ const sourceOf = (engine: Engine): Parameters<typeof exportAll>[0] => ({
 });
 
 const rowsIn = async (folder: string, table: string, columns: string) =>
-  (await connection.runAndReadAll(`select ${columns} from '${folder}/${table}/**/*.parquet' order by all`)).getRowsJson();
+  (
+    await connection.runAndReadAll(`select ${columns} from '${folder}/${table}/**/*.parquet' order by all`)
+  ).getRowsJson();
 
 /** Compares the folder with what the hub lists. */
 async function expectCurrent(folder: string, engine: Engine): Promise<void> {
@@ -65,7 +68,10 @@ test("a run reads only the people who have changed, and replaces only the days t
   const [{ engine }, folder] = [rig, dataDirectory()];
   for (const name of ["ann", "bob"]) await engine.append(name, [on(1), on(2)]);
   const run = () => exportAll(sourceOf(engine), folder);
-  const inodes = () => globSync(join(folder, "messages/*/*")).sort().map((path) => statSync(path).ino);
+  const inodes = () =>
+    globSync(join(folder, "messages/*/*"))
+      .sort()
+      .map((path) => statSync(path).ino);
   expect(await run()).toEqual({ people: 2, updatedPeople: 2, removedPeople: 0, messages: 4 });
   expect(await run()).toEqual({ people: 2, updatedPeople: 0, removedPeople: 0, messages: 0 });
   const before = inodes();
@@ -101,11 +107,14 @@ test("a person who is erased after an interrupted run leaves no trace, even if t
   await expectCurrent(folder, engine);
 });
 
-test("a history that is larger than a page and than the buffer is exported once", async () => {
+test.runIf(RUNS_SLOW)("a history that is larger than a page and than the buffer is exported once", async () => {
   await using rig = await Rig.open();
   const [{ engine }, folder] = [rig, dataDirectory()];
   for (let batch = 0; batch < 10; batch++)
-    await engine.append("ann", Array.from({ length: 15 }, (_, at) => on(1 + (at % 2), "é\u2028".padEnd(240_000, "x"))));
+    await engine.append(
+      "ann",
+      Array.from({ length: 15 }, (_, at) => on(1 + (at % 2), "é\u2028".padEnd(240_000, "x"))),
+    );
   await engine.flush();
   await exportAll(sourceOf(engine), folder);
   const counts = "count(*)::int, count(distinct id)::int, min(length(text))::int";

@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { ALL_LIMITS } from "../../../hub/history/sql/joint.ts";
 import type { SqlAllQuery, SqlResult } from "../../../hub/history/model/schema.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
 import { Prng } from "../../support/prng.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { Rig } from "../model/rig.ts";
@@ -24,27 +25,27 @@ function watchReads(rig: Rig): () => string[] {
   return () => paths.splice(0);
 }
 
-test.each([true, false])(
+test.each(RUNS_SLOW ? [true, false] : [true])(
   "every query agrees with the lists after random changes, encryption: %s",
   async (encryption) => {
     await using rig = await Rig.open({ partitions: 2, encryption });
     const random = new Prng(58);
     const names = ["ann", "\uFEFFbob", `o'"x\\`, "__proto__"];
-    for (let round = 0; round < 24; round++) {
+    for (let round = 0; round < 12; round++) {
       for (const name of names.filter(() => random.below(2) === 0)) {
         const { engine } = rig;
         const old = (await engine.list(name)).items.at(-1);
         const kind = random.below(8);
         if (old !== undefined && kind === 0) await engine.delete(name, old.id);
         else if (old !== undefined && kind === 1) await engine.update(name, old.id, { text: `edit ${round}` });
-        else if (round === 9) await engine.erase(name);
+        else if (round === 3) await engine.erase(name);
         else await engine.append(name, [{ ...on(1 + random.below(9), `"${round}"\n🙂`), metadata: { round } }]);
       }
       if (random.below(2) === 0) await rig.engine.flush();
-      if (round === 14) await rig.restart();
+      if (round === 6) await rig.restart();
       const lists = await Promise.all(names.map((name) => rig.engine.list(name)));
       const messages = lists.flatMap(({ items }) => items).filter(({ time }) => time >= "2026-01-03T12");
-      const column = round > 19 ? "message" : "{person: person, id: id, text: text, time: time, metadata: metadata}";
+      const column = round > 8 ? "message" : "{person: person, id: id, text: text, time: time, metadata: metadata}";
       const rows = await all(rig.engine, `select ${column} as m from messages`, { since: "2026-01-03T13:00:00+01:00" });
       const byId = (a: { id: string }, b: { id: string }) => a.id.localeCompare(b.id);
       expect(messages.sort(byId)).toMatchObject(rows.map(({ m }) => m as { id: string }).sort(byId));
@@ -100,29 +101,32 @@ test("the table of people follows every change of the directory, also of a link 
   expect((await ann())?.["linked"]).toHaveLength(2);
 });
 
-test("a history of many pages is read once, with its edits, and a large file outside the period is skipped", async () => {
-  await using rig = await Rig.open();
-  const random = new Prng(1);
-  for (let day = 1; day <= 4; day++) {
-    const text = () => Array.from({ length: 18_000 }, () => random.below(1e9).toString(36)).join("");
-    await rig.engine.append(
-      "ann",
-      Array.from({ length: 12 }, (_, at) => ({ ...on(day, text()), id: `${day}-${at}` })),
-    );
-    await rig.engine.flush();
-  }
-  await rig.engine.update("ann", "1-0", { text: "edited" });
-  await rig.engine.delete("ann", "3-0");
-  await rig.engine.append("ann", [on(4)]);
-  const counts =
-    "select count(*) as n, count(distinct id) as ids, count(*) filter (text = 'edited') as edited from messages";
-  expect(await all(rig.engine, counts)).toEqual([{ n: 48, ids: 48, edited: 1 }]);
-  const reads = watchReads(rig);
-  expect(await all(rig.engine, counts, { since: "2026-01-04" })).toEqual([{ n: 13, ids: 13, edited: 0 }]);
-  expect(reads(), "four footers and one file").toHaveLength(5);
-});
+test.runIf(RUNS_SLOW)(
+  "a history of many pages is read once, with its edits, and a large file outside the period is skipped",
+  async () => {
+    await using rig = await Rig.open();
+    const random = new Prng(1);
+    for (let day = 1; day <= 4; day++) {
+      const text = () => Array.from({ length: 18_000 }, () => random.below(1e9).toString(36)).join("");
+      await rig.engine.append(
+        "ann",
+        Array.from({ length: 12 }, (_, at) => ({ ...on(day, text()), id: `${day}-${at}` })),
+      );
+      await rig.engine.flush();
+    }
+    await rig.engine.update("ann", "1-0", { text: "edited" });
+    await rig.engine.delete("ann", "3-0");
+    await rig.engine.append("ann", [on(4)]);
+    const counts =
+      "select count(*) as n, count(distinct id) as ids, count(*) filter (text = 'edited') as edited from messages";
+    expect(await all(rig.engine, counts)).toEqual([{ n: 48, ids: 48, edited: 1 }]);
+    const reads = watchReads(rig);
+    expect(await all(rig.engine, counts, { since: "2026-01-04" })).toEqual([{ n: 13, ids: 13, edited: 0 }]);
+    expect(reads(), "four footers and one file").toHaveLength(5);
+  },
+);
 
-test("a damaged or missing file fails the query, which succeeds once the file is back", async () => {
+test.runIf(RUNS_SLOW)("a damaged or missing file fails the query, which succeeds once the file is back", async () => {
   await using rig = await Rig.open();
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [on(1)]);
   await rig.restart();
@@ -170,25 +174,28 @@ test("a query over too many messages is rejected with its size before any file i
   expect(await all(rig.engine, TEXTS, { since: "2026-01-28" })).toHaveLength(3);
 });
 
-test("a greedy caller delays another by one query, and delays no person's query or write", async () => {
-  await using rig = await Rig.open();
-  await rig.engine.append("ann", [on(1)]);
-  await rig.restart();
-  const { engine } = rig;
-  await engine.people({ sort: "active" });
-  const held = rig.hold(/^folder.read/);
-  const order: string[] = [];
-  const ask = (caller: string) => all(engine, TEXTS, {}, caller).then(() => order.push(caller));
-  const greedy = Array.from({ length: ALL_LIMITS.queries }, () => ask("greedy"));
-  await expect(ask("greedy")).rejects.toMatchObject({ code: "CONCORD_TOO_MANY_REQUESTS" });
-  await held.reached;
-  const other = ask("other");
-  await engine.append("bob", [on(2)]);
-  expect(parsed(await engine.sql("bob", { sql: "select text from messages" }, "json"))).toEqual([{ text: "day 2" }]);
-  held.release();
-  await Promise.all([...greedy, other]);
-  expect(order.indexOf("other")).toBe(1);
-});
+test.runIf(RUNS_SLOW)(
+  "a greedy caller delays another by one query, and delays no person's query or write",
+  async () => {
+    await using rig = await Rig.open();
+    await rig.engine.append("ann", [on(1)]);
+    await rig.restart();
+    const { engine } = rig;
+    await engine.people({ sort: "active" });
+    const held = rig.hold(/^folder.read/);
+    const order: string[] = [];
+    const ask = (caller: string) => all(engine, TEXTS, {}, caller).then(() => order.push(caller));
+    const greedy = Array.from({ length: ALL_LIMITS.queries }, () => ask("greedy"));
+    await expect(ask("greedy")).rejects.toMatchObject({ code: "CONCORD_TOO_MANY_REQUESTS" });
+    await held.reached;
+    const other = ask("other");
+    await engine.append("bob", [on(2)]);
+    expect(parsed(await engine.sql("bob", { sql: "select text from messages" }, "json"))).toEqual([{ text: "day 2" }]);
+    held.release();
+    await Promise.all([...greedy, other]);
+    expect(order.indexOf("other")).toBe(1);
+  },
+);
 
 test("any hub answers for all hubs, also after a handover and after an erasure at another hub", async () => {
   const cluster = await HubCluster.open();

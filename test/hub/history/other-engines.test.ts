@@ -36,7 +36,7 @@ test.runIf(IS_DEEP && hasPython())("DuckDB and PyArrow read and decrypt files as
   using python = new PythonClient();
   await python.install(REQUIREMENTS);
 
-  const query = fencedBlocks("docs/hub/sql.md", "sql").find(({ code }) => code.includes("read_parquet"))!.code;
+  const query = fencedBlocks("docs/hub/sql.md", "sql").find(({ code }) => code.includes(".concord/hub"))!.code;
   const counts = await python.python(["-c", QUERY, query.replace(".concord/hub", dataDir)], { TZ: "UTC" });
   expect(counts).toEqual(["[('2026-12-01', 2, 1009)]"]);
   const folder = await python.python(["-c", READ_FOLDER, join(dataDir, "history/messages")]);

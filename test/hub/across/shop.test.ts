@@ -1,0 +1,145 @@
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { tableFromIPC } from "@uwdata/flechette";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import type { SqlResult } from "../../../hub/history/model/schema.ts";
+import { fencedBlocks } from "../../repository/documents.ts";
+import { IS_DEEP } from "../../support/depth.ts";
+import { dataDirectory } from "../../support/hub/history-sql.ts";
+import { hasPython, PythonClient } from "../../support/python.ts";
+import { of, openShop, type Shop } from "../people/shop.ts";
+
+const [ANN, BOB, OLD] = ["4915123456701", "4915123456702", "4915123456703"];
+const manual = (words: string): string =>
+  fencedBlocks("docs/hub/sql.md", "sql").find(({ code }) => code.includes(words))!.code;
+const dayOf = (seconds: number): string => new Date(1000 * seconds).toISOString().slice(0, 10);
+const startSeconds = Math.floor(Date.now() / 1000);
+const [ASKED, LONG_AGO] = [startSeconds - 3600, startSeconds - 20 * 86_400];
+
+let shop: Shop;
+const writes = (from: string, body: string, seconds: number) =>
+  shop.fromWhatsApp(from, { type: "text", text: { body }, timestamp: String(seconds) });
+const send = (to: string, fields: object) => shop.root("POST /v1/messages", { account: "wa", to, ...fields });
+
+beforeAll(async () => {
+  shop = await openShop();
+  await writes(OLD, "A refund, please", LONG_AGO);
+  await writes(ANN, "Can I get a REFUND?", ASKED);
+  await writes(ANN, "Hello?", ASKED);
+  await writes(BOB, "Where is my order?", ASKED);
+  const later = new Date(Date.now() + 86_400_000).toISOString();
+  const others = [{ campaign: "spring" }, { bulk: true }];
+  for (const fields of others) await send(BOB, { text: "No refund on sales", ...fields });
+  await send(BOB, { text: "A reminder", sendAt: later });
+  await send(ANN, { text: "Of course" });
+  await shop.root(`PATCH ${of(`whatsapp:${ANN}`)}`, { displayName: "Annie" });
+  await shop.root("POST /v1/flush");
+});
+afterAll(() => shop.close());
+
+async function ask(sql: string, ...flags: string[]) {
+  const { out, err } = await shop.command("sql", "--all", sql, "--output=json", ...flags);
+  expect(err).toBe("");
+  return (JSON.parse(out) as SqlResult).rows;
+}
+
+test("the queries of the manual answer a shop owner's questions", async () => {
+  const [{ median_seconds: seconds, answered } = {}] = await ask(manual("median("), "--since=7d");
+  expect(answered, "Bob has got only bulk and scheduled messages").toBe(1);
+  expect(seconds).toBeGreaterThanOrEqual(3600);
+  expect(seconds).toBeLessThanOrEqual(Date.now() / 1000 - ASKED);
+  expect(await ask(manual("as conversations"))).toEqual([
+    { day: dayOf(LONG_AGO), channel: "wa", conversations: 1 },
+    { day: dayOf(ASKED), channel: "wa", conversations: 2 },
+  ]);
+  const { out } = await shop.command("sql", "--all", "--since", "7d", manual("%refund%"));
+  expect(
+    out
+      .trim()
+      .split("\n")
+      .slice(1)
+      .map((line) => line.split(/ +/)),
+  ).toEqual([[`whatsapp:${ANN}`, "Annie", "1"]]);
+  expect(await ask("select campaign, count(*) as n from messages where bulk group by all order by all")).toEqual([
+    { campaign: "spring", n: 1 },
+    { campaign: null, n: 1 },
+  ]);
+  expect(await ask("select person from messages", "--until=7d")).toEqual([{ person: `whatsapp:${OLD}` }]);
+});
+
+test("the commands explain wrong arguments", async () => {
+  for (const [argv, advice] of [
+    [["sql", "select 1"], "use --all"],
+    [["sql", "--all", "ann", "select 1"], "give only the SQL"],
+    [["sql", "ann", "select 1", "--since=7d"], "need --all"],
+    [["sql", "--all", "select 1", "--since=yesterday"], "an age such as 7d"],
+    [["export", "--all"], "give only the path"],
+  ] as const)
+    expect(await shop.command(...argv)).toMatchObject({ status: 64, err: expect.stringContaining(advice) as string });
+});
+
+test("the result can be Arrow", async () => {
+  const response = await fetch(`${shop.hub.url}/v1/sql`, {
+    method: "POST",
+    headers: {
+      authorization: `Bearer ${shop.hub.root}`,
+      accept: "application/vnd.apache.arrow.stream",
+      "content-type": "application/json",
+    },
+    body: JSON.stringify({ sql: "select count(*) as n from people where name like ?", params: ["whatsapp:%"] }),
+  });
+  expect(tableFromIPC(await response.arrayBuffer()).toArray()).toEqual([{ n: 3 }]);
+});
+
+test("linked SQL covers only the histories that the caller may read, and has no table of people", async () => {
+  const { hub } = shop;
+  for (const [at, name] of ["shop:a", "shop:b", "web:c"].entries())
+    await shop.root(`POST ${of(name)}/messages`, { text: name, time: `2026-01-0${3 - at}T00:00:00Z` });
+  for (const person of ["shop:b", "web:c"]) await shop.root(`POST ${of("shop:a")}/links`, { person });
+  const linked = (token: string, sql = "select person from messages") =>
+    hub.call(token, `POST ${of("shop:a")}/sql?linked=true`, { sql });
+  const clerk = await hub.user("clerk", "read hub/person/shop: --prefix");
+  for (const [token, names] of [
+    [hub.root, ["web:c", "shop:b", "shop:a"]],
+    [clerk, ["shop:b", "shop:a"]],
+    [await hub.personToken("shop:a"), ["shop:a"]],
+  ] as const)
+    expect((await linked(token)).json["rows"]).toEqual(names.map((person) => ({ person })));
+  expect((await linked(clerk, "from people")).status).toBe(400);
+  expect((await linked(clerk, "select count(*) as n from loaded.messages")).json["rows"]).toEqual([{ n: 2 }]);
+  expect((await hub.call(clerk, "POST /v1/sql", { sql: "select 1" })).status).toBe(403);
+  expect((await hub.call(clerk, "POST /v1/export", { people: [{ name: "shop:a" }] })).status).toBe(403);
+  await shop.root(`DELETE ${of("shop:a")}`);
+  expect((await linked(hub.root)).json["rows"]).toEqual([]);
+});
+
+test("the export is audited without names", async () => {
+  const folder = dataDirectory();
+  expect((await shop.command("export", "--all", folder)).out).toMatch(
+    /is up to date \(people: 3, updated: 3, removed: 0, messages read: 8\)/,
+  );
+  const audit = () =>
+    globSync(join(shop.hub.dataDir, "audit/*"))
+      .map((path) => readFileSync(path, "utf8"))
+      .join("");
+  await expect.poll(audit).toMatch(/"exportMessages".*"people":3/);
+  expect(audit()).not.toContain(ANN);
+});
+
+const READ_EXPORT = `import duckdb, pyarrow.parquet as pq, sys
+print(duckdb.sql(sys.argv[2]).aggregate("sum(messages)::int, typeof(any_value(day))").fetchall())
+messages, people = (pq.read_table(f"{sys.argv[1]}/{name}") for name in ["messages", "people"])
+print(messages.num_rows, people.num_rows, "day" in messages.column_names)
+print(sorted({str(field.type) for table in [messages, people] for field in table.schema if field.name != "day"}))`;
+
+test.runIf(IS_DEEP && hasPython())("DuckDB and PyArrow read the export as the manual describes", async () => {
+  const folder = dataDirectory();
+  await shop.command("export", "--all", folder);
+  using python = new PythonClient();
+  await python.install(["pyarrow==27.0.0", "duckdb==2.0.1"]);
+  expect(await python.python(["-c", READ_EXPORT, folder, manual("warehouse/").replace("warehouse", folder)])).toEqual([
+    "[(8, 'DATE')]",
+    "8 3 True",
+    "['bool', 'int64', 'string', 'timestamp[ms, tz=UTC]']",
+  ]);
+});
