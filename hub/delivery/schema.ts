@@ -21,6 +21,9 @@ export const DELIVERY_LIMITS = {
   ttlSecondsMax: 6 * DAY_SECONDS,
   waitingInConversation: 1000,
   waitingForAccount: 1_000_000,
+  scheduleDays: 366,
+  /** The scheduled messages of an account, together with the unsent ones of its campaigns. */
+  parkedForAccount: 2_000_000,
   waitingBytesForEndpoint: 1024 ** 3,
 } as const;
 

@@ -8,6 +8,7 @@ import { ROWS_BYTES_MAX } from "../../hub/api/grpc/exchange.ts";
 import { LAG_MAX_MS } from "../../hub/api/overload.ts";
 import { HEADERS_MS, KEEP_ALIVE_MS, STALLED_MS } from "../../hub/api/server.ts";
 import { addServerOptions } from "../../hub/cli/serve.ts";
+import { CAMPAIGNS_FOR_ACCOUNT } from "../../hub/delivery/campaigns/states.ts";
 import { TIMES } from "../../hub/delivery/context.ts";
 import { GIVE_UP_MS, PARALLEL_DOWNLOADS } from "../../hub/delivery/receive/downloads.ts";
 import { KEEP_MS } from "../../hub/delivery/send/failed-messages.ts";
@@ -29,6 +30,7 @@ import { settingsOf } from "../../hub/history/model/options.ts";
 import { DECOMPRESSED_BYTES_MAX } from "../../hub/history/parquet/compression.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
 import { JOURNAL_BYTES, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";
+import { ATTRIBUTES_BYTES } from "../../hub/history/people/directory.ts";
 import { ALL_LIMITS } from "../../hub/history/sql/joint.ts";
 import { DEFAULT_LIMITS as SQL_LIMITS } from "../../hub/history/sql/runner.ts";
 import { ENTRIES_MAX, EXPANSION_FREE_BYTES, EXPANSION_MAX } from "../../hub/history/transfer/zip.ts";
@@ -75,6 +77,12 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
       { what: "`metadata` of a message", bound: bytesText(LIMITS.metadataBytes), beyond: TOO_LARGE },
       { what: "`files` per message", bound: countText(LIMITS.filesInMessage), beyond: INVALID },
       { what: "People in `copyTo`", bound: countText(LIMITS.copies), beyond: INVALID },
+      { what: "`attributes` of a person", bound: bytesText(ATTRIBUTES_BYTES), beyond: TOO_LARGE },
+      {
+        what: "Histories that are [linked](../hub/links.md) to each other",
+        bound: countText(LIMITS.linkedHistories),
+        beyond: "Rejected with `CONCORD_CONDITION_FAILED`.",
+      },
       { what: "JSON nesting", bound: `${LIMITS.jsonDepth} levels`, beyond: INVALID },
       { what: "Messages per batch, to append or to send", bound: countText(LIMITS.batchMessages), beyond: INVALID },
       { what: "Size of a batch, a request or a hook's body", bound: bytesText(LIMITS.requestBytes), beyond: TOO_LARGE },
@@ -270,6 +278,13 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         beyond: `${TOO_MANY} ${DIVIDED}`,
         metrics: ["concord_hub_account_waiting"],
       },
+      {
+        what: "Scheduled messages of an account, with the unsent ones of its campaigns",
+        bound: countText(DELIVERY_LIMITS.parkedForAccount),
+        beyond: `${TOO_MANY} ${DIVIDED}`,
+      },
+      { what: "`sendAt`", bound: `${DELIVERY_LIMITS.scheduleDays} days ahead`, beyond: INVALID },
+      { what: "Campaigns of an account", bound: countText(CAMPAIGNS_FOR_ACCOUNT), beyond: TOO_MANY },
       {
         what: "Waiting sends, downloads and events together",
         bound: "60% of what other data leaves free in the store, and half of the memory at about 700 bytes each",

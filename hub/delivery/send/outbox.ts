@@ -31,9 +31,6 @@ import { callTyping, lastReceived } from "./typing.ts";
 const BATCHES = "send batches";
 /** A batch is written for this many people at a time, because their writes become durable and continue together. */
 const PARALLEL_PEOPLE = 64;
-const SCHEDULE_DAYS = 366;
-/** The scheduled messages of an account, together with the unsent ones of its campaigns. */
-const PARKED_FOR_ACCOUNT = 2_000_000;
 
 export interface SendOptions {
   readonly idempotencyKey?: string | undefined;
@@ -249,7 +246,7 @@ function checkedRequest(context: Context, what: string, given: unknown, at: numb
     throw invalidArgument(`${what} is open, but a reaction or a template cannot grow. Leave out status`);
   if (isOpen && (request.sendAt ?? request.campaign) !== undefined)
     throw invalidArgument(`${what} is open, so it cannot have sendAt or campaign. Send the complete text`);
-  if (Date.parse(request.sendAt ?? "") > Date.now() + SCHEDULE_DAYS * 86_400_000)
+  if (Date.parse(request.sendAt ?? "") > Date.now() + DELIVERY_LIMITS.scheduleDays * 86_400_000)
     throw invalidArgument(`${what}.sendAt is more than a year ahead. Choose an earlier time`);
   const hasContent = isOpen || text !== "" || [files, location, template].some((field) => field !== undefined);
   if (reaction !== undefined && (hasContent || choices !== undefined || replyTo === undefined))
@@ -382,9 +379,11 @@ export function checkQueue(context: Context, account: string, { key }: Person, e
 }
 
 export function checkShelves({ capacity, engine }: Context, account: string, earlier: number): void {
-  const isAtLimit = capacity.parkedFor(account) + earlier >= engine.hubs.shareOf(PARKED_FOR_ACCOUNT);
+  const isAtLimit = capacity.parkedFor(account) + earlier >= engine.hubs.shareOf(DELIVERY_LIMITS.parkedForAccount);
   if (!isAtLimit && capacity.mayPark(account)) return;
-  const cause = isAtLimit ? `an account can have at most ${PARKED_FOR_ACCOUNT}` : "the store has no space for more";
+  const cause = isAtLimit
+    ? `an account can have at most ${DELIVERY_LIMITS.parkedForAccount}`
+    : "the store has no space for more";
   throw new ConcordError(
     "CONCORD_TOO_MANY_REQUESTS",
     `Too many messages of the account "${account}" are scheduled or in campaigns: ${cause}. Cancel some, or try again later`,

@@ -4,6 +4,7 @@ import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { hasKafka } from "../../support/kafka.ts";
+import { across, FIRST_QUERY, REPEATED_QUERY } from "./across.ts";
 import { BOT_TIME, bots, HANDLERS, HUB_TURN_TIME } from "./bots.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
 import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
@@ -154,6 +155,10 @@ const SECTIONS: Record<string, Section> = {
       ["memory vs. the target", large[MEMORY], 2, 500],
       ["share of a send vs. the target", large[SHARE], 2, 10],
     ],
+  },
+  across: {
+    measure: () => columns(SIZES.customers, format, (people) => inDirectory((directory) => across(directory, people))),
+    checks: (_, large) => [["repeated query vs. the first", large[REPEATED_QUERY], 0.5, large[FIRST_QUERY]]],
   },
   bytes: {
     measure: () => inDirectory((directory) => bytesAtRest(directory, options.corpus)),
