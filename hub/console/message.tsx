@@ -95,15 +95,6 @@ export function Bubble(props: { message: Message; original: Message | undefined 
           )}
         </div>
       )}
-      {(["content", "native"] as const).map(
-        (field) =>
-          message[field] !== undefined && (
-            <details>
-              <summary>{field === "native" ? "Native content" : "Structured content"}</summary>
-              <pre>{visibleLines(JSON.stringify(message[field], null, 2))}</pre>
-            </details>
-          ),
-      )}
       {error && error.reason !== "cancelled" && <Advice error={error} onTemplate={onTemplate} />}
       {isScheduled && <Scheduled message={message} sendAt={sendAt} />}
       <div class="row wrap muted small">
@@ -112,6 +103,15 @@ export function Bubble(props: { message: Message; original: Message | undefined 
         <Time ms={Date.parse(message.time)} />
         {message.edited !== undefined && <span>edited</span>}
         {choice !== undefined && <code>choice: {visible(choice)}</code>}
+        {(["content", "native"] as const).map(
+          (field) =>
+            message[field] !== undefined && (
+              <details>
+                <summary>{field === "native" ? "Native content" : "Structured content"}</summary>
+                <pre>{visibleLines(JSON.stringify(message[field], null, 2))}</pre>
+              </details>
+            ),
+        )}
         {message.campaign !== undefined && <span>Campaign {visible(message.campaign)}</span>}
         {status !== "complete" && status !== "received" && !isScheduled && (
           <Tag tone={TONES[status] ?? "idle"}>{error?.reason === "cancelled" ? "cancelled" : status}</Tag>

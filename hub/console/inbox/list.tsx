@@ -91,6 +91,7 @@ function Row({ person, isCurrent }: { person: PersonInfo; isCurrent: boolean }):
       </span>
       <small class="row muted">
         <span class="line">{visible(last?.account ?? last?.conversation ?? "")}</span>
+        {last?.status === "failed" && <Tag tone="bad">Failed</Tag>}
         {person.handledBy === "human" && <Tag tone="accent">Human</Tag>}
         {person.optedOut === true && <Tag>Opted out</Tag>}
         {waitingSince !== undefined && <Waiting since={waitingSince} />}

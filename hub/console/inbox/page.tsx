@@ -50,29 +50,22 @@ function Person({ name }: { name: string }): VNode {
   const empty = <Empty title="No messages" children={<p>{advice}</p>} />;
   const toggleDetails = (): void => void (showsDetails.value = !showsDetails.value);
   return (
-    <section class="person" aria-label="Conversation">
+    <section class="person" aria-label="Conversation" onKeyDown={leave}>
       <header class="row">
         <a class="button square back" href="#/conversations" aria-label="All people" children={<Icon name="left" />} />
         <Avatar person={person ?? {}} />
         <div>
           <h2 class="line" ref={heading} tabIndex={-1} children={<bdi>{nameOf(person ?? { name })}</bdi>} />
-          {person && (
-            <p class="line muted small">{isHuman ? "A human answers. Bots are silent." : "Bots may answer."}</p>
-          )}
+          {person && <p class="line muted small">{isHuman ? "Bots are silent" : "Bots may answer"}</p>}
         </div>
         {person && (
           <>
             <button onClick={() => change({ handledBy: isHuman ? "bot" : "human" })}>
               {isHuman ? "Hand back" : "Take over"}
             </button>
-            <button
-              class="square"
-              aria-label="Details"
-              title="Details"
-              aria-pressed={showsDetails.value}
-              onClick={toggleDetails}
-            >
-              <Icon name="index" />
+            <button aria-label="Details" aria-pressed={showsDetails.value} onClick={toggleDetails}>
+              <Icon name="user" />
+              <span>Details</span>
             </button>
           </>
         )}
@@ -87,6 +80,11 @@ function Person({ name }: { name: string }): VNode {
       {person && showsDetails.value && <PersonDetails person={person} change={change} />}
     </section>
   );
+}
+
+function leave({ key, target }: KeyboardEvent): void {
+  if (key === "Escape" && (target as Element).closest("dialog") === null)
+    document.querySelector<HTMLElement>(".people [aria-current]")?.focus();
 }
 
 function ConversationTabs(props: { person: string; current: string; items: Conversation[] }): VNode | null {

@@ -74,7 +74,7 @@ export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() 
     <Form class="reply stack tight" onSubmit={submit}>
       <SaveNote saving={saving} done="sent" />
       <textarea
-        {...{ value: text, placeholder: label, "aria-label": label, onKeyDown }}
+        {...{ value: text, placeholder: `${label}, as ${visible(sender)}`, "aria-label": label, onKeyDown }}
         dir="auto"
         onInput={(event) => setText(event.currentTarget.value)}
       />
@@ -93,9 +93,6 @@ export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() 
         <input ref={picker} type="file" multiple hidden onChange={attach} />
         <button type="button" onClick={() => picker.current?.click()} children="Attach …" />
         {onTemplate && <button type="button" onClick={onTemplate} children="Template …" />}
-        <small class="line muted end">
-          as <bdi>{visible(sender)}</bdi>
-        </small>
         <Submit saving={saving}>{account === undefined ? "Add" : "Send"}</Submit>
       </div>
     </Form>

@@ -62,8 +62,11 @@ export function TemplateDialog({ target, onClose }: { target: Target; onClose: (
             required
           />
         ))}
-        <figure class="bubble out" aria-label="Preview">
-          <p dir="auto">
+        <figure class="field">
+          <figcaption>
+            <b>Preview</b>
+          </figcaption>
+          <p class="bubble" dir="auto">
             {readable(
               chosen.text?.replace(/{{\s*(\w+)\s*}}/g, (whole, key: string) => valueOf(key) || whole) ?? "No preview",
             )}

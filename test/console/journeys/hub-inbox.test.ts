@@ -122,6 +122,8 @@ test("hub: an agent plays files, replies by keyboard, follows a failure to a tem
   await sees(log(page), /Reminder\s+Scheduled for/);
   await button(page, "Cancel message").click();
   await sees(log(page), /Reminder.*cancelled$/s);
+  await field(page, "Reply through shop").press("Escape");
+  await sees(page.locator("a:focus"), "Ann");
 });
 
 test("hub: a campaign is paused, resumed, retried and cancelled, and the overview counts its messages", async () => {

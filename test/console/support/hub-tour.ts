@@ -16,6 +16,29 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   await view("sign-in", "Root's token");
   await signInToHub(page, hub.token);
 
+  await fillShop(hub, whatsapp, page);
+  await goTo(page, "#/conversations");
+  await view("people", "Ann Example");
+  await page.getByRole("link", { name: "Ann Example" }).click();
+  await page.getByRole("img", { name: "lamp.jpg" }).waitFor();
+  await field(page, "Reply through shop").fill("Thank you, Ann. A new lamp leaves today.\nYou can keep the old one.");
+  await view("inbox", "note.wav");
+  await button(page, "Details").click();
+  await view("details", "Linked histories");
+  await button(page, "Details").click();
+  await page.getByRole("link", { name: "Jonas Weber" }).click();
+  await view("failure", "Reply window closed");
+  await button(page, "Send a template …").click();
+  await page.getByLabel("Template", { exact: true }).selectOption("order_update (en_US)");
+  await field(page, "{{1}}").fill("Jonas");
+  await view("template", "Hi Jonas");
+  await page.keyboard.press("Escape");
+  await goTo(page, "#/activity");
+  await view("overview", "Failures by reason");
+  await goTo(page, "#/campaigns?failed=winter-sale");
+  await view("campaigns", "sandbox:unreachable");
+
+  await goTo(page, "#/sandbox");
   await button(page, "Send").click();
   await page.getByRole("article").waitFor();
   await button(page, "Send reply").click();
@@ -40,28 +63,6 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   await hub.send("unreachable", { text: "Your order has shipped." });
   await goTo(page, "#/conversations?person=sandbox:ben&conversation=sandbox");
   await view("conversation", "pickup_booked");
-
-  await fillShop(hub, whatsapp, page);
-  await goTo(page, "#/conversations");
-  await view("people", "Ann Example");
-  await page.getByRole("link", { name: "Ann Example" }).click();
-  await page.getByRole("img", { name: "lamp.jpg" }).waitFor();
-  await field(page, "Reply through shop").fill("Thank you, Ann. A new lamp leaves today.\nYou can keep the old one.");
-  await view("inbox", "note.wav");
-  await button(page, "Details").click();
-  await view("details", "Linked histories");
-  await button(page, "Details").click();
-  await page.getByRole("link", { name: "Jonas Weber" }).click();
-  await view("failure", "Reply window closed");
-  await button(page, "Send a template …").click();
-  await page.getByLabel("Template", { exact: true }).selectOption("order_update (en_US)");
-  await field(page, "{{1}}").fill("Jonas");
-  await view("template", "Hi Jonas");
-  await page.keyboard.press("Escape");
-  await goTo(page, "#/activity");
-  await view("overview", "Failures by reason");
-  await goTo(page, "#/campaigns?failed=winter-sale");
-  await view("campaigns", "sandbox:unreachable");
 
   await hub.call("PUT", "/v1/endpoints/app", { url: `${hub.serviceUrl}/events`, types: ["message.received"] });
   await failEvents(hub, ["cem"]);
