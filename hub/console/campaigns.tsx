@@ -22,7 +22,7 @@ const DONE = { pause: "Paused", resume: "Resumed", cancel: "Cancelled" } as cons
 function stateOf({ state, counts }: CampaignInfo): VNode {
   if (state === "cancelled") return <State tone="bad">Cancelled</State>;
   if (state === "paused") return <State tone="warn">Paused</State>;
-  return counts.accepted > 0 ? <State tone="good">Sending</State> : <State tone="idle">Finished</State>;
+  return counts.accepted > 0 ? <State tone="good">Active</State> : <State tone="idle">Finished</State>;
 }
 
 function progressOf({ counts: { accepted, sent, failed } }: CampaignInfo): VNode {
@@ -80,8 +80,9 @@ export function Campaigns(): VNode {
     { name: "Actions", kind: "actions", cell: actions },
   ];
   const empty = (
-    <Empty title="No campaigns yet">
-      <p>A send request with a campaign's name starts it. To send to a customer list, see:</p>
+    <Empty title="No campaigns">
+      <p>Unless you are an administrator, you see only the campaigns of accounts with which you may send.</p>
+      <p>To start one from a customer list, see:</p>
       <Command text="concord hub send --help" />
     </Empty>
   );

@@ -4,6 +4,7 @@ import { Chart } from "../../common/console/parts/chart.tsx";
 import { Segments } from "../../common/console/parts/form.tsx";
 import { Empty, Page, Panel } from "../../common/console/parts/layout.tsx";
 import { type Column, Table } from "../../common/console/parts/table.tsx";
+import { failureOf } from "../../common/console/requests/api.ts";
 import { clusterTime } from "../../common/console/requests/clock.ts";
 import { useLoad } from "../../common/console/requests/load.ts";
 import { parameter, setParameters } from "../../common/console/route.ts";
@@ -12,6 +13,7 @@ import { describeError } from "../../common/console/text/failures.ts";
 import { formatInteger } from "../../common/console/text/numbers.ts";
 import type { Point } from "../../common/console/text/series.ts";
 import { date, duration } from "../../common/console/text/times.ts";
+import { ConcordError } from "../../common/errors.ts";
 import { call, LONG_TIMEOUT_MS } from "./api.ts";
 import { explain } from "./text.ts";
 
@@ -28,6 +30,12 @@ interface Row {
   readonly name: string | null;
   readonly day: string | null;
   readonly value: number | null;
+}
+
+interface Result {
+  readonly rows: readonly Row[];
+  readonly fromMs: number;
+  readonly days: number;
 }
 
 /** A wait lasts from the first received message after a reply to the next reply. */
@@ -50,6 +58,12 @@ const SQL = `
     group by rollup (asked::date)
   order by value desc`;
 
+const PROBLEMS: Partial<Record<ConcordError["code"], string>> = {
+  CONCORD_UNIMPLEMENTED: "The overview needs SQL",
+  CONCORD_REQUEST_TOO_LARGE: "Choose a shorter range",
+  CONCORD_TIMEOUT: "Choose a shorter range",
+};
+
 const FAILURE_COLUMNS: Column<Row>[] = [
   { name: "Reason", cell: ({ name }) => <b>{explain(name ?? "")[0]}</b> },
   { name: "Messages", kind: "number", cell: ({ value }) => formatInteger(value ?? 0) },
@@ -58,13 +72,18 @@ const FAILURE_COLUMNS: Column<Row>[] = [
 
 export function Overview(): VNode {
   const [days] = RANGES.find(([each]) => each === parameter("days")) ?? RANGES[1];
-  const load = async (signal: AbortSignal): Promise<{ rows: Row[]; fromMs: number; days: number }> => {
+  const load = async (signal: AbortSignal): Promise<Result | ConcordError> => {
     const fromMs = (Math.floor(clusterTime() / DAY_MS) + 1 - Number(days)) * DAY_MS;
     const request = { body: { sql: SQL, since: new Date(fromMs) }, signal, timeoutMs: LONG_TIMEOUT_MS };
-    return { ...(await call<{ rows: Row[] }>("POST", "v1/sql", request)), fromMs, days: Number(days) };
+    // An error is returned, because `useLoad` would repeat a query that has timed out without end.
+    return call<Result>("POST", "v1/sql", request).then(
+      ({ rows }) => ({ rows, fromMs, days: Number(days) }),
+      failureOf,
+    );
   };
   const loaded = useLoad(load, [days]);
-  const { error } = loaded;
+  const show = (data: Result | ConcordError): VNode =>
+    ConcordError.is(data) ? problemOf(data) : <Figures {...data} />;
   const actions = (
     <>
       <Segments label="Range" value={days} choices={RANGES} onChange={(each) => setParameters({ days: each })} />
@@ -73,20 +92,18 @@ export function Overview(): VNode {
   );
   return (
     <Page title="Overview" detail="Days are in UTC." actions={actions}>
-      {error?.code === "CONCORD_PERMISSION_DENIED" ? (
-        <NotAllowed missing="permission to read all people" />
-      ) : error?.code === "CONCORD_UNIMPLEMENTED" ? (
-        <Empty title="The overview needs SQL" children={<p>{describeError(error)}</p>} />
-      ) : error?.code === "CONCORD_REQUEST_TOO_LARGE" ? (
-        <Empty title="Too many messages. Choose a shorter range" children={<p>{describeError(error)}</p>} />
-      ) : (
-        <Loading loaded={loaded} what="the overview" children={(data) => <Figures {...data} />} />
-      )}
+      <Loading loaded={loaded} what="the overview" children={show} />
     </Page>
   );
 }
 
-function Figures({ rows, fromMs, days }: { rows: readonly Row[]; fromMs: number; days: number }): VNode {
+function problemOf(error: ConcordError): VNode {
+  if (error.code === "CONCORD_PERMISSION_DENIED") return <NotAllowed missing="permission to read all people" />;
+  const text = error.code === "CONCORD_TIMEOUT" ? "The query took too long." : describeError(error);
+  return <Empty title={PROBLEMS[error.code] ?? "Could not load the overview"} children={<p>{text}</p>} />;
+}
+
+function Figures({ rows, fromMs, days }: Result): VNode {
   const totals = (figure: Row["figure"]): Row[] =>
     rows.filter((row) => row.figure === figure && row.name !== null && row.day === null);
   const timeText = (ms: number): string => date(ms, "UTC").slice(0, -5);

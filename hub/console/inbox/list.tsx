@@ -36,7 +36,10 @@ export function PeopleList({ current }: { current: string }): VNode {
     ) : filter === "waiting" ? (
       <Empty title="Nobody is waiting" />
     ) : (
-      <Empty title="No conversations yet" children={<a href="#/sandbox">Try the sandbox</a>} />
+      <Empty title="No conversations">
+        <p>People appear here when they write, if your token may read them.</p>
+        <a href="#/sandbox">Try the sandbox</a>
+      </Empty>
     );
   // People who have only had bulk messages come last, and have no conversation yet.
   const endsAt = ({ lastActive }: PersonInfo): boolean => search === "" && lastActive === undefined;

@@ -38,7 +38,8 @@ function Person({ name }: { name: string }): VNode {
   const conversation = parameter("conversation");
   const query = { person: name };
   const loaded = useLoad((stop) => call<PersonInfo>("GET", "v1/people/-", { query, signal: stop }), [], REFRESH_MS);
-  const { data: person } = loaded;
+  // The name and the details of an erased person must not stay on the screen.
+  const person = loaded.error?.code === "CONCORD_NOT_FOUND" ? undefined : loaded.data;
   const saving = useSave();
   const change = (body: PersonPatch): void =>
     void saving.run(() => call("PATCH", "v1/people/-", { query, body })).then(loaded.reload);

@@ -57,6 +57,8 @@ test("hub: the inbox shows new customers first, ignores a campaign, and finds na
   await sees(page.getByRole("region", { name: "Details" }), `whatsapp:${ANN}`);
   await button(page, "Opt out").click();
   await expect.poll(() => hub.call("GET", `/v1/people/whatsapp:${ANN}`)).toMatchObject({ optedOut: true });
+  await hub.call("DELETE", `/v1/people/whatsapp:${ANN}`);
+  await expect.poll(() => main(page).textContent()).not.toMatch(/Müller|parcel/);
 });
 
 test("hub: an agent plays files, replies by keyboard, follows a failure to a template, and cancels a reminder", async () => {
@@ -135,13 +137,19 @@ test("hub: a campaign is paused, resumed, retried and cancelled, and the overvie
   await expect.poll(() => hub.call("GET", "/v1/campaigns/spring")).toMatchObject({ counts: { sent: 1, failed: 1 } });
   const page = await signedIn(hub, "#/activity");
   await sees(main(page), /Messages\s+4\s.*first reply\s+2 min.*Failed messages\s+1\s.*sandbox\s+4\s.*Unreachable\s+1/s);
-  const tooLarge = { code: "CONCORD_REQUEST_TOO_LARGE", detail: "The range has 9 million messages" };
-  await page.route("**/v1/sql", (route) => route.fulfill({ status: 413, json: tooLarge }));
-  await button(page, "30 days").click();
-  await sees(main(page), /Choose a shorter range.*9 million/s);
+  for (const [code, status, text] of [
+    ["CONCORD_REQUEST_TOO_LARGE", 413, /Choose a shorter range\s+The hub's explanation/],
+    ["CONCORD_TIMEOUT", 504, /Choose a shorter range\s+The query took too long/],
+    ["CONCORD_UNIMPLEMENTED", 501, /needs SQL\s+The hub's explanation/],
+  ] as const) {
+    const json = { code, detail: "The hub's explanation" };
+    await page.route("**/v1/sql", (route) => route.fulfill({ status, json }), { times: 1 });
+    await button(page, "Refresh").click();
+    await sees(main(page), text);
+  }
 
   await goTo(page, "#/campaigns");
-  await sees(main(page), /spring\s+Sending.*1 of 3.*Unreachable: 1/s);
+  await sees(main(page), /spring\s+Active.*1 of 3.*Unreachable: 1/s);
   await button(page, "Pause spring").click();
   await sees(page.getByRole("table"), /spring\s+Paused/);
   await button(page, "Resume spring").click();
@@ -162,7 +170,7 @@ test("hub: a token that may only read one person gets an explanation on every pa
   const page = await signedIn({ url: hub.url, token }, "#/activity");
   await sees(main(page), "requires permission to read all people");
   await goTo(page, "#/campaigns");
-  await sees(main(page), /Could not load the campaigns.*lacks the permission/s);
+  await sees(main(page), "only the campaigns of accounts with which you may send");
   await goTo(page, "#/conversations");
   await sees(main(page), "cannot list people");
   await field(page, "Search").fill("sandbox:ann");
