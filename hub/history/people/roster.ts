@@ -1,42 +1,21 @@
-import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
+import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../cluster/within.ts";
-import type { Activity, PersonKey } from "../keys/keys.ts";
+import type { PersonKey } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { personTurn } from "../model/turns.ts";
 import { isDamaged } from "../parquet/files.ts";
-import { addressesOf, repairActivity } from "../partition/activity.ts";
+import { repairActivity } from "../partition/activity.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Services } from "../partition/services.ts";
-import { waitOf } from "./info.ts";
-import { searchTextOf } from "./search.ts";
+import { type Card, Cards } from "./cards.ts";
 
 /** The lane in which the directory's long jobs wait for their turns on the event loop. */
 export const LANE = "directory";
 const BATCH_PEOPLE = 64;
 
-/** The part of a person's entry that stays in memory, which is enough to find and order them. */
-export interface Card {
-  readonly pseudonym: string;
-  readonly name: string;
-  readonly changed: number;
-  /** The result of `searchTextOf`. */
-  readonly words: string;
-  /** The time of `lastActive`, or `NEVER_MS`. */
-  readonly activeMs: number;
-  readonly isWaiting: boolean;
-  readonly isOptedOut: boolean;
-  /** The range of the times of all live messages. Without messages, it is empty. */
-  readonly firstMs: number;
-  readonly lastMs: number;
-  readonly messages: number;
-}
-
-/** This lies before every time that a message can have. */
-const NEVER_MS = -Number.MAX_SAFE_INTEGER;
-
 /** The cards of all people of one partition. It is loaded from their key entries, and passes to a successor. */
 export class Roster {
-  readonly cards = new Map<string, Card>();
+  readonly cards = new Cards();
   /** The people whose saved activity is missing or may be older than their files. */
   readonly unchecked = new Set<string>();
   readonly #updating = new Mutex();
@@ -61,10 +40,10 @@ export class Roster {
   }
 
   /** Compares the activities of the unchecked people with their files, and saves those that it had to repair. */
-  async check(partition: Partition, signal?: AbortSignal): Promise<void> {
+  async check(partition: Partition, signal: AbortSignal): Promise<void> {
     // The lock is free between the batches, so a caller that is told to stop does not wait for another one.
     while (this.unchecked.size > 0) {
-      signal?.throwIfAborted();
+      signal.throwIfAborted();
       await this.#checking.run(async () => {
         await this.#refresh(partition, firstOf(this.unchecked));
         await partition.marking.saveUnlessFull();
@@ -72,28 +51,11 @@ export class Roster {
     }
     if (partition.hasCurrentActivities || !this.#mayConfirm) return;
     // An empty partition has nothing to check after a restart either.
-    if (this.cards.size === 0) partition.hasCurrentActivities = true;
+    if (this.cards.all.length === 0) partition.hasCurrentActivities = true;
     else
       await partition.confirmActivities().catch((error: unknown) => {
         if (!isStoreFull(error)) throw error;
       });
-  }
-
-  put(pseudonym: string, key: PersonKey, activity: Activity, changed: number): void {
-    const { author, active, firstMs = Infinity, lastMs = -Infinity, messages } = activity;
-    const { displayName, optedOut } = key.profile;
-    this.cards.set(pseudonym, {
-      pseudonym,
-      name: key.name,
-      changed,
-      words: searchTextOf([displayName, author?.name, author?.username, ...addressesOf({ key, activity })]),
-      activeMs: active?.timeMs ?? NEVER_MS,
-      isWaiting: waitOf(key, activity) !== undefined,
-      isOptedOut: optedOut !== undefined,
-      firstMs,
-      lastMs,
-      messages,
-    });
   }
 
   async #refresh(partition: Partition, pseudonyms: readonly string[]): Promise<void> {
@@ -104,8 +66,7 @@ export class Roster {
         if (!person.isLoaded) await person.load();
         while (person.activity.stale !== undefined) await repairActivity(person);
         if (person.key === undefined) this.cards.delete(pseudonym);
-        else
-          this.put(this.cards.get(pseudonym)?.pseudonym ?? pseudonym, person.key, person.activity, person.tail.changed);
+        else this.cards.put(pseudonym, person.key, person.activity, person.tail.changed);
         // The flush of a person who has changes in the journal saves their activity.
         if (person.needs === undefined && !partition.marking.noteIfRoom(person)) this.#mayConfirm = false;
       } catch (error) {
@@ -158,13 +119,11 @@ function load({ services, claim, hasCurrentActivities }: Partition, roster: Rost
   return (scans.next ??= { targets, done: scans.running.run(scan) }).done;
 }
 
-function loadCard({ roster, isCurrent }: Target, sliced: string, open: () => PersonKey): void {
-  // A slice would keep the whole key of the store in memory.
-  const pseudonym = Buffer.from(sliced, "hex").toString("hex");
+function loadCard({ roster, isCurrent }: Target, pseudonym: string, open: () => PersonKey): void {
   try {
     const key = open();
     const activity = key.marks?.activity;
-    roster.put(pseudonym, key, activity ?? { messages: 0 }, activity?.changed ?? 0);
+    roster.cards.put(pseudonym, key, activity ?? { messages: 0 }, activity?.changed ?? 0);
     if (activity === undefined || !isCurrent) roster.unchecked.add(pseudonym);
   } catch (error) {
     if (!isDamaged(error)) throw error;
@@ -172,19 +131,26 @@ function loadCard({ roster, isCurrent }: Target, sliced: string, open: () => Per
 }
 
 /**
- * Returns the cards of a partition's people. They include every acknowledged write, and nothing that is not durable.
+ * Reads the cards of a partition's people. They include every acknowledged write, and nothing that is not durable.
  *
  * @param waitMs - bounds the wait for the unchecked people, whose cards may then lack their activity
  */
-export async function cardsOf(partition: Partition, waitMs?: number, signal?: AbortSignal): Promise<Card[]> {
+export async function readCards<Result>(
+  partition: Partition,
+  read: (cards: Cards, isIncomplete: boolean) => Result,
+  waitMs?: number,
+): Promise<Result> {
   const roster = await Roster.of(partition);
   if (roster.unchecked.size > 0) {
-    const stop = waitMs === undefined ? undefined : new AbortController();
-    const checked = roster.check(partition, stop?.signal ?? signal);
-    await (waitMs === undefined ? checked : within(waitMs, checked).finally(() => stop?.abort()));
+    const stop = new AbortController();
+    const checked = roster.check(partition, stop.signal);
+    await (waitMs === undefined ? checked : within(waitMs, checked).finally(() => stop.abort()));
   }
-  const cards = [...roster.cards.values()];
-  await partition.writer.durable.catch(() => undefined);
+  await personTurn(LANE);
+  const result = read(roster.cards, roster.unchecked.size > 0);
+  await partition.writer.durable.catch(ignore);
   partition.checkRunning();
-  return cards;
+  return result;
 }
+
+export const cardsOf = (partition: Partition): Promise<Card[]> => readCards(partition, ({ all }) => [...all]);

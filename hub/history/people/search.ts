@@ -1,3 +1,4 @@
+import type { parsePhoneNumberFromString } from "libphonenumber-js";
 import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../connectors/phone-numbers.ts";
 
 // Turns names into one text of searchable words, and a query into a test of such texts.
@@ -17,6 +18,15 @@ const NUMBER = /(?<= )\d{8,15}(?= |$)/g;
 /** Fewer digits would fit the numbers of too many people. */
 const NATIONAL_DIGITS_MIN = 3;
 const ENDING_DIGITS = 6;
+
+interface NumberData {
+  /** The calling codes of all countries. */
+  readonly codes: ReadonlySet<string>;
+  readonly parse: typeof parsePhoneNumberFromString;
+}
+
+/** libphonenumber is large, so the first search for a number loads it. */
+let numberData: Promise<NumberData> | undefined;
 
 function wordsIn(text: string): string[] {
   if (/^[ -~]*$/.test(text)) return text.toLowerCase().match(/[a-z\d]+/g) ?? [];
@@ -54,10 +64,14 @@ export async function matcherFor(query: string): Promise<(text: string) => boole
   return needles.length === 0 ? () => query.trim() === "" : hasAll(needles);
 }
 
+async function loadNumberData(): Promise<NumberData> {
+  const { getCountries, getCountryCallingCode, parsePhoneNumberFromString: parse } = await import("libphonenumber-js");
+  return { codes: new Set(getCountries().map((country) => getCountryCallingCode(country))), parse };
+}
+
 /** Matches the beginning of a number with or without its country code, and a whole number as its country dials it. */
 async function numberMatcherFor(number: string): Promise<(text: string) => boolean> {
-  const { getCountries, getCountryCallingCode, parsePhoneNumberFromString: parse } = await import("libphonenumber-js");
-  const codes = new Set<string>(getCountries().map((country) => getCountryCallingCode(country)));
+  const { codes, parse } = await (numberData ??= loadNumberData());
   const international = number.replace(/^(\+|00)/, "");
   // Most countries leave out a leading zero after their code, but Italy keeps it.
   const nationals = international === number ? [number.replace(/^0/, ""), number] : [];

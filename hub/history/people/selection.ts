@@ -1,8 +1,8 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import type { PeopleOptions } from "../model/schema.ts";
-import { personTurn } from "../model/turns.ts";
 import type { Partition } from "../partition/partition.ts";
-import { type Card, cardsOf, LANE } from "./roster.ts";
+import { type Card, type Cards, OPTED_OUT, WAITING } from "./cards.ts";
+import { readCards } from "./roster.ts";
 import { matcherFor } from "./search.ts";
 
 // Selects the first people of a list in one partition.
@@ -17,7 +17,7 @@ export interface Query extends Pick<PeopleOptions, "search" | "waiting" | "opted
   readonly partition: number;
   readonly after: Place | undefined;
   readonly limit: number;
-  /** See `cardsOf`. */
+  /** See `readCards`. */
   readonly waitMs?: number | undefined;
 }
 
@@ -45,22 +45,35 @@ export function placeIn(cursor: string | undefined, sort: Query["sort"]): Place 
 }
 
 export async function select(partition: Partition, query: Query): Promise<Found> {
-  const { search, waiting, optedOut, sort, after, limit, waitMs } = query;
-  const matches = search === undefined ? undefined : await matcherFor(search);
-  const cards = await cardsOf(partition, waitMs);
-  const isIncomplete = (partition.roster?.unchecked.size ?? 0) > 0;
-  await personTurn(LANE);
+  const matches = query.search === undefined ? undefined : await matcherFor(query.search);
+  const read = (cards: Cards, isIncomplete: boolean): Found => ({
+    places: firstIn(cards, query, matches),
+    isIncomplete,
+  });
+  return readCards(partition, read, query.waitMs);
+}
+
+function firstIn(cards: Cards, query: Query, matches: ((words: string) => boolean) | undefined): Found["places"] {
+  const { waiting, optedOut, sort, after, limit } = query;
+  const checked = (waiting === undefined ? 0 : WAITING) | (optedOut === undefined ? 0 : OPTED_OUT);
+  const wanted = (waiting === true ? WAITING : 0) | (optedOut === true ? OPTED_OUT : 0);
   const order = orderOf(sort);
-  let best: Card[] = [];
-  // Once enough people have been found, most others are ruled out by one comparison with the last of them.
-  let worst: Card | undefined;
-  for (const card of cards) {
-    if ((worst !== undefined && order(card, worst) > 0) || (after !== undefined && order(card, after) <= 0)) continue;
-    if (waiting === !card.isWaiting || optedOut === !card.isOptedOut || matches?.(card.words) === false) continue;
-    if (best.push(card) < 2 * limit) continue;
+  const newestMs = (sort && after?.activeMs) ?? Infinity;
+  let oldestMs = -Infinity;
+  let best: Found["places"] = [];
+  // Once enough people have been found, most others are ruled out by a comparison with the last of them.
+  let worst: Place | undefined;
+  for (let row = 0; row < cards.all.length; row++) {
+    const activeMs = cards.activeMs[row] ?? 0;
+    if (activeMs < oldestMs || activeMs > newestMs || ((cards.flags[row] ?? 0) & checked) !== wanted) continue;
+    if (matches?.(cards.words[row] ?? "") === false) continue;
+    const { pseudonym, name } = cards.all[row] as Card;
+    const place = { pseudonym, name, activeMs };
+    if ((worst !== undefined && order(place, worst) > 0) || (after !== undefined && order(place, after) <= 0)) continue;
+    if (best.push(place) < 2 * limit) continue;
     best = best.sort(order).slice(0, limit);
     worst = best.at(-1);
+    oldestMs = (sort && worst?.activeMs) ?? -Infinity;
   }
-  const places = best.sort(order).slice(0, limit);
-  return { places: places.map(({ pseudonym, name, activeMs }) => ({ pseudonym, name, activeMs })), isIncomplete };
+  return best.sort(order).slice(0, limit);
 }

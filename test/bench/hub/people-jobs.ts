@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { BUILT_IN } from "../../../hub/connectors/index.ts";
 import { Delivery } from "../../../hub/delivery/delivery.ts";
 import { openEngine } from "../../../hub/history/open.ts";
+import type { Partition } from "../../../hub/history/partition/partition.ts";
 import { Concord } from "../../../node/index.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { numberOf } from "./population.ts";
@@ -17,18 +18,21 @@ const OWN_CODE = /hub\/history\/(people\/|partition\/activity\.ts)/;
 
 function usedBytes(): number {
   globalThis.gc!();
-  const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
+  globalThis.gc!();
+  return process.memoryUsage().heapUsed;
 }
 
-/** The rosters are loaded in the background, so they are still empty when the engine has opened. */
+/** Measures what is freed when the rosters of all partitions are dropped. */
 async function memory(): Promise<number> {
   const engine = await openEngine({ dataDir });
-  const before = usedBytes();
-  await engine.people({ search: "ann", limit: 1 });
+  await engine.people({ sort: "active", limit: 1 });
+  const partitions = new Set<Partition>();
+  for (let at = 0; partitions.size < engine.hubs.ownership.partitions; at++)
+    await engine.runner.use(engine.pseudonymOf(String(at)), ({ partition }) => partitions.add(partition));
   await delay(100);
-  usedBytes();
-  const bytes = usedBytes() - before;
+  const before = usedBytes();
+  for (const partition of partitions) partition.roster = undefined;
+  const bytes = before - usedBytes();
   await engine.close();
   return bytes / people;
 }

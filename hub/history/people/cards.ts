@@ -1,0 +1,56 @@
+import type { Activity, PersonKey } from "../keys/keys.ts";
+import { addressesOf } from "../partition/activity.ts";
+import { waitOf } from "./info.ts";
+import { searchTextOf } from "./search.ts";
+
+/** The part of a person's entry that a query over all people needs. */
+export interface Card {
+  readonly pseudonym: string;
+  readonly name: string;
+  readonly changed: number;
+  /** The range of the times of all live messages. Without messages, it is empty. */
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly messages: number;
+}
+
+export const WAITING = 1;
+export const OPTED_OUT = 2;
+/** This lies before every time that a message can have. */
+const NEVER_MS = -Number.MAX_SAFE_INTEGER;
+
+/** A table of people. The fields that every list scans are columns, which is several times as fast as objects. */
+export class Cards {
+  readonly all: Card[] = [];
+  /** The results of `searchTextOf`. */
+  readonly words: string[] = [];
+  /** The times of `lastActive`. */
+  readonly activeMs: number[] = [];
+  readonly flags: number[] = [];
+  readonly #rows = new Map<string, number>();
+
+  put(given: string, key: PersonKey, activity: Activity, changed: number): void {
+    const { author, active, firstMs = Infinity, lastMs = -Infinity, messages } = activity;
+    const { displayName, optedOut } = key.profile;
+    const row = this.#rows.get(given) ?? this.all.length;
+    // The given text may be a slice, which would keep a longer one in memory.
+    const pseudonym = this.all[row]?.pseudonym ?? Buffer.from(given, "hex").toString("hex");
+    this.#rows.set(pseudonym, row);
+    this.all[row] = { pseudonym, name: key.name, changed, firstMs, lastMs, messages };
+    this.words[row] = searchTextOf([displayName, author?.name, author?.username, ...addressesOf({ key, activity })]);
+    this.activeMs[row] = active?.timeMs ?? NEVER_MS;
+    this.flags[row] = (waitOf(key, activity) === undefined ? 0 : WAITING) | (optedOut === undefined ? 0 : OPTED_OUT);
+  }
+
+  /** The last person takes the place of the deleted one. */
+  delete(pseudonym: string): void {
+    const row = this.#rows.get(pseudonym);
+    if (row === undefined) return;
+    this.#rows.set(this.all.at(-1)?.pseudonym ?? pseudonym, row);
+    this.#rows.delete(pseudonym);
+    for (const column of [this.all, this.words, this.activeMs, this.flags]) {
+      column.copyWithin(row, -1);
+      column.pop();
+    }
+  }
+}
