@@ -100,15 +100,6 @@ export class PeopleDirectory {
     return end === undefined ? { items } : { items, cursor: cursorOf(end, sort) };
   }
 
-  /** Yields everybody, in no particular order. */
-  async *pages(): AsyncGenerator<PersonInfo[]> {
-    for (let cursor: string | undefined, isFirst = true; isFirst || cursor !== undefined; isFirst = false) {
-      const page: Page<PersonInfo> = await this.list({ cursor, limit: LIMITS.pageItems });
-      yield page.items;
-      cursor = page.cursor;
-    }
-  }
-
   async find(pseudonym: string, wanted: Wanted = {}): Promise<PersonInfo | undefined> {
     const [info] = await this.#describe(pseudonym, wanted);
     // The owner marks the few people who have links with an empty list.

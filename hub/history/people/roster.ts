@@ -9,6 +9,8 @@ import type { Partition } from "../partition/partition.ts";
 import type { Services } from "../partition/services.ts";
 import { type Card, Cards } from "./cards.ts";
 
+export type { Card };
+
 /** The lane in which the directory's long jobs wait for their turns on the event loop. */
 export const LANE = "directory";
 const BATCH_PEOPLE = 64;
