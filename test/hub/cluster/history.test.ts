@@ -54,7 +54,7 @@ test("a hub serves every operation for a person whom another hub owns", async ()
   expect([a, b].map((hub) => hub.engine.status().waitingPeople)).toEqual([0, 0]);
   expect([await engine.get(ann, "1"), await engine.get(ann, "2")]).toMatchObject([{ text: "uno" }, undefined]);
   expect((await engine.conversations(ann)).items).toMatchObject([{ name: "default", count: 1 }]);
-  expect((await engine.people()).items).toEqual([{ name: ann, changed: 4 }]);
+  expect((await engine.people()).items).toMatchObject([{ name: ann, changed: 4 }]);
   expect((await a.call(`POST /v1/people/${ann}/sql`, { sql: "select text from messages" })).json).toMatchObject({
     rows: [{ text: "uno" }],
   });

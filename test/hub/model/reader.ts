@@ -73,8 +73,13 @@ export const CHECKS = {
     const listed = await allPages((cursor) => engine.people({ limit: 2, cursor }));
     const expected = person.exists ? [{ name, changed: person.changed }] : [];
     assert.deepEqual(
-      listed.filter((each) => each.name === name),
+      listed.flatMap((each) => (each.name === name ? { name, changed: each.changed } : [])),
       expected,
+    );
+    const sorted = await allPages((cursor) => engine.people({ limit: 2, cursor, sort: "active" }));
+    assert.deepEqual(
+      sorted.filter((each) => each.name === name),
+      listed.filter((each) => each.name === name),
     );
   },
 
