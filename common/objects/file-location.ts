@@ -107,6 +107,7 @@ async function removePartials(path: string, modifiedBeforeMs: number): Promise<v
 export function fileFolder(path: string): Folder {
   return {
     name: path,
+    isLocal: true,
     list: (below = "") => listFiles(`${path}${below}`),
     readEnd: (name, bytes) => readEnd(`${path}${name}`, bytes),
     location: (name) => {

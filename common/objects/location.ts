@@ -34,6 +34,8 @@ export type Source = Pick<BackupLocation, "name" | "encryption" | "read">;
 export interface Folder {
   /** The path or URL as the user wrote it, with a trailing slash. */
   readonly name: string;
+  /** Whether `name` is a directory whose files may be read directly, as a worker thread must. */
+  readonly isLocal?: boolean;
   /**
    * Returns the relative names of all files in the folder, at any depth. A missing folder is empty.
    *

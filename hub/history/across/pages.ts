@@ -38,6 +38,8 @@ export class PageReader {
   readonly #selection: Selection;
   readonly #keys = new Map<string, PersonKey>();
   #bytes = 0;
+  /** The thread has failed to read a file, perhaps because a flush has replaced it. It now gets each file's bytes. */
+  #isRepeated = false;
 
   constructor(partition: Partition, runner: Runner, selection: Selection) {
     this.#partition = partition;
@@ -57,8 +59,10 @@ export class PageReader {
     this.#partition.checkRunning();
     const { lines, rest, damaged } = await selectInWorker({ stretches: stretches.flat(), selection: this.#selection });
     const key = damaged && this.#keys.get(damaged.name);
-    if (damaged && key) throw this.#partition.services.files.damage(key, damaged.file, new Error(damaged.cause));
-    return { lines, rest: [...rest, ...unread] };
+    if (!damaged || !key) return { lines, rest: [...rest, ...unread] };
+    if (this.#isRepeated) throw this.#partition.services.files.damage(key, damaged.file, new Error(damaged.cause));
+    [this.#isRepeated, this.#bytes] = [true, 0];
+    return this.read(starts);
   }
 
   async #person(start: PageRequest["starts"][number]): Promise<Stretch[]> {
@@ -97,14 +101,16 @@ export class PageReader {
   async #stretch({ name, position: first = 1 }: Start, key: PersonKey, all: readonly StoredFile[]): Promise<Stretch> {
     const files: Stretch["files"][number][] = [];
     const stretch = { name, key: key.cipher, first, next: Infinity, files, tail: new Map<number, string>() };
+    const stored = this.#partition.services.files;
     this.#keys.set(name, key);
     for (const file of all) {
       if (file.isLost || file.last < first) continue;
       if (this.#bytes >= PAGE_BYTES && files.length > 0) return { ...stretch, next: file.first };
-      const bytes = await this.#partition.services.files.uncached(key, file, this.#selection);
-      if (bytes === undefined) continue;
-      files.push({ name: file.name, first: file.first, bytes });
-      this.#bytes += bytes.length;
+      const path = this.#isRepeated ? undefined : stored.localPath(key, file);
+      const content = path ?? (await stored.uncached(key, file, this.#selection));
+      if (content === undefined) continue;
+      files.push({ name: file.name, first: file.first, content });
+      this.#bytes += content.length;
     }
     return stretch;
   }

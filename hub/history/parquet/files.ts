@@ -10,7 +10,7 @@ import { footerBytes } from "./footer.ts";
 import { arrayBufferOf, ParquetFile, readSummary } from "./format.ts";
 import { messagesFolder, type StoredFile } from "./layout.ts";
 import { blocksTouching, type Period } from "./select.ts";
-import { Summary } from "./summary.ts";
+import { BLOCK_ROWS, Summary } from "./summary.ts";
 import { Watchdog } from "./watchdog.ts";
 
 const CACHE_BYTES = 64 * 1024 * 1024;
@@ -95,6 +95,13 @@ export class ParquetFiles {
       return isOutside ? undefined : readBytes(this.#folder, path, progress);
     };
     return this.#checked(path, () => this.#watchdog.watch(read));
+  }
+
+  /** Returns the path under which a thread can read a file itself, which is several times cheaper for a small one. */
+  localPath(key: PersonKey, { name, first, last }: StoredFile): string | undefined {
+    return this.#folder.isLocal === true && last - first < BLOCK_ROWS
+      ? this.#folder.name + pathOf(key, name)
+      : undefined;
   }
 
   /** Records damage that the caller has found in a file. Returns the error for the reader. */

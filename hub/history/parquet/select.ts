@@ -1,4 +1,5 @@
 import type { KeyObject } from "node:crypto";
+import { readFileSync } from "node:fs";
 import type { FileMetaData } from "hyparquet";
 import { isoTime } from "../../../common/text/iso-time.ts";
 import { ConcordError } from "../../../common/errors.ts";
@@ -35,7 +36,8 @@ export interface Stretch {
   readonly key: KeyObject;
   readonly first: number;
   readonly next: number;
-  readonly files: readonly { readonly name: string; readonly first: number; readonly bytes: Uint8Array }[];
+  /** Each has its bytes or its path. */
+  readonly files: readonly { readonly name: string; readonly first: number; readonly content: Uint8Array | string }[];
   /** The JSON of the messages that are newer than the files, by position. That of a deleted one is empty. */
   readonly tail: ReadonlyMap<number, string>;
 }
@@ -69,7 +71,7 @@ export async function select({ stretches, selection }: Select): Promise<Selected
         break;
       }
       try {
-        const bytes = Buffer.from(file.bytes.buffer, file.bytes.byteOffset, file.bytes.length);
+        const bytes = typeof file.content === "string" ? readFileSync(file.content) : Buffer.from(file.content);
         lines += await linesOf(new ParquetFile(bytes, file.name, stretch.key), stretch, selection);
       } catch (error) {
         if (ConcordError.is(error) && error.code === "CONCORD_DATA_NEWER") throw error;

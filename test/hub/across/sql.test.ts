@@ -127,7 +127,8 @@ test.runIf(RUNS_SLOW)(
 );
 
 test.runIf(RUNS_SLOW)("a damaged or missing file fails the query, which succeeds once the file is back", async () => {
-  await using rig = await Rig.open();
+  // Unlike the rig's folder, the real one lets the thread read the files.
+  await using rig = await Rig.open({ wrapFolder: (folder) => folder });
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [on(1)]);
   await rig.restart();
   const path = globSync(join(rig.directory, "history/messages/*/*.parquet"))[0]!;
