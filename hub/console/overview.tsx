@@ -41,15 +41,16 @@ interface Result {
 /** A wait lasts from the first received message after a reply to the next reply. */
 const SQL = `
   with known as (
-    select person, conversation, position, time, time::date as day, direction, status, coalesce(account, '') as channel,
-      message ->> '$.error.reason' as reason, coalesce(message.bulk::boolean, message.sendAt is not null) as is_planned
+    select person, conversation, position, time, time::date as day, status, coalesce(account, '') as channel,
+      coalesce(direction, case role when 'user' then 'in' when 'assistant' then 'out' end) as side,
+      error ->> 'reason' as reason, bulk is true or sendAt is not null as is_planned
     from messages where reason is distinct from 'cancelled' and status <> 'accepted' and role is distinct from 'system'
   ), turns as (
-    select *, count(*) filter (direction = 'out') over (
+    select *, count(*) filter (side = 'out') over (
       partition by person, conversation order by position rows between unbounded preceding and 1 preceding) as replies
-    from known where direction = 'in' or (direction = 'out' and status <> 'failed' and not is_planned)
+    from known where side = 'in' or (side = 'out' and status <> 'failed' and not is_planned)
   ), waits as (
-    select min(time) filter (direction = 'in') as asked, min(time) filter (direction = 'out') - asked as wait
+    select min(time) filter (side = 'in') as asked, min(time) filter (side = 'out') - asked as wait
     from turns group by person, conversation, replies
   )
   select 'messages' as figure, channel as name, day, count(*) as value from known group by cube (channel, day)

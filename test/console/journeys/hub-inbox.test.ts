@@ -132,11 +132,13 @@ test("hub: a campaign is paused, resumed, retried and cancelled, and the overvie
   await using hub = await hubWithService();
   await hub.say("ann", { text: "Hello", time: new Date(Date.now() - 150_000) });
   await hub.send("ann", { text: "Hi" });
+  const question = { role: "user", text: "Hello", time: new Date(Date.now() - 330_000) };
+  await hub.call("POST", "/v1/people/web:1/messages", { messages: [question, { role: "assistant", text: "Hi" }] });
   for (const to of ["ben", "unreachable"]) await hub.send(to, { text: "Sale", campaign: "spring" });
   await hub.send("cem", { text: "Sale", campaign: "spring", sendAt: new Date(Date.now() + 3_600_000) });
   await expect.poll(() => hub.call("GET", "/v1/campaigns/spring")).toMatchObject({ counts: { sent: 1, failed: 1 } });
   const page = await signedIn(hub, "#/activity");
-  await sees(main(page), /Messages\s+4\s.*first reply\s+2 min.*Failed messages\s+1\s.*sandbox\s+4\s.*Unreachable\s+1/s);
+  await sees(main(page), /Messages\s+6\s.*first reply\s+4 min.*Failed messages\s+1\s.*sandbox\s+4\s.*Unreachable\s+1/s);
   for (const [code, status, text] of [
     ["CONCORD_REQUEST_TOO_LARGE", 413, /Choose a shorter range\s+The hub's explanation/],
     ["CONCORD_TIMEOUT", 504, /Choose a shorter range\s+The query took too long/],

@@ -14,10 +14,8 @@ export async function addShop(hub: HubWithService, mock: MockWhatsApp) {
   });
   let count = 0;
   const post = async (value: object, field?: string): Promise<void> => {
-    const response = await fetch(`${hub.url}/v1/hooks/shop`, {
-      method: "POST",
-      ...mock.hook(mock.delivery(value, field)),
-    });
+    const { headers, body } = mock.hook(mock.delivery(value, field));
+    const response = await fetch(`${hub.url}/v1/hooks/shop`, { method: "POST", headers, body: body.toString() });
     if (!response.ok) throw new Error(await response.text());
   };
   const item = (content: string | object, agoMs: number) => ({
