@@ -12,7 +12,8 @@ import { blockAt, blocksIn, type FileFilter } from "./reads.ts";
 
 /** The clocks of the hub and of channels may differ by this much. */
 const SKEW_MS = 60_000;
-const DAY_MS = 86_400_000;
+/** Nobody expects a reply to a message that was older than this when its history began. */
+const ARCHIVED_MS = 30 * 86_400_000;
 export const ADDRESSES_MAX = 16;
 /** Matches the ids that `replyId` gives to the replies of turns. */
 const TURN_REPLY = /^re_\d+_\d+_/;
@@ -81,7 +82,7 @@ function addMessage(activity: Activity, message: Message, key: PersonKey): void 
 function addToRecent(activity: Activity, message: Message, stamp: Stamp, key: PersonKey): void {
   const side = sideOf(message);
   const { timeMs, position } = stamp;
-  const isImported = timeMs < key.createdMs - DAY_MS || isBefore(timeMs, activity.active);
+  const isImported = timeMs < key.createdMs - ARCHIVED_MS || isBefore(timeMs, activity.active);
   if (side === "person" && activity.waiting === undefined && (isInOrder(message) || !isImported)) {
     activity.waiting = stamp;
     if (activity.asked === undefined || position <= handoverOf(key)) activity.asked = stamp;

@@ -88,7 +88,9 @@ test("a web chat waits by its roles, and old messages neither start nor end a wa
   const { engine } = rig;
   await engine.append(ANN, [{ role: "user", text: "Imported", time: "2019-05-01T10:00:00Z" }]);
   expect(await waitingSince(engine)).toBeUndefined();
-  const { time } = await add(engine, { role: "user", text: "Now" });
+  const recent = await add(engine, { role: "user", text: "Three days ago", time: ago(72 * HOUR_MS) });
+  expect(await waitingSince(engine)).toBe(recent.time);
+  const { time } = await add(engine, { role: "assistant", text: "Sorry" }, { role: "user", text: "Now" });
   await add(engine, { role: "assistant", text: "Old", time: ago(HOUR_MS) }, { role: "tool", text: "42", time });
   await add(engine, { ...OUT, status: "read", synced: true, time: ago(HOUR_MS) });
   expect(await engine.getPerson(ANN)).toMatchObject({ waitingSince: time, lastActive: time });
