@@ -23,7 +23,9 @@ export type CampaignInfo = Static<typeof CampaignInfo>;
 export const CampaignRetry = Type.Object(
   {
     reasons: optional(
-      Type.Array(Type.String(), { description: "The default is all except `cancelled` and `opted_out`." }),
+      Type.Array(Type.String(), {
+        description: "The default is all except `opted_out`. A cancelled message is never retried.",
+      }),
     ),
   },
   CLOSED,

@@ -159,12 +159,12 @@ export class Delivery {
         health: (name, scope) => delivery.#endpointHealth(name, scope),
       },
     });
-    const campaigns = new CampaignStates(shared);
+    const campaigns = new CampaignStates(shared, engine);
     await campaigns.refresh();
     const backlogs = new Backlogs({
       engine,
       store,
-      prefix: `${prefix}tasks/`,
+      prefix,
       logger,
       graceMs: times.graceMs,
       checkpointMs: times.checkpointMs,
@@ -272,6 +272,7 @@ export class Delivery {
       }),
       this.#repeat(times.checkpointMs, async () => {
         const problem = await this.#logged("search for stranded messages", () => this.#survey.run());
+        await this.#logged("review of restored campaigns", () => this.campaigns.reviewHeld());
         // Each attempt reads all histories again.
         if (problem !== undefined) await this.#pause(SURVEY_RETRY_CHECKPOINTS * times.checkpointMs);
         if (this.#traces.hasExpiredAliases) await this.#sweepAliases();

@@ -1,11 +1,14 @@
-import type { PersonKey } from "../history/internal.ts";
+import type { Message, PersonKey } from "../history/internal.ts";
 
 // A reference travels with a message to the channel, and comes back in its receipts. It reveals no name or address.
 
 export interface Reference {
   readonly pseudonym: string;
   readonly position: number;
+  /** The text without `round`. */
   readonly text: string;
+  /** See `roundOf`. */
+  readonly round: string;
 }
 
 /**
@@ -14,8 +17,13 @@ export interface Reference {
 export const referenceTo = (key: PersonKey, pseudonym: string, position: number): string =>
   `${pseudonym}.${position}.${key.hash(`reference ${position}`)}`;
 
+/** Returns the end of a reference, which tells the retries of a campaign's message apart. Each has its own expiry. */
+export const roundOf = ({ campaign, expires = "" }: Message): string =>
+  campaign === undefined ? "" : `.${Date.parse(expires) || 0}`;
+
 /** Parses a reference. Returns undefined for data that another application has attached. */
-export function parseReference(text = ""): Reference | undefined {
-  const [, pseudonym, position] = /^([0-9a-f]{32})\.(\d{1,16})\.[\w-]{20}$/.exec(text) ?? [];
-  return pseudonym === undefined ? undefined : { pseudonym, position: Number(position), text };
+export function parseReference(given = ""): Reference | undefined {
+  const [, text, pseudonym = "", position, round = ""] =
+    /^(([0-9a-f]{32})\.(\d{1,16})\.[\w-]{20})(\.\d+)?$/.exec(given) ?? [];
+  return text === undefined ? undefined : { pseudonym, position: Number(position), text, round };
 }

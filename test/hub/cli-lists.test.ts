@@ -174,12 +174,25 @@ test("a list waits for a busy hub, and a repeat after a failure continues it", a
   expect((await call("send", "sandbox", csv, "News")).out).toContain(`${count - 500} accepted, 500 already`);
 });
 
+test("a list says when its campaign is an old one, and two accounts do not share one", async () => {
+  await hub.delivery.accounts.put("second", { type: "sandbox" });
+  const send = (account: string, ...flags: string[]) =>
+    call("send", account, `--csv=${file("monthly.csv", "to", "jo")}`, "Your bill", ...flags);
+  expect(await send("sandbox")).toMatchObject({
+    err: "",
+    out: expect.stringContaining("pass --campaign sandbox-text-"),
+  });
+  for (const flags of [["--dry-run"], ["-ojson"]])
+    expect((await send("sandbox", ...flags)).err).toMatch(/began on \d{4}-.* get NO new message.*--campaign/);
+  expect(await send("second")).toMatchObject({ err: "", out: expect.stringContaining("1 accepted") });
+});
+
 test("a row that only the hub rejects is named, and the others are sent", async () => {
   const csv = `--csv=${file("names.csv", "to", "gil", "x".repeat(300), "hal")}`;
   expect(await call("send", "sandbox", csv, "News")).toMatchObject({
     status: 1,
     out: expect.stringContaining("2 accepted"),
-    err: expect.stringMatching(/^Line 3: .*256/),
+    err: expect.stringMatching(/^Line 3: .*256/m),
   });
 });
 

@@ -21,7 +21,8 @@ export async function submit(
   connection: RemoteConnection,
   list: List,
   progress: Progress,
-  show: (note: string) => void,
+  show: () => void,
+  warn: (text: string) => void,
 ): Promise<void> {
   async function post(batch: readonly Recipient[], retry = 0): Promise<void> {
     if (batch.length === 0) return;
@@ -36,7 +37,8 @@ export async function submit(
     } catch (error) {
       if (ConcordError.is(error) && CODES_OF_ROWS.has(error.code)) return postValid(batch, error);
       if (!ConcordError.is(error) || error.code !== "CONCORD_TOO_MANY_REQUESTS") throw error;
-      show(", waiting for the hub");
+      // Some limits last until the user acts, and the connection has already retried.
+      if (retry === 0) warn(`Waiting for the hub: ${error.message}`);
       await connection.pause(pauseMs(retry), undefined);
       await post(batch, retry + 1);
     }
@@ -60,7 +62,7 @@ export async function submit(
   }
 
   for (let at = 0; at < list.recipients.length; at += LIMITS.batchMessages) {
-    show("");
+    show();
     await post(list.recipients.slice(at, at + LIMITS.batchMessages));
     // If the whole first batch fails in one way, the cause is in the command and not in the rows.
     const [cause, another] = new Set(at === 0 ? progress.rejected.map((each) => each.cause) : []);

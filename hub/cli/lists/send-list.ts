@@ -36,7 +36,9 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
   const hub = new Hub(remote);
   try {
     const type = await typeOf(hub, given.account, flags);
-    const campaign = given.campaign ?? given.template?.name ?? `text-${digestOf(given.text ?? "").slice(0, 8)}`;
+    // Accounts share the names of campaigns, and often those of templates.
+    const campaign =
+      given.campaign ?? `${given.account}-${given.template?.name ?? `text-${digestOf(given.text ?? "").slice(0, 8)}`}`;
     const template = given.template && { template: await completedTemplate(hub, given, given.template, warn) };
     // All recipients get the same id, so a history accepts one message of a campaign, and the id reveals nothing.
     const pattern = { ...given, ...template, campaign, id: `list_${digestOf(campaign)}` };
@@ -44,9 +46,18 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     const { recipients, invalid, duplicates } = list;
     name([...invalid, ...duplicates].sort((a, b) => a.line - b.line));
     const isStopped = recipients.length === 0 || (invalid.length > 0 && flags.skipInvalid !== true);
+    const earlier = await hub.getCampaign(campaign).catch((error: unknown) => {
+      if (!ConcordError.is(error) || error.code !== "CONCORD_NOT_FOUND") throw error;
+      return undefined;
+    });
+    if (earlier !== undefined)
+      warn(
+        `The campaign "${campaign}" began on ${earlier.created.slice(0, 10)} and is ${earlier.state}. ` +
+          "People who are in it get NO new message. To write to them again, pass --campaign with a new name",
+      );
     const progress: Progress = { accepted: 0, known: 0, rejected: [] };
     if (flags.dryRun !== true && !isStopped)
-      await submit(remote.connection, list, progress, (note) => io.progress(barOf(progress, recipients.length, note)))
+      await submit(remote.connection, list, progress, () => io.progress(barOf(progress, recipients.length)), warn)
         .finally(() => {
           io.progress("");
           name(progress.rejected);
@@ -83,7 +94,9 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
       isStopped || messages !== undefined
         ? `Nothing was sent. ${isStopped ? fix : `Without --dry-run, this is the campaign "${campaign}"`}`
         : `Campaign "${campaign}": ${accepted} accepted, ${known} already in it`,
-      ...(known > 0 && accepted === 0 ? ["To write to them again, pass another --campaign"] : []),
+      ...(given.campaign === undefined && accepted > 0
+        ? [`If you correct the message, pass --campaign ${campaign}, or these people get a second one`]
+        : []),
     ];
     print(io, flags.output, report, () => lines.map((line) => `${oneLine(line)}\n`).join(""));
     return isStopped || rejected.length > 0 ? 1 : 0;
@@ -95,9 +108,9 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
 const digestOf = (text: string): string => hash("sha256", text.normalize()).slice(0, 24);
 const doneOf = ({ accepted, known, rejected }: Progress): number => accepted + known + rejected.length;
 
-function barOf(progress: Progress, total: number, note: string): string {
+function barOf(progress: Progress, total: number): string {
   const bar = "#".repeat(Math.floor((BAR_WIDTH * doneOf(progress)) / total)).padEnd(BAR_WIDTH, "-");
-  return `[${bar}] ${doneOf(progress)} of ${total}${note}`;
+  return `[${bar}] ${doneOf(progress)} of ${total}`;
 }
 
 /** The type decides whether recipients are phone numbers. Only an administrator can read it. */

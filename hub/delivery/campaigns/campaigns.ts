@@ -18,15 +18,19 @@ import {
 import { type CampaignInfo, CampaignRetry } from "../campaign-schema.ts";
 import { type Context, pointerTo, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
+import { pagesBelow } from "../queue/rows.ts";
 import { DELIVERY_LIMITS, type RetryReport } from "../schema.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
 import { checkShelves } from "../send/outbox.ts";
-import { type Failed, KEEP_MS, KEEP_SENT_MS, Ledger, pagesBelow } from "./ledger.ts";
+import { type Failed, KEEP_MS, KEEP_SENT_MS, Ledger } from "./ledger.ts";
 import { type Campaign, checkNotCancelled, quoted } from "./states.ts";
 
 /** A pause or a cancellation waits this long for the calls that are running. */
 const RUNNING_CALLS_MS = 5000;
-const RETRIED_REASONS = FAILURE_REASONS.filter((reason) => reason !== "cancelled" && reason !== "opted_out");
+/** This many messages are retried at once. */
+const RETRIES = 128;
+/** A cancellation promises that the message is never sent. */
+const RETRYABLE: readonly string[] = FAILURE_REASONS.filter((reason) => reason !== "cancelled");
 
 interface Sync {
   readonly partition: number;
@@ -93,16 +97,34 @@ export class Campaigns {
 
   /** Resolves when the owner of every partition follows the new state. */
   async setState(name: string, state: Campaign["state"]): Promise<CampaignInfo> {
-    const { campaigns } = this.#context;
+    const { campaigns, engine } = this.#context;
     const id = campaigns.idOf(name);
     await this.#require(name);
     await campaigns.change(id, (old) => {
-      if (old === undefined || old.state === state) return old;
+      if (old === undefined || (old.state === state && !campaigns.isHeld(id))) return old;
       checkNotCancelled(old);
-      return { ...old, state, ...(state === "active" && { resumedMs: Date.now() }) };
+      return { ...old, state, ...(state === "active" && { resumedMs: Date.now(), restoredAt: engine.restoredAt }) };
     });
     await this.#sync(id);
     return this.#infoOf(await this.#require(name));
+  }
+
+  /** Pauses the campaigns that a restore holds if messages wait in them, and releases the others. One hub does this. */
+  async reviewHeld(): Promise<void> {
+    const { campaigns, engine, logger } = this.#context;
+    const held = campaigns.all().filter(([id, { isRemoved }]) => isRemoved !== true && campaigns.isHeld(id));
+    if (held.length === 0 || !engine.hubs.owns(engine.hubs.partitionOfName("campaigns"))) return;
+    await this.#sync();
+    let paused = 0;
+    for (const [id] of held) {
+      const state = ((await this.ledger.total(id)).counts.accepted ?? 0) > 0 ? "paused" : "active";
+      const { restoredAt } = engine;
+      await campaigns.change(id, (old) => (old && campaigns.isHeld(id) ? { ...old, state, restoredAt } : old));
+      paused += Number(state === "paused");
+    }
+    const message =
+      'The restore has paused campaigns. Find them with "concord hub campaign list", and resume or cancel them';
+    if (paused > 0) logger.warn(message, { event: "campaign.paused_by_restore", count: paused });
   }
 
   /** Returns a page of the failed messages, in no particular order. */
@@ -121,14 +143,16 @@ export class Campaigns {
 
   /** Makes failed messages wait again. It can be repeated, because it changes only those that are still failed. */
   async retry(name: string, given: unknown = {}): Promise<RetryReport> {
-    const { reasons = RETRIED_REASONS } = checked("request", CampaignRetry, given);
-    const unknown = reasons.findIndex((reason) => !(FAILURE_REASONS as readonly string[]).includes(reason));
-    if (unknown >= 0) throw invalidArgument(`request.reasons[${unknown}] must be one of ${FAILURE_REASONS.join(", ")}`);
+    const { campaigns, store, checkpointAll } = this.#context;
+    const { reasons = RETRYABLE.filter((reason) => reason !== "opted_out") } = checked("request", CampaignRetry, given);
     checkNotCancelled(await this.#require(name));
-    await this.#sync();
+    const unknown = reasons.findIndex((reason) => !RETRYABLE.includes(reason));
+    if (unknown >= 0) throw invalidArgument(`request.reasons[${unknown}] must be one of ${RETRYABLE.join(", ")}`);
+    // A replay of the earlier results would remove the marks of the new attempts.
+    await this.#sync().then(checkpointAll);
     const wanted = new Set<string>(reasons);
     let retried = 0;
-    for await (const rows of pagesBelow(this.#context, this.ledger.failedPrefix(this.#context.campaigns.idOf(name)))) {
+    for await (const rows of pagesBelow(store, this.ledger.failedPrefix(campaigns.idOf(name)), { limit: RETRIES })) {
       const due = rows.map((row) => row.json() as Failed).filter(({ reason }) => wanted.has(reason));
       for (const outcome of await Promise.allSettled(due.map((failed) => this.#retry(failed.pseudonym, failed)))) {
         if (outcome.status === "rejected") throw outcome.reason;
@@ -174,12 +198,10 @@ export class Campaigns {
     throw new ConcordError("CONCORD_NOT_FOUND", message);
   }
 
-  async #infoOf({ name, state, created, accounts }: Campaign): Promise<CampaignInfo> {
-    const {
-      accepted = 0,
-      sent = 0,
-      ...failures
-    } = (await this.ledger.total(this.#context.campaigns.idOf(name))).counts;
+  async #infoOf({ name, created, accounts }: Campaign): Promise<CampaignInfo> {
+    const id = this.#context.campaigns.idOf(name);
+    const state = this.#context.campaigns.stateOf(id);
+    const { accepted = 0, sent = 0, ...failures } = (await this.ledger.total(id)).counts;
     const reasons = Object.entries(failures).filter(([, count]) => count > 0);
     const failed = reasons.reduce((sum, [, count]) => sum + count, 0);
     return { name, state, created, accounts, counts: { accepted, sent, failed }, reasons: Object.fromEntries(reasons) };

@@ -6,6 +6,7 @@ import { writeAsOwner } from "../../cluster/ownership.ts";
 import type { Failure, Message, Person } from "../../history/internal.ts";
 import { type Context, type Pointer, rowFor } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
+import { pagesBelow } from "../queue/rows.ts";
 
 /** The rows of a failed message are kept for this long, and so is a campaign in which nothing waits or changes. */
 export const KEEP_MS = 30 * 86_400_000;
@@ -59,10 +60,11 @@ export class Ledger {
   consume({ pseudonym, personId, change: { type, message } }: Changed): void {
     const { campaigns, backlogs } = this.#context;
     const { campaign: name, account, position, changed } = message;
-    if (message.status === "deleted" && (name !== undefined || !campaigns.isEmpty))
+    if (name === undefined) return;
+    if (message.status === "deleted")
       this.#note(backlogs.of(pseudonym), { pseudonym, personId, position, isDeleted: true });
     const state = stateOf(message);
-    if (name === undefined || account === undefined || state === undefined || type === "stored") return;
+    if (account === undefined || state === undefined || type === "stored") return;
     const isRecent = state === "accepted" || Date.parse(message.time) > Date.now() - KEEP_SENT_MS;
     const seen = { name, account, as: [campaigns.idOf(name), state, changed, Date.now()] } as const;
     this.#note(backlogs.of(pseudonym), { pseudonym, personId, position, seen, ...(isRecent && { isRecent }) });
@@ -120,7 +122,7 @@ export class Ledger {
 
   /** Deletes the old rows of finished messages, which stay in the tallies. */
   async prune(stopping: AbortSignal): Promise<void> {
-    for await (const rows of pagesBelow(this.#context, `${this.#prefix}messages/`)) {
+    for await (const rows of pagesBelow(this.#context.store, `${this.#prefix}messages/`, { limit: TXN_MESSAGES })) {
       if (stopping.aborted) return;
       await mapInParallel(rows, async (row) => {
         const [id, state, , timeMs] = row.json() as Counted;
@@ -198,15 +200,6 @@ export class Ledger {
     });
     if (writes.length > 0)
       await writeAsOwner(store, { ...claim, conditions: [...claim.conditions, ...unchanged] }, writes);
-  }
-}
-
-export async function* pagesBelow({ store }: Context, prefix: string): AsyncGenerator<readonly Row[]> {
-  for (let after: string | undefined = prefix; after !== undefined;) {
-    const selection: { from: string; to: string } = { from: `${after}\0`, to: `${prefix}~` };
-    const { rows } = await store.page(selection, { limit: TXN_MESSAGES });
-    yield rows;
-    after = rows.at(-1)?.key;
   }
 }
 

@@ -1,6 +1,7 @@
 import { createHmac, type KeyObject } from "node:crypto";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
+import type { Engine } from "../../history/internal.ts";
 import type { CampaignInfo } from "../campaign-schema.ts";
 import { type StorageOptions, type Stored, Table } from "../registry/table.ts";
 
@@ -11,6 +12,8 @@ export interface Campaign extends Pick<CampaignInfo, "name" | "state" | "created
   /** When a message was last added or retried, to within a day. */
   readonly usedMs: number;
   readonly resumedMs?: number;
+  /** The last restore of which `state` takes account. See `Engine.restoredAt`. */
+  readonly restoredAt?: number;
   /** Its rows are being deleted. */
   readonly isRemoved?: true;
 }
@@ -19,13 +22,15 @@ export interface Campaign extends Pick<CampaignInfo, "name" | "state" | "created
 export class CampaignStates {
   readonly #table: Table<Campaign>;
   readonly #key: KeyObject;
+  readonly #engine: Pick<Engine, "restoredAt">;
   readonly #rows = new Map<string, Stored<Campaign>>();
   readonly #changing = new Mutex();
   #revision = 0;
   /** Consecutive messages usually belong to one campaign. */
   #last = { name: "", id: "" };
 
-  constructor(options: StorageOptions) {
+  constructor(options: StorageOptions, engine: Pick<Engine, "restoredAt">) {
+    this.#engine = engine;
     this.#table = new Table("campaigns", options);
     this.#key = options.secrets.secret("campaign ids");
   }
@@ -52,7 +57,13 @@ export class CampaignStates {
   }
 
   stateOf(id: string): Campaign["state"] {
-    return this.find(id)?.state ?? "active";
+    return this.isHeld(id) ? "paused" : (this.find(id)?.state ?? "active");
+  }
+
+  /** A restore undoes later pauses, cancellations and opt-outs, so it holds every campaign that seems to be active. */
+  isHeld(id: string): boolean {
+    const { state = "active", restoredAt = 0 } = this.find(id) ?? {};
+    return state === "active" && restoredAt < this.#engine.restoredAt;
   }
 
   resumedMsOf(id: string): number {
@@ -88,7 +99,12 @@ export class CampaignStates {
       check?.(old);
       if (isCurrent(old) || old?.isRemoved === true) return old;
       const accounts = [...new Set([...(old?.accounts ?? []), account])].sort();
-      return { name, state: "active", created: new Date().toISOString(), ...old, accounts, usedMs: Date.now() };
+      // Without a check, the message is not new, and a restore has lost its campaign.
+      const start = {
+        created: new Date().toISOString(),
+        restoredAt: check === undefined ? 0 : this.#engine.restoredAt,
+      };
+      return { name, state: "active", ...start, ...old, accounts, usedMs: Date.now() };
     });
   }
 

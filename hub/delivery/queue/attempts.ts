@@ -1,9 +1,11 @@
+import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { Mutex } from "../../../common/concurrency.ts";
-import type { Claim } from "../../cluster/ownership.ts";
-import type { Task } from "./backlog.ts";
-import { keysBelow, saveWrites, type Writes } from "./rows.ts";
+import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
+import { isStoreFull } from "../../history/internal.ts";
+import type { Folders, Task } from "./backlog.ts";
+import { pagesBelow, saveWrites, type Writes } from "./rows.ts";
 
 type Target = Pick<Task, "personId" | "position">;
 
@@ -12,8 +14,11 @@ type Target = Pick<Task, "personId" | "position">;
  * cancelled (adr/0043). A mark that ends before the next `save` costs no write.
  */
 export class Attempts {
+  /** The store has a row which says that it lacks no mark of a saved task. */
+  isComplete = false;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
+  readonly #completeKey: string;
   readonly #claim: Claim;
   /** The value says whether the store may have the mark's row. */
   readonly #marks = new InFlight<string, boolean>();
@@ -21,16 +26,19 @@ export class Attempts {
   readonly #writes: Writes = new Map();
   readonly #saving = new Mutex();
   /** The next write, which serves all who wait for it. */
-  #nextSave: Promise<void> | undefined;
+  #nextSave: Promise<boolean> | undefined;
 
-  constructor(store: KeyValueStore, prefix: string, claim: Claim) {
+  constructor(store: KeyValueStore, folders: Folders, claim: Claim) {
     this.#store = store;
-    this.#prefix = prefix;
+    this.#prefix = folders.attempts;
+    this.#completeKey = folders.complete;
     this.#claim = claim;
   }
 
   async load(): Promise<void> {
-    for await (const keys of keysBelow(this.#store, this.#prefix)) for (const key of keys) this.#marks.set(key, true);
+    this.isComplete = (await this.#store.read(this.#completeKey)) !== undefined;
+    for await (const rows of pagesBelow(this.#store, this.#prefix))
+      for (const { key } of rows) this.#marks.set(key, true);
   }
 
   has(target: Target): boolean {
@@ -68,14 +76,24 @@ export class Attempts {
     for (const key of this.#marks.keys()) if (key.startsWith(personId, this.#prefix.length)) this.#clear(key);
   }
 
-  /** Resolves when the present marks are durable. */
-  save(): Promise<void> {
-    const save = (): Promise<void> => {
+  /** Makes the present marks durable. If the store is full, it records that marks are missing, and returns false. */
+  save(): Promise<boolean> {
+    return (this.#nextSave ??= this.#saving.run(async () => {
       this.#nextSave = undefined;
       for (const [key, value] of this.#writes) if (value !== undefined) this.#marks.set(key, true);
-      return saveWrites(this.#store, this.#claim, this.#writes);
-    };
-    return (this.#nextSave ??= this.#saving.run(save));
+      try {
+        await saveWrites(this.#store, this.#claim, this.#writes);
+        if (!this.isComplete) await writeAsOwner(this.#store, this.#claim, [op.put(this.#completeKey, "")]);
+        this.isComplete = true;
+        return true;
+      } catch (error) {
+        if (!isStoreFull(error)) throw error;
+        // A full store accepts only deletions.
+        this.isComplete = false;
+        await writeAsOwner(this.#store, this.#claim, [op.delete(this.#completeKey)]);
+        return false;
+      }
+    }));
   }
 
   #clear(key: string): void {

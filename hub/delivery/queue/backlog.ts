@@ -3,11 +3,12 @@ import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { invariant } from "../../../common/assert.ts";
+import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import type { Change, Feed, FeedItem } from "../../history/internal.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { Attempts } from "./attempts.ts";
-import { saveWrites, sortable, TXN_OPERATIONS, type Writes } from "./rows.ts";
+import { pagesBelow, saveWrites, sortable, TXN_OPERATIONS, type Writes } from "./rows.ts";
 import { isParked, Shelves } from "./shelves.ts";
 
 /** Work that a queue has to do. It holds no content or address in plain text. */
@@ -61,6 +62,8 @@ export interface Folders {
   readonly tasks: string;
   readonly parked: string;
   readonly attempts: string;
+  /** The key of the row for `Attempts.isComplete`. */
+  readonly complete: string;
 }
 
 /** A transaction stays below the store's limit. */
@@ -74,14 +77,10 @@ export const taskKey = (prefix: string, { queue, lane, order }: Task): string =>
 export async function* tasksBetween(
   store: KeyValueStore,
   start: string,
-  to = `${start}\x7f`,
+  to?: string,
 ): AsyncGenerator<{ readonly key: string; readonly task: Task }> {
-  for (let from: string | undefined = start; from !== undefined;) {
-    const { rows } = await store.page({ from, to }, { limit: PAGE_ROWS });
+  for await (const rows of pagesBelow(store, start, { limit: PAGE_ROWS }, to))
     for (const row of rows) yield { key: row.key, task: decodeTask(row.text()) };
-    const last: string | undefined = rows.at(-1)?.key;
-    from = last === undefined ? undefined : `${last}\0`;
-  }
 }
 
 /**
@@ -109,7 +108,7 @@ export class Backlog {
     this.#saveOthers = saveOthers;
     this.#store = store;
     this.#prefix = folders.tasks;
-    this.attempts = new Attempts(store, folders.attempts, claim);
+    this.attempts = new Attempts(store, folders, claim);
     this.shelves = new Shelves(store, this.#writes, folders.parked);
     this.claim = claim;
     this.feed = feed;
@@ -119,8 +118,9 @@ export class Backlog {
   async *load(): AsyncGenerator<Task> {
     await Promise.all([this.attempts.load(), this.shelves.load()]);
     for await (const { task } of tasksBetween(this.#store, this.#prefix)) {
-      if (task.queue.startsWith("send/") && task.isTracked !== true && !("isChange" in task))
-        this.attempts.assume(task);
+      const isSend = task.queue.startsWith("send/") && !("isChange" in task);
+      if (isSend && task.isTracked !== true) this.attempts.assume(task);
+      else if (isSend && !this.attempts.isComplete) this.attempts.add(task);
       yield { ...task, payload: undefined };
     }
   }
@@ -129,9 +129,13 @@ export class Backlog {
     this.#unsaved.set(task, true);
   }
 
-  /** Marks a message before its call. A task that is only in the journal needs no write, because a replay marks it. */
+  /**
+   * Marks a message before its call. A task that is only in the journal needs no write, because a replay marks it. With
+   * a full store, the next owner marks every saved task. Parked messages are too many for that, so they wait.
+   */
   async noteAttempt(task: Task): Promise<void> {
-    if (this.attempts.add(task) && !this.#unsaved.has(task)) await this.attempts.save();
+    if (!this.attempts.add(task) || this.#unsaved.has(task)) return;
+    if (!(await this.attempts.save()) && isParked(task)) throw new ConcordError("CONCORD_NO_SPACE");
   }
 
   finish(task: Task): void {

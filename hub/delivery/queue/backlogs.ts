@@ -15,7 +15,7 @@ const MOVES = 256;
 export interface BacklogsOptions {
   readonly engine: Engine;
   readonly store: KeyValueStore;
-  /** The keys of all tasks start with this. */
+  /** The keys of all rows start with this. */
   readonly prefix: string;
   readonly logger: Logger;
   /** How long a handover waits for running calls. */
@@ -163,11 +163,12 @@ export class Backlogs implements Keeper {
 
   /** Rows are stored by partition, so that an owner loads only its own. Version 0.2.0 reads only those of tasks. */
   #foldersOf(partition: string): Folders {
-    const stem = this.#options.prefix.slice(0, -1);
+    const { prefix } = this.#options;
     return {
-      tasks: `${stem}/${partition}`,
-      parked: `${stem}-parked/${partition}`,
-      attempts: `${stem}-attempted/${partition}`,
+      tasks: `${prefix}tasks/${partition}`,
+      parked: `${prefix}tasks-parked/${partition}`,
+      attempts: `${prefix}tasks-attempted/${partition}`,
+      complete: `${prefix}marked/${partition}`,
     };
   }
 

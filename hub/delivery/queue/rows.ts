@@ -1,4 +1,5 @@
 import { op } from "../../../node/client/store/operations.ts";
+import type { Row } from "../../../node/client/store/row.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
 
@@ -26,12 +27,17 @@ export async function saveWrites(store: KeyValueStore, claim: Claim, pending: Wr
     }
 }
 
-/** Yields the keys that start with a prefix, page by page. */
-export async function* keysBelow(store: KeyValueStore, prefix: string): AsyncGenerator<string[]> {
-  for (let after: string | undefined = prefix; after !== undefined;) {
-    const selection: { from: string; to: string } = { from: `${after}\0`, to: `${prefix}~` };
-    const keys = (await store.page(selection, { limit: PAGE_KEYS, keysOnly: true })).rows.map(({ key }) => key);
-    yield keys;
-    after = keys.at(-1);
+/** Yields the rows that start with a prefix, or those from there up to `to`, page by page. By default it reads keys. */
+export async function* pagesBelow(
+  store: KeyValueStore,
+  prefix: string,
+  options: { readonly limit: number; readonly keysOnly?: boolean } = { limit: PAGE_KEYS, keysOnly: true },
+  to = `${prefix}\x7f`,
+): AsyncGenerator<readonly Row[]> {
+  for (let from = prefix; ;) {
+    const { rows } = await store.page({ from, to }, options);
+    if (rows.length === 0) return;
+    yield rows;
+    from = `${rows.at(-1)?.key}\0`;
   }
 }

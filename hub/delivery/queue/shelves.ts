@@ -1,7 +1,7 @@
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { personTurn } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
-import { keysBelow, PAGE_KEYS, sortable, type Writes } from "./rows.ts";
+import { PAGE_KEYS, pagesBelow, sortable, type Writes } from "./rows.ts";
 
 /** A message that is parked in the store. The key of its row has the first three fields, and the value has the rest. */
 export interface Parked extends Pick<Task, "personId" | "position" | "pseudonym" | "isBulk"> {
@@ -130,8 +130,8 @@ export class Shelf {
 
   /** Removes the saved rows of an erased person. It reads every key, because no index names a person. */
   async forget(personId: string): Promise<void> {
-    for await (const keys of keysBelow(this.#store, this.#prefix)) {
-      for (const key of keys) if (key.includes(personId)) this.#write(key.slice(this.#prefix.length), undefined);
+    for await (const rows of pagesBelow(this.#store, this.#prefix)) {
+      for (const { key } of rows) if (key.includes(personId)) this.#write(key.slice(this.#prefix.length), undefined);
       await personTurn(this.#prefix);
     }
   }

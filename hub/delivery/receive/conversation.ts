@@ -34,7 +34,7 @@ import {
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { plainWords } from "../accounts/words.ts";
 import { commitProgress, commitStep, type Progress, rankOf } from "../progress.ts";
-import { type Reference, referenceTo } from "../reference.ts";
+import { type Reference, referenceTo, roundOf } from "../reference.ts";
 import { failureOf } from "../send/calls.ts";
 import { type Content, isName, OVERFLOW_FILE, storable, timeOf } from "../storable.ts";
 import { isUnplaced, updateTypeOf } from "./sync.ts";
@@ -133,6 +133,9 @@ export class Conversation {
         : undefined;
     const row = named ?? (await this.#find(channelId ?? id));
     if (row === undefined) return reference !== undefined;
+    // An attempt before a retry matters only if it has reached the person after all.
+    const isEarlier = reference !== undefined && reference.round !== roundOf(messageOf(row));
+    if (isEarlier && (status === "sent" || status === "failed")) return true;
     // Any part can fail a message, but only the last part confirms that all of it has arrived.
     const isLastPart =
       named !== undefined || (row.status !== "accepted" && messageOf(row).channelId === (channelId ?? id));

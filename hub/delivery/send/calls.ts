@@ -15,14 +15,14 @@ import {
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { type Context, retryAfter } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
-import { referenceTo } from "../reference.ts";
+import { referenceTo, roundOf } from "../reference.ts";
 import { storableText } from "../storable.ts";
 
 // The steps that sends, previews, edits and deletions share when they call a channel.
 
 /** Completes a stored message for its connector. It changes the given object. */
 export async function outgoingOf(person: Person, message: Message): Promise<Outgoing> {
-  const reference = referenceTo(person.existingKey, person.pseudonym, message.position);
+  const reference = referenceTo(person.existingKey, person.pseudonym, message.position) + roundOf(message);
   const quoted = message.replyTo === undefined ? undefined : await findRow(person, message.replyTo);
   const original = quoted !== undefined && isLive(quoted) ? messageOf(quoted) : undefined;
   const outgoing = Object.assign(message, {

@@ -326,6 +326,10 @@ async function submit(context: Context, person: Person, submission: Submission):
     if (traceparent !== undefined) completed.traceparent = traceparent;
     return completed;
   };
+  const isNew = ({ campaign }: MessageInput): boolean =>
+    campaign !== undefined && context.campaigns.find(context.campaigns.idOf(campaign)) === undefined;
+  // A rejected request must not create a campaign.
+  if (!isDryRun && inputs.some(isNew)) await submit(context, person, { ...submission, isDryRun: true });
   try {
     const appended = await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun });
     for (const message of appended.messages) noteAccepted(person, message);

@@ -5,7 +5,7 @@ import type { ChannelEvent } from "../../connectors/connector.ts";
 import { type Dependents, type ForPerson, type Person, personTurn, type Removed } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Task } from "../queue/backlog.ts";
-import { keysBelow } from "../queue/rows.ts";
+import { pagesBelow } from "../queue/rows.ts";
 import { editFailed, editWaiting, withoutName } from "./events.ts";
 import { channelOf, Mentions, type Wanted } from "./mentions.ts";
 import type { SharedHistories } from "./shared-histories.ts";
@@ -143,9 +143,9 @@ export class Traces implements Dependents {
       personIds,
       done: this.#scanning.run(async () => {
         this.#nextScan = undefined;
-        for await (const keys of keysBelow(store, `${prefix}failed-`)) {
-          const own = keys.filter((key) => personIds.has(/[-_]([0-9a-f]{32})[-_][^/]*$/.exec(key)?.[1] ?? ""));
-          await mapInParallel(own, (key) => store.delete(key));
+        for await (const rows of pagesBelow(store, `${prefix}failed-`)) {
+          const own = rows.filter(({ key }) => personIds.has(/[-_]([0-9a-f]{32})[-_][^/]*$/.exec(key)?.[1] ?? ""));
+          await mapInParallel(own, ({ key }) => store.delete(key));
         }
       }),
     };

@@ -1,10 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/campaigns/states.ts";
+import { DELIVERY_LIMITS } from "../../../hub/delivery/schema.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import { RUNS_SLOW, sized } from "../../support/depth.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
+import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { FAULTS } from "../model/rig.ts";
 import { ALWAYS, DeliveryRig, NEVER_MS, started, until } from "./rig.ts";
@@ -67,9 +69,13 @@ test("a campaign begins with its first message, and its counts reflect every ack
   expect(await rig.delivery.campaigns.failed("spring")).toEqual({ items: [] });
 });
 
-test("a rejected batch creates no campaign", async () => {
+test.each([1, 2])("a rejected batch to %i people creates no campaign", async (people) => {
   const rig = await DeliveryRig.open();
-  const batch = rig.sendMany(2, (at) => ({ to: `p${at}`, ...SPRING, ...(at === 1 && { replyTo: "unknown" }) }));
+  const batch = rig.sendMany(2, (at) => ({
+    to: `p${at % people}`,
+    ...SPRING,
+    ...(at === 1 && { replyTo: "unknown" }),
+  }));
   await expect(batch).rejects.toThrow("replyTo");
   expect(await rig.delivery.campaigns.list({}, () => true)).toEqual({ items: [] });
 });
@@ -139,6 +145,63 @@ test("failed recipients can be listed and retried, and nobody else gets a second
   expect(await campaigns.retry("spring")).toEqual({ retried: 0 });
   expect(names(6).map((name) => rig.channel.texts(name).length)).toEqual([1, 1, 1, 0, 2, 1]);
   expect(await rig.history("shop:p1")).toEqual([expect.not.objectContaining({ error: expect.anything() as object })]);
+});
+
+test("repeated receipts of an earlier attempt neither end nor fail a retried message", async () => {
+  const rig = await DeliveryRig.open();
+  const { campaigns } = rig.delivery;
+  const [meta, to] = [await rig.addAccount("wa", new MockWhatsApp()), "4915123456789"];
+  const report = (status: string, attempt: number) =>
+    rig.receive(meta.hook(meta.receipt(to, status, {}, meta.seen(to)[attempt])), "wa");
+  await rig.reached("sent", await rig.send(`+${to}`, "Offer", { ...SPRING, account: "wa" }));
+  await report("failed", 0);
+  await campaigns.setState("spring", "paused");
+  expect(await campaigns.retry("spring")).toEqual({ retried: 1 });
+  for (const status of ["sent", "failed"]) await report(status, 0);
+  expect(await countsAt(rig)).toEqual({ accepted: 1, sent: 0, failed: 0 });
+  await campaigns.setState("spring", "active");
+  await settle(rig, { sent: 1 });
+  await report("failed", 0);
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 1, failed: 0 });
+  await report("failed", 1);
+  await campaigns.setState("spring", "paused");
+  expect(await campaigns.retry("spring")).toEqual({ retried: 1 });
+  await report("delivered", 1);
+  expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 1, failed: 0 });
+});
+
+test("a retry gets a new webhook-id, which its own attempts share", async () => {
+  const rig = await DeliveryRig.open();
+  rig.channel.fault(rejection("template"));
+  await rig.reached("failed", await rig.send("ann", "Offer", SPRING));
+  rig.channel.fault("fail");
+  await rig.delivery.campaigns.retry("spring");
+  await settle(rig, { sent: 1 });
+  const [first, second, third] = rig.channel.requests.map(({ headers }) => headers["webhook-id"]);
+  expect([first === second, second === third]).toEqual([false, true]);
+});
+
+test("a retry never sends a message that was cancelled", async () => {
+  const rig = await pausedRig();
+  const { person, id, account } = await rig.send("ann", "Offer", SPRING);
+  await rig.delivery.cancels.cancel(person, { id, account });
+  await expect(rig.delivery.campaigns.retry("spring", { reasons: ["cancelled"] })).rejects.toThrow("must be one of");
+});
+
+test("a retried message whose call a crash has interrupted cannot be cancelled", async () => {
+  const rig = await pausedRig({ checkpointMs: NEVER_MS });
+  const { store } = rig.storage;
+  const [paused] = await store.list({ prefix: "hub/data/campaigns/" });
+  await rig.delivery.campaigns.setState("spring", "active");
+  const message = await rig.reached("sent", await rig.send("ann", "Offer", SPRING));
+  await receipt(rig, message, "failed", { reason: "held_back" });
+  rig.channel.fault("hang");
+  await rig.delivery.campaigns.retry("spring");
+  await until(() => rig.channel.requests.length).toBe(3);
+  // Another hub pauses the campaign while this one is down.
+  await rig.crash(() => store.put(paused!.key, paused!.value));
+  const cancelled = rig.delivery.cancels.cancel(message.person, { id: message.id, account: "shop" });
+  await expect(cancelled).rejects.toThrow("may have reached the channel");
 });
 
 test("a retry leaves out a split message of which the person has a part", async () => {
@@ -231,6 +294,58 @@ test("after a restore, the counts follow the histories", async () => {
   await rig.restart();
   await settle(rig, { sent: 3, failed: 2, cancelled: 2 });
   expect(await rig.delivery.campaigns.get("summer")).toMatchObject({ counts: { sent: 1 } });
+});
+
+test("a restore pauses the campaigns that have waiting messages, and no others", async () => {
+  const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+  const stateOf = async (name: string) => (await rig.delivery.campaigns.get(name)).state;
+  await rig.reached("sent", await rig.send("ann", "Offer", { campaign: "winter" }));
+  const repair = rig.channel.fault({ respond: { status: 429 } }, ALWAYS);
+  await offer(rig, 2);
+  await until(() => rig.channel.requests.length).toBe(3);
+  await rig.restart();
+  await until(() => rig.channel.requests.length).toBe(5);
+  const restore = await rig.backUpStore();
+  await rig.delivery.campaigns.setState("spring", "cancelled");
+  repair();
+  await restore();
+  expect(await stateOf("spring")).toBe("paused");
+  await until(() => stateOf("winter")).toBe("active");
+  await rig.reached("sent", await rig.send("bob", "Offer", { campaign: "winter" }));
+  await rig.reached("sent", await rig.send("eve", "Offer", { campaign: "summer" }));
+  await rig.restart();
+  expect(await Promise.all(["spring", "winter", "summer"].map(stateOf))).toEqual(["paused", "active", "active"]);
+  expect(rig.channel.requests).toHaveLength(7);
+  await rig.delivery.campaigns.setState("spring", "active");
+  await settle(rig, { sent: 2 });
+});
+
+test("cancelling a campaign after a restore sends nothing, and calls only certain messages cancelled", async () => {
+  const rig = await pausedRig();
+  await offer(rig, 2);
+  await rig.send("bob", "Offer", { ...SPRING, sendAt: new Date(Date.now() + DAY_MS).toISOString() });
+  await (
+    await rig.backUpStore()
+  )();
+  await rig.send("eve", "Offer", SPRING);
+  await rig.delivery.campaigns.setState("spring", "cancelled");
+  await settle(rig, { sent: 1, failed: 4, cancelled: 2, expired: 2 });
+  expect(rig.channel.requests).toHaveLength(1);
+});
+
+test("an account has a limit of parked messages, which stops no reply and ends with a cancellation", async () => {
+  const { parkedForAccount } = DELIVERY_LIMITS;
+  Object.assign(DELIVERY_LIMITS, { parkedForAccount: 4 });
+  onTestFinished(() => void Object.assign(DELIVERY_LIMITS, { parkedForAccount }));
+  const rig = await pausedRig();
+  const later = { sendAt: new Date(Date.now() + DAY_MS).toISOString() };
+  const remind = () => rig.send("ann", "Reminder", later).catch((error: unknown) => error);
+  await until(() => rig.storage.store.count({ prefix: "hub/data/tasks-parked/" })).toBe(0);
+  await until(() => offer(rig, 4).catch(() => [])).toHaveLength(4);
+  await until(() => offer(rig, 1).catch(String)).toContain("at most 4");
+  await rig.reached("sent", await rig.send("ann", "Reply"));
+  await rig.delivery.campaigns.setState("spring", "cancelled");
+  await until(remind).toMatchObject({ status: "accepted" });
 });
 
 test("with a full store, the counts can be read and a recipient can be erased", async () => {

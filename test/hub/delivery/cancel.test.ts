@@ -1,4 +1,5 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
+import { ConcordError } from "../../../common/errors.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import { sized } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -107,6 +108,35 @@ test("a task that version 0.2.0 has saved counts as attempted", async () => {
       await store.put(row.key, JSON.stringify({ ...(row.json() as object), isTracked: undefined }));
   });
   expect(await settled(rig, waiting!)).toEqual(UNCERTAIN);
+});
+
+test("a saved backlog drains while the store is full, and is not cancelled after a kill during that", async () => {
+  const rig = await DeliveryRig.open(NO_RETRIES);
+  const { store } = rig.storage;
+  const release = rig.channel.hold();
+  const [, , last] = await rig.sendMany(3, () => ({ to: "ann" }));
+  await rig.checkpoint();
+  // Only the journal still takes writes, as when it is on Kafka.
+  const txn = store.txn.bind(store);
+  const full = vi.spyOn(store, "txn").mockImplementation((request, options) => {
+    const isGrowing = request.then?.some(
+      (each) => each.type === "put" && Buffer.from(each.key).toString().startsWith("hub/"),
+    );
+    return isGrowing === true ? Promise.reject(new ConcordError("CONCORD_NO_SPACE")) : txn(request, options);
+  });
+  rig.channel.chooseFault = () => (rig.channel.texts("ann").length >= 2 ? "hang" : undefined);
+  release();
+  await until(() => rig.channel.requests.length).toBe(3);
+  rig.channel.chooseFault = () => TOO_MANY;
+  rig.storage.crash();
+  full.mockRestore();
+  await rig.restart();
+  expect(await settled(rig, last!)).toEqual(UNCERTAIN);
+  // Once the marks are complete again, a restart casts no doubt on later messages.
+  const later = await rig.send("ann", "Later");
+  await rig.restart();
+  await rig.restart();
+  expect([await settled(rig, last!), await settled(rig, later)]).toMatchObject([UNCERTAIN, CANCELLED]);
 });
 
 test("a stream is cancelled until the person may have seen it, and a message until its first part", async () => {
