@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { isoTime } from "../../../common/text/iso-time.ts";
@@ -27,6 +28,8 @@ import { type Campaign, checkNotCancelled, quoted } from "./states.ts";
 
 /** A pause or a cancellation waits this long for the calls that are running. */
 const RUNNING_CALLS_MS = 5000;
+/** A cancellation waits this long for its messages to fail, so that a small campaign responds with its final counts. */
+const CANCELLING_MS = 2000;
 /** This many messages are retried at once. */
 const RETRIES = 128;
 /** A cancellation promises that the message is never sent. */
@@ -106,7 +109,11 @@ export class Campaigns {
       return { ...old, state, ...(state === "active" && { resumedMs: Date.now(), restoredAt: engine.restoredAt }) };
     });
     await this.#sync(id);
-    return this.#infoOf(await this.#require(name));
+    for (const endMs = performance.now() + CANCELLING_MS; ;) {
+      const info = await this.get(name);
+      if (state !== "cancelled" || info.counts.accepted === 0 || performance.now() > endMs) return info;
+      await sleep(CANCELLING_MS / 40);
+    }
   }
 
   /** Pauses the campaigns that a restore holds if messages wait in them, and releases the others. One hub does this. */

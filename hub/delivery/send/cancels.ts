@@ -13,7 +13,6 @@ import {
 } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
 import { commitProgress } from "../progress.ts";
-import { DELIVERIES } from "../telemetry.ts";
 
 export const CANCELLED: Failure = { reason: "cancelled" };
 
@@ -62,8 +61,6 @@ async function cancel(context: Context, person: Person, { id, account }: Target)
   const obstacle = obstacleTo(context, person, message);
   if (obstacle !== undefined)
     throw new ConcordError("CONCORD_CONDITION_FAILED", `Cannot cancel the message "${id}": ${obstacle}`);
-  const { conversation: target, traceparent } = message;
-  DELIVERIES.publish({ step: "send", target, result: "failed", reason: "cancelled", durationMs: 0, traceparent });
   return commitProgress(person, row, { status: "failed", error: CANCELLED });
 }
 

@@ -1,5 +1,8 @@
-import type { Message, Profile } from "../../history/internal.ts";
+import type { Outgoing } from "../../connectors/connector.ts";
+import { otherFormOf } from "../../connectors/phone-numbers.ts";
+import type { Message, Person, Profile } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
+import type { Context } from "../context.ts";
 
 /**
  * Returns whether an opt-out stops a message. Bulk messages outside campaigns reached everyone in version 0.2.0, so
@@ -12,4 +15,26 @@ export function isBlocked(
 ): boolean {
   if (optedOut === undefined) return false;
   return campaign !== undefined || (bulk === true && (optedOut === "request" || optOutWords.size > 0));
+}
+
+/**
+ * Like `isBlocked`, for the other histories of a number that has two forms. A customer list has the form that is dialled,
+ * whereas the channel may have reported an opt-out under the other one.
+ */
+export async function isBlockedElsewhere(
+  { engine, directory }: Context,
+  person: Person,
+  message: Outgoing,
+  account: ActiveAccount,
+): Promise<boolean> {
+  const other =
+    message.bulk === true && account.connector.isInternational !== undefined && otherFormOf(message.address);
+  for (const address of other ? [message.address, other] : []) {
+    const { person: name } = await directory.resolve(account, address);
+    if (name === message.person) continue;
+    const key = await engine.keyOf(engine.pseudonymOf(name));
+    const profile = key?.profile ?? { optedOut: await person.partition.services.keys.optOuts.find(name) };
+    if (isBlocked(profile, message, account)) return true;
+  }
+  return false;
 }

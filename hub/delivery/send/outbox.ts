@@ -35,6 +35,8 @@ const PARALLEL_PEOPLE = 64;
 export interface SendOptions {
   readonly idempotencyKey?: string | undefined;
   readonly traceparent?: string | undefined;
+  /** The caller has sent a list, so its error has `errors` even if it has one entry. */
+  readonly isBatch?: boolean;
 }
 
 interface Recipient {
@@ -91,6 +93,11 @@ export class Outbox {
 
   /** Accepts all of the messages, or none if one is rejected. The error lists every invalid entry of a batch. */
   async accept(given: readonly unknown[], options: SendOptions): Promise<Appended> {
+    if (options.isBatch === true && given.length === 1)
+      return this.accept(given, { ...options, isBatch: false }).catch((error: unknown) => {
+        throwIfRejected(rejectionsIn(error, 0));
+        throw error;
+      });
     const context = this.#context;
     const requests: Checked[] = [];
     const rejections: Rejection[] = [];

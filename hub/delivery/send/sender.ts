@@ -27,7 +27,7 @@ import { callChannel, failureOf, isRefusal, limitsOf, outgoingOf, persistently }
 import { Cancels } from "./cancels.ts";
 import { Changes, isChange, noteLateId } from "./changes.ts";
 import { Hints } from "./hints.ts";
-import { isBlocked } from "./opt-outs.ts";
+import { isBlocked, isBlockedElsewhere } from "./opt-outs.ts";
 import { isForShelf, Scheduler } from "./scheduler.ts";
 import { STREAM_HOLD, Streams } from "./streams.ts";
 
@@ -163,7 +163,9 @@ export class Sender {
       });
     const problem = problemOfStream(account, message);
     if (problem !== undefined) return this.#giveUp(name, task, problem);
-    const isOptedOut = (): boolean => message.part === 0 && isBlocked(person.key?.profile ?? {}, message, account);
+    const isKnownOut = await isBlockedElsewhere(this.#context, person, message, account);
+    const isOptedOut = (): boolean =>
+      message.part === 0 && (isKnownOut || isBlocked(person.key?.profile ?? {}, message, account));
     if (!isOptedOut()) await run.backlog.noteAttempt(task);
     // The mark may have needed a write, so these checks follow it.
     if (isOptedOut()) return this.#giveUp(name, task, { reason: "opted_out" });
@@ -262,7 +264,9 @@ export class Sender {
       return row?.status === "accepted" ? commitProgress(person, row, { status: "failed", error }) : undefined;
     });
     const report = { step: "send", target: name, result: "failed", reason: error.reason, durationMs: 0 } as const;
-    if (failed !== undefined) DELIVERIES.publish({ ...report, traceparent: failed.traceparent });
+    // A cancellation or an opt-out is intended, so it must not fill the log or fire an alert.
+    if (failed !== undefined && error.reason !== "cancelled" && error.reason !== "opted_out")
+      DELIVERIES.publish({ ...report, traceparent: failed.traceparent });
     return SKIPPED;
   }
 }

@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/campaigns/states.ts";
 import { DELIVERY_LIMITS } from "../../../hub/delivery/schema.ts";
+import { DELIVERIES } from "../../../hub/delivery/telemetry.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import { RUNS_SLOW, sized } from "../../support/depth.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
@@ -109,8 +110,11 @@ test("a cancellation is final, and only a repeated request is still accepted", a
   const { campaigns } = rig.delivery;
   const waiting = await rig.send("ann", "Offer", SPRING, "key");
   await rig.send("bob", "Offer", { ...SPRING, sendAt: new Date(Date.now() + DAY_MS).toISOString() });
-  await campaigns.setState("spring", "cancelled");
-  await settle(rig, { sent: 1, failed: 2, cancelled: 2 });
+  const steps = vi.fn<() => void>();
+  DELIVERIES.subscribe(steps);
+  onTestFinished(() => void DELIVERIES.unsubscribe(steps));
+  expect((await campaigns.setState("spring", "cancelled")).reasons).toEqual({ cancelled: 2 });
+  expect(steps).not.toHaveBeenCalled();
   expect(await campaigns.setState("spring", "cancelled")).toMatchObject({ state: "cancelled" });
   expect(await rig.send("ann", "Offer", SPRING, "key")).toMatchObject({ id: waiting.id, status: "failed" });
   for (const request of [

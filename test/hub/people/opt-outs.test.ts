@@ -104,6 +104,20 @@ test("WhatsApp's notice stops campaigns, but other bulk messages only after a re
   expect(await outcomes()).toEqual(["sent", "sent"]);
 });
 
+test.each([
+  ["5215599990000", "+525599990000"],
+  ["551187650000", "+5511987650000"],
+])("an opt-out from %s stops a campaign to %s, also after an erasure", async (from, to) => {
+  const { rig, meta } = await withWhatsApp(WORDS);
+  const offer = () => outcome(rig, to, { account: "wa", ...CAMPAIGN });
+  await rig.receive(meta.hook(meta.message(from, "stop")), "wa");
+  expect(await offer()).toBe("opted_out");
+  await rig.engine.erase(`whatsapp:${from}`);
+  expect(await offer()).toBe("opted_out");
+  await rig.receive(meta.hook(meta.message(from, "start")), "wa");
+  expect(await offer()).toBe("sent");
+});
+
 describe("an opt-out", () => {
   const kept = async (rig: DeliveryRig) => rig.storage.store.list({ prefix: "hub/data/opt-outs/" });
 
@@ -182,4 +196,10 @@ test("a rejected batch names all of its invalid entries, and accepts none", asyn
     details: { errors: codes.map((code, at) => ({ index: at + 1, code: `CONCORD_${code}` })) },
   });
   expect(await rig.history(`whatsapp:${PHONE}`)).toEqual([]);
+});
+
+test("a rejected batch of one entry has the same list of errors", async () => {
+  const rig = await DeliveryRig.open();
+  const sent = rig.delivery.send([{ account: "shop", to: "1", text: "Hi", replyTo: "unknown" }], { isBatch: true });
+  await expect(sent).rejects.toMatchObject({ details: { errors: [{ index: 0, code: "CONCORD_NOT_FOUND" }] } });
 });
