@@ -94,6 +94,19 @@ test("a campaign that was paused for a week, across a restart, still reaches eve
   expect(rig.channel.requests).toHaveLength(22);
 });
 
+test("a campaign leaves the first page of the conversations unchanged", async () => {
+  const rig = await DeliveryRig.open({}, { perSecond: 1e6 });
+  for (const from of names(3)) await rig.receive(rig.channel.hook({ messages: [{ from, text: "Hello" }] }));
+  const firstPage = async () =>
+    (await rig.engine.people({ sort: "active", limit: 3 })).items.map(({ name, lastActive }) => [name, lastActive]);
+  const [before, size] = [await firstPage(), sized(10, 500)];
+  for (let first = 0; first < sized(10, 10_000); first += size) {
+    await rig.sendMany(size, (at) => ({ to: `p${first + at}`, ...SPRING }));
+    await settle(rig, { sent: first + size });
+  }
+  expect(await firstPage()).toEqual(before);
+});
+
 test("a pause returns only when the running calls have ended", async () => {
   const rig = await DeliveryRig.open();
   const release = rig.channel.hold();
@@ -112,7 +125,7 @@ test("a cancellation is final, and only a repeated request is still accepted", a
   await rig.send("bob", "Offer", { ...SPRING, sendAt: new Date(Date.now() + DAY_MS).toISOString() });
   const steps = vi.fn<() => void>();
   DELIVERIES.subscribe(steps);
-  onTestFinished(() => void DELIVERIES.unsubscribe(steps));
+  onTestFinished(() => DELIVERIES.unsubscribe(steps));
   expect((await campaigns.setState("spring", "cancelled")).reasons).toEqual({ cancelled: 2 });
   expect(steps).not.toHaveBeenCalled();
   expect(await campaigns.setState("spring", "cancelled")).toMatchObject({ state: "cancelled" });
