@@ -18,8 +18,8 @@ export function isBlocked(
 }
 
 /**
- * Like `isBlocked`, for the other histories of a number that has two forms. A customer list has the form that is dialled,
- * whereas the channel may have reported an opt-out under the other one.
+ * Like `isBlocked`, for the other histories of a number that has two forms. A customer list has the form that is
+ * dialled, whereas the channel may have reported an opt-out under the other one.
  */
 export async function isBlockedElsewhere(
   { engine, directory }: Context,
