@@ -319,7 +319,7 @@ export class Access {
     } else if (permission === "readAll") {
       const prefix = JSON.stringify(this.#prefix + personKey(""));
       if (caller.readsAll !== true)
-        this.#deny(admission, `This requires permission to read the prefix ${prefix}. Follow one person instead`);
+        this.#deny(admission, `This requires permission to read the prefix ${prefix}. Name one person instead`);
     } else if (permission !== "send")
       this.#requireAny(admission, permission === "token" ? VERBS : [permission], personKey(person));
   }

@@ -1,4 +1,5 @@
 import { Type } from "typebox";
+import { invalidArgument } from "../../../common/errors.ts";
 import type { SqlFormat } from "../../history/model/backend.ts";
 import * as schema from "../../history/model/schema.ts";
 import { BYTES, type Call, json, JSON_TYPE, type Route, route } from "../route.ts";
@@ -20,15 +21,18 @@ export const SQL_ROUTES: readonly Route[] = [
     query: Type.Object({ linked: schema.optional(schema.LINKED) }, schema.CLOSED),
     body: schema.SqlQuery,
     response: RESULT,
-    handle: ({ engine, admission, exchange, names, query, body }) =>
-      respond(exchange, (format) =>
-        engine.sql(names.person, body as schema.SqlQuery, format, {
+    handle: ({ engine, admission, exchange, names, query, body }) => {
+      const { linked = query.linked, ...rest } = Object(body) as schema.SqlQuery & typeof query;
+      if (typeof (linked ?? true) !== "boolean") throw invalidArgument("query.linked must be true or false");
+      return respond(exchange, (format) =>
+        engine.sql(names.person, (linked === undefined ? body : rest) as schema.SqlQuery, format, {
           signal: exchange.signal,
           caller: callerKey(admission.caller),
-          linked: query.linked,
+          linked,
           may: coveringOf(admission, "read").may,
         }),
-      ),
+      );
+    },
   }),
   route({
     id: "sqlAll",

@@ -150,8 +150,11 @@ export class Directory {
   async unlink(name: string, personId: string, aliases: readonly string[]): Promise<void> {
     const own = this.#engine.pseudonymOf(name);
     // The name may be an alias of a second history, into which the next owner of the number must not be led.
-    if ((await this.alias(name)) !== undefined && (await this.#keyOf(name)) === undefined)
+    const second = await this.alias(name);
+    if (second !== undefined && (await this.#keyOf(name)) === undefined) {
+      await this.#engine.directory.saveAlias(second.person, { alias: name, isRemoved: true });
       await this.#write(own, { pseudonym: own, personId });
+    }
     await mapInParallel([...new Set([own, ...aliases])], async (pseudonym) => {
       // A token may have been issued for an address before it turned out to be an alias.
       if (pseudonym !== own && (await this.#engine.keyOf(pseudonym)) === undefined)
@@ -206,7 +209,7 @@ export class Directory {
 
   /** The person's entry comes first, because a repeated event finds the alias and does nothing more. */
   async #reveal(name: string, person: string): Promise<void> {
-    if (!isPlaceholderAlias(name)) await this.#engine.directory.addAlias(person, name);
+    if (!isPlaceholderAlias(name)) await this.#engine.directory.saveAlias(person, { alias: name });
     await this.#save(name, person);
   }
 

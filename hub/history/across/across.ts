@@ -73,7 +73,8 @@ export class Across {
         read: (people, fields) => this.#gatherer.messages(people, { sinceMs, untilMs, fields }),
       },
       people: {
-        versions: async () => (await this.#gatherer.survey()).versions,
+        versions: async () =>
+          (await this.#gatherer.survey("people", (since ?? until) === undefined ? undefined : period)).versions,
         read: (people) => this.#rowsOf(people),
       },
     };
@@ -120,7 +121,7 @@ export class Across {
   }
 
   async #survey(period: Period): Promise<Versions> {
-    const { versions, messages } = await this.#gatherer.survey(period);
+    const { versions, messages } = await this.#gatherer.survey("messages", period);
     const limit = fitted(ALL_LIMITS.messages);
     if (messages <= limit) return versions;
     const [count, people, most] = [messages, versions.size, limit].map((each) => Math.round(each).toLocaleString("en"));

@@ -5,9 +5,16 @@ import { LIMITS } from "../model/limits.ts";
 import { ALL_TIME, type Period, type Selection, type Start } from "../parquet/select.ts";
 import type { People } from "../partition/people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
-import { type Card, cardsOf } from "../people/roster.ts";
-import type { Versions } from "../sql/joint.ts";
+import type { Card } from "../people/cards.ts";
+import { cardsOf } from "../people/roster.ts";
+import type { TableName, Versions } from "../sql/joint.ts";
 import { type Page, PageReader, type PageRequest } from "./pages.ts";
+
+interface Question {
+  readonly number: number;
+  readonly table: TableName;
+  readonly period: Period | undefined;
+}
 
 /** The people of one partition who may have messages in a period. */
 interface Found {
@@ -24,14 +31,14 @@ const REPEATABLE = { isRepeatable: true };
 /** Collects messages from the owners of all partitions. Each page goes to its current owner, so partitions can move. */
 export class Gatherer {
   readonly #people: People;
-  readonly #find: AtOwner<{ number: number; period: Period | undefined }, Found>;
+  readonly #find: AtOwner<Question, Found>;
   readonly #read: AtOwner<{ number: number } & PageRequest, Page>;
   readonly #version: ForPerson<undefined, number>;
 
   constructor(people: People, runner: Runner) {
     const { hubs } = people.services;
     this.#people = people;
-    this.#find = hubs.atOwner("peopleInPeriod", ({ number, period }) => find(people, number, period), REPEATABLE);
+    this.#find = hubs.atOwner("peopleInPeriod", (question) => find(people, question), REPEATABLE);
     this.#read = hubs.atOwner(
       "readPeople",
       async ({ number, starts, selection }) =>
@@ -45,12 +52,12 @@ export class Gatherer {
     return this.#version(this.#people.services.keys.pseudonymOf(name), undefined);
   }
 
-  /** Returns the versions of the messages in a period, or without one those of all entries of the directory. */
-  async survey(period?: Period): Promise<{ readonly versions: Versions; readonly messages: number }> {
+  /** Returns the versions of the people whose history overlaps a period. Without one, it returns everybody. */
+  async survey(table: TableName, period?: Period): Promise<{ readonly versions: Versions; readonly messages: number }> {
     const versions: Versions = new Map();
     let messages = 0;
     await this.#people.services.hubs.forEachPartition(async (number) => {
-      const found = await this.#find(number, { number, period });
+      const found = await this.#find(number, { number, table, period });
       for (const [name, changed] of found.versions) versions.set(name, changed);
       messages += found.messages;
     });
@@ -105,11 +112,11 @@ export class Gatherer {
   }
 }
 
-async function find(people: People, number: number, period: Period | undefined): Promise<Found> {
+async function find(people: People, { number, table, period }: Question): Promise<Found> {
   const cards = await cardsOf(await people.running(number));
-  if (period === undefined) return { versions: cards.map((card) => [card.name, serialOf(card)]), messages: 0 };
-  const { sinceMs, untilMs } = period;
-  const touched = cards.filter(({ firstMs, lastMs }) => lastMs >= sinceMs && firstMs < untilMs);
+  const { sinceMs, untilMs } = period ?? ALL_TIME;
+  const touched = period ? cards.filter(({ firstMs, lastMs }) => lastMs >= sinceMs && firstMs < untilMs) : cards;
+  if (table === "people") return { versions: touched.map((card) => [card.name, serialOf(card)]), messages: 0 };
   const shareOf = (firstMs: number, endMs: number): number =>
     (Math.min(endMs, untilMs) - Math.max(firstMs, sinceMs)) / (endMs - firstMs);
   return {

@@ -172,7 +172,7 @@ async function eraseAgain(
     }),
   });
   try {
-    for (const { name } of erased) await engine.erase(name);
+    for (const { name } of erased) await engine.erase(name, { linked: false });
   } finally {
     await engine.close();
   }

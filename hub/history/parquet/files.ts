@@ -24,6 +24,10 @@ const FOOTER_GUESS_BYTES = 128 * 1024;
 export const isDamaged = (error: unknown): boolean =>
   ConcordError.is(error) && error.code === "CONCORD_STORAGE_DAMAGED";
 
+export function ignoreDamage(error: unknown): undefined {
+  if (!isDamaged(error)) throw error;
+}
+
 /** Reads and writes people's Parquet files. The rows under a name never change, so the caches cannot be stale. */
 export class ParquetFiles {
   /** The paths of the files that were missing, or whose last read found damage. */

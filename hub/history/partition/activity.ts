@@ -3,7 +3,7 @@ import type { Activity, PersonKey, Stamp } from "../keys/keys.ts";
 import { LIMITS } from "../model/limits.ts";
 import { isLive, messageOf } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
-import { isDamaged } from "../parquet/files.ts";
+import { ignoreDamage } from "../parquet/files.ts";
 import type { Person } from "./person.ts";
 import { blockAt, blocksIn, type FileFilter } from "./reads.ts";
 
@@ -34,9 +34,10 @@ function sideOf(message: Message): "person" | "reply" | undefined {
 const handoverOf = ({ profile }: PersonKey): number =>
   profile.handledBy === "human" ? (profile.handledSince ?? 0) : Infinity;
 
-/** After a handover, bots can only finish their turns. Before it, only a `sender` tells that a human has written. */
-const isByHuman = ({ id, position, sender }: Message, key: PersonKey): boolean =>
-  !TURN_REPLY.test(id) && (position > handoverOf(key) || sender !== undefined);
+/** A `sender` tells that a human has written. So does a handover, unless a sent message calls itself the assistant's. */
+const isByHuman = ({ id, position, sender, direction, role }: Message, key: PersonKey): boolean =>
+  !TURN_REPLY.test(id) &&
+  (sender !== undefined || (position > handoverOf(key) && (direction === undefined || role !== "assistant")));
 
 /** Live messages of channels count in the order of their arrival, because the channels' times are coarse. */
 const isInOrder = ({ account, synced }: Message): boolean => account !== undefined && synced !== true;
@@ -128,9 +129,7 @@ export async function repairActivity(person: Person): Promise<void> {
       if (key === undefined || old.stale === undefined) return;
       const unread = new Set(person.files.filter(({ isLost }) => isLost));
       const skips: FileFilter = async (file) => {
-        const isRead = await person.partition.services.files.content(key, file).then(Boolean, (error: unknown) => {
-          if (!isDamaged(error)) throw error;
-        });
+        const isRead = await person.partition.services.files.content(key, file).then(Boolean, ignoreDamage);
         if (!isRead) unread.add(file);
         return !isRead;
       };

@@ -32,12 +32,13 @@ export class Cards {
   put(given: string, key: PersonKey, activity: Activity, changed: number): void {
     const { author, active, firstMs = Infinity, lastMs = -Infinity, messages } = activity;
     const { displayName, optedOut } = key.profile;
+    const aliases = addressesOf({ key, activity }).slice(1);
     const row = this.#rows.get(given) ?? this.all.length;
     // The given text may be a slice, which would keep a longer one in memory.
     const pseudonym = this.all[row]?.pseudonym ?? Buffer.from(given, "hex").toString("hex");
     this.#rows.set(pseudonym, row);
     this.all[row] = { pseudonym, name: key.name, changed, firstMs, lastMs, messages };
-    this.words[row] = searchTextOf([displayName, author?.name, author?.username, ...addressesOf({ key, activity })]);
+    this.words[row] = searchTextOf(key.name, [displayName, author?.name, author?.username, ...aliases]);
     this.activeMs[row] = active?.timeMs ?? NEVER_MS;
     this.flags[row] = (waitOf(key, activity) === undefined ? 0 : WAITING) | (optedOut === undefined ? 0 : OPTED_OUT);
   }

@@ -7,7 +7,7 @@ import { LIMITS } from "../model/limits.ts";
 import { isLive, messageOf, withRole } from "../model/row.ts";
 import { type Page, PeopleOptions, type PersonInfo, PersonPatch } from "../model/schema.ts";
 import { personTurn } from "../model/turns.ts";
-import { isDamaged } from "../parquet/files.ts";
+import { ignoreDamage } from "../parquet/files.ts";
 import { ADDRESSES_MAX } from "../partition/activity.ts";
 import { DEFAULT_LIMIT } from "../partition/pages.ts";
 import type { People } from "../partition/people.ts";
@@ -36,6 +36,11 @@ interface Wanted {
   readonly last?: boolean | undefined;
 }
 
+interface AliasChange {
+  readonly alias: string;
+  readonly isRemoved?: boolean;
+}
+
 /** Lists, describes and changes people. Every method works at any hub. */
 export class PeopleDirectory {
   /** Runs under the person's lock when a human takes over. The delivery sets it, to end the turns of bots. */
@@ -46,7 +51,7 @@ export class PeopleDirectory {
   /** An owner of version 0.2.0 returns only `name` and `changed`. */
   readonly #describe: ForPerson<Wanted | undefined, PersonInfo[]>;
   readonly #update: ForPerson<PersonPatch, void>;
-  readonly #addAlias: ForPerson<string, void>;
+  readonly #saveAlias: ForPerson<AliasChange, void>;
 
   constructor(people: People, runner: Runner, links: Links) {
     const routing = { isRepeatable: true };
@@ -69,7 +74,7 @@ export class PeopleDirectory {
       routing,
     );
     this.#update = runner.defineWrite("updatePerson", (person, patch) => this.#apply(person, patch), routing);
-    this.#addAlias = runner.defineWrite("addAlias", addAlias, routing);
+    this.#saveAlias = runner.defineWrite("saveAddress", saveAlias, routing);
   }
 
   /** Without a search, a filter or `sort`, the list has everybody in the order of their pseudonyms. */
@@ -103,7 +108,7 @@ export class PeopleDirectory {
   async find(pseudonym: string, wanted: Wanted = {}): Promise<PersonInfo | undefined> {
     const [info] = await this.#describe(pseudonym, wanted);
     // The owner marks the few people who have links with an empty list.
-    if (info?.linked !== undefined) info.linked = await this.#links.namesOf(info.name);
+    if (info?.linked !== undefined) info.linked = (await this.#links.readable(info.name)).map(({ name }) => name);
     else if (info?.addresses !== undefined) info.linked = [];
     return info;
   }
@@ -121,17 +126,17 @@ export class PeopleDirectory {
     return this.get(pseudonym);
   }
 
-  /** Records another name under which a channel knows a person. */
-  async addAlias(name: string, alias: string): Promise<void> {
+  /** Records or removes another name under which a channel knows a person. */
+  async saveAlias(name: string, change: AliasChange): Promise<void> {
     const { hubs, keys } = this.#people.services;
     // An older owner would reject this, and with it the channel's event.
-    if (hubs.ownership.olderHubs().length === 0) await this.#addAlias(keys.pseudonymOf(name), alias);
+    if (hubs.ownership.olderHubs().length === 0) await this.#saveAlias(keys.pseudonymOf(name), change);
   }
 
   /** Loads and updates this hub's rosters, and builds the entries that are missing. */
   async maintain(signal: AbortSignal): Promise<void> {
     const running = this.#people.partitions.filter(({ isRunning }) => isRunning);
-    const outcomes = await Promise.allSettled(running.map((partition) => Roster.of(partition)));
+    const outcomes = await Promise.allSettled(running.map((partition) => Roster.of(partition, true)));
     for (const [at, partition] of running.entries()) {
       const outcome = outcomes[at];
       try {
@@ -203,26 +208,21 @@ async function describe(person: Person, withLast: boolean): Promise<PersonInfo[]
   const { key, activity } = person;
   if (info === undefined || key === undefined) return [];
   if (withLast && activity.active !== undefined) {
-    const row = await rowAt(person, activity.active.position).catch((error: unknown) => {
-      if (!isDamaged(error)) throw error;
-    });
+    const row = await rowAt(person, activity.active.position).catch(ignoreDamage);
     if (row !== undefined && isLive(row)) info.last = withRole(messageOf(row));
   }
   return [marked(info, key.profile)];
 }
 
-async function addAlias(person: Person, alias: string): Promise<void> {
+async function saveAlias(person: Person, { alias, isRemoved = false }: AliasChange): Promise<void> {
   if (person.key === undefined) return;
   // The address may be that of a history which was erased after an opt-out.
-  const kept = await person.partition.services.keys.optOuts.find(alias);
+  const kept = isRemoved ? undefined : await person.partition.services.keys.optOuts.find(alias);
   if (kept !== undefined) await optOut(person, kept);
   const { profile } = person.key;
-  const { aliases = [] } = profile;
-  if (!aliases.includes(alias))
-    await person.partition.marking.saveProfile(person, {
-      ...profile,
-      aliases: [...aliases, alias].slice(-ADDRESSES_MAX),
-    });
+  const { aliases: old = [] } = profile;
+  const aliases = isRemoved ? old.filter((each) => each !== alias) : [...old, alias].slice(-ADDRESSES_MAX);
+  if (old.includes(alias) === isRemoved) await person.partition.marking.saveProfile(person, { ...profile, aliases });
 }
 
 function checkedPersonPatch(given: unknown): PersonPatch {

@@ -4,6 +4,7 @@ import type { PersonKey, StoredLink } from "../keys/keys.ts";
 import type { Covering } from "../model/backend.ts";
 import { checkedName } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
+import { ignoreDamage } from "../parquet/files.ts";
 import type { People } from "../partition/people.ts";
 import type { Person } from "../partition/person.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
@@ -88,11 +89,6 @@ export class Links {
     }
     await this.#saveHalf(first, second, true);
     await this.#saveHalf(second, first, true);
-  }
-
-  /** Returns the names of the rest of a history's group. */
-  async namesOf(name: string): Promise<string[]> {
-    return (await this.readable(name)).map((member) => member.name);
   }
 
   /** Returns the rest of a history's group, as far as the caller may read it. */
@@ -182,7 +178,7 @@ export class Links {
 
   /** A history that cannot be loaded must not block the others, so its stored key tells its links. */
   async #find(pseudonym: string): Promise<Entry | undefined> {
-    const stored = entryOf(pseudonym, await this.#people.keyOf(pseudonym).catch(unlessDamaged));
+    const stored = entryOf(pseudonym, await this.#people.keyOf(pseudonym).catch(ignoreDamage));
     if (stored === undefined || stored.links.length === 0) return stored;
     return this.#read(pseudonym, undefined).catch(() => stored);
   }
@@ -190,10 +186,6 @@ export class Links {
   #pseudonymOf(name: string): string {
     return this.#people.services.keys.pseudonymOf(checkedName("person", name));
   }
-}
-
-function unlessDamaged(error: unknown): undefined {
-  if (!ConcordError.is(error) || error.code !== "CONCORD_STORAGE_DAMAGED") throw error;
 }
 
 async function saveHalf(person: Person, { id, otherId, half }: HalfChange): Promise<void> {

@@ -6,14 +6,14 @@ import { personTurn } from "../model/turns.ts";
 import { isDamaged } from "../parquet/files.ts";
 import { repairActivity } from "../partition/activity.ts";
 import type { Partition } from "../partition/partition.ts";
+import type { Person } from "../partition/person.ts";
 import type { Services } from "../partition/services.ts";
 import { type Card, Cards } from "./cards.ts";
-
-export type { Card };
 
 /** The lane in which the directory's long jobs wait for their turns on the event loop. */
 export const LANE = "directory";
 const BATCH_PEOPLE = 64;
+const QUIET_MS = 1000;
 
 /** The cards of all people of one partition. It is loaded from their key entries, and passes to a successor. */
 export class Roster {
@@ -26,15 +26,20 @@ export class Roster {
   /** False if an activity was repaired but could not be saved. */
   #mayConfirm = true;
 
-  /** Returns the roster when it includes every acknowledged write, apart from those of `unchecked` people. */
-  static async of(partition: Partition): Promise<Roster> {
+  /**
+   * Returns the roster when it includes every acknowledged write, apart from those of `unchecked` people.
+   *
+   * @param mayPostpone - leaves out repairs of histories that are still changing. A long deletion would otherwise have
+   * its history read again every second
+   */
+  static async of(partition: Partition, mayPostpone = false): Promise<Roster> {
     const roster = (partition.roster ??= new Roster());
     await (roster.#loading ??= load(partition, roster).catch((error: unknown) => {
       roster.#loading = undefined;
       throw error;
     }));
     await roster.#updating.run(async () => {
-      const outdated = [...partition.outdated];
+      const outdated = [...partition.outdated].filter((each) => !mayPostpone || !isUnsettled(partition.peek(each)));
       while (outdated.length > 0) await roster.#refresh(partition, outdated.splice(-BATCH_PEOPLE));
     });
     partition.checkRunning();
@@ -82,6 +87,9 @@ export class Roster {
     });
   }
 }
+
+const isUnsettled = (person: Person | undefined): boolean =>
+  person?.activity.stale !== undefined && Date.now() - person.lastChangeMs < QUIET_MS;
 
 function firstOf(pseudonyms: ReadonlySet<string>): string[] {
   const batch: string[] = [];

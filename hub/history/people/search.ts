@@ -14,6 +14,8 @@ const ACCENTS = /[\u0300-\u036f\u0591-\u05bd\u05c1\u05c2\u064b-\u065f\u0670\u064
 /** These scripts have no spaces between words or between the parts of a name, so a word can begin anywhere. */
 const UNSPACED = /[\p{scx=Han}\p{scx=Hira}\p{scx=Kana}\p{scx=Hang}\p{sc=Thai}\p{sc=Laoo}\p{sc=Khmr}\p{sc=Mymr}]/u;
 const WORD = /[\p{L}\p{N}\p{M}]+|\p{So}/gu;
+/** Everybody on a channel shares it, so its beginning would hide Walter among all people on WhatsApp. */
+const PREFIX = /^[\w.-]+:/;
 const NUMBER = /(?<= )\d{8,15}(?= |$)/g;
 /** Fewer digits would fit the numbers of too many people. */
 const NATIONAL_DIGITS_MIN = 3;
@@ -34,11 +36,16 @@ function wordsIn(text: string): string[] {
   return plain.replace(SPECIAL_LETTER, (letter) => PLAIN_LETTERS[letter] ?? letter).match(WORD) ?? [];
 }
 
-/** Returns the words of some names, each after a space. A phone number with separators also counts as one word. */
-export function searchTextOf(names: readonly (string | undefined)[]): string {
-  const words = new Set([""]);
-  for (const name of names) {
-    if (name === undefined) continue;
+/**
+ * Returns the words of a history's prefix between colons, and then its other words and those of some names, each after a
+ * space. A phone number with separators also counts as one word.
+ */
+export function searchTextOf(own: string, others: readonly (string | undefined)[]): string {
+  const prefix = PREFIX.exec(own)?.[0] ?? "";
+  const words = new Set([`:${wordsIn(prefix).join(":")}:`]);
+  for (const given of [own, ...others]) {
+    if (given === undefined) continue;
+    const name = given.startsWith(prefix) ? given.slice(prefix.length) : given;
     for (const word of wordsIn(name)) words.add(word);
     // People type "obrien" for O'Brien.
     if (/['’]/.test(name)) for (const word of wordsIn(name.replace(/['’]/g, ""))) words.add(word);
@@ -49,19 +56,24 @@ export function searchTextOf(names: readonly (string | undefined)[]): string {
 
 /** Returns a test for the results of `searchTextOf`. Every word of the query must begin a word of the text. */
 export async function matcherFor(query: string): Promise<(text: string) => boolean> {
-  const needlesIn = (text: string): string[] =>
-    [...new Set(wordsIn(text))].map((word) => (UNSPACED.test(word.slice(0, 2)) ? word : ` ${word}`));
-  const hasAll = (needles: readonly string[]) => (text: string) => needles.every((needle) => text.includes(needle));
-  const [, prefix = "", typed] = /^([^:]*:)?\s*([+(\d].*)$/s.exec(toAscii(query.trim())) ?? [];
+  const plain = toAscii(query.trim()).replace(/^tel:|^(https?:\/\/)?wa\.me\//i, "");
+  const [, prefix = "", typed] = /^([^:]*:)?\s*([+(\d].*)$/s.exec(plain) ?? [];
   const number = withoutSeparators(typed ?? "");
   if (/^\+?0*[1-9]\d*$/.test(number)) {
-    const [hasPrefix, hasNumber] = [hasAll(needlesIn(prefix)), await numberMatcherFor(number)];
+    const [hasPrefix, hasNumber] = [wordMatcherFor(prefix), await numberMatcherFor(number)];
     // The digits may also be words of a name, as in `order-2027-01`.
-    const hasWords = number.startsWith("+") ? () => false : hasAll(needlesIn(query));
+    const hasWords = number.startsWith("+") ? () => false : wordMatcherFor(query);
     return (text) => (hasNumber(text) && hasPrefix(text)) || hasWords(text);
   }
-  const needles = needlesIn(query);
-  return needles.length === 0 ? () => query.trim() === "" : hasAll(needles);
+  return wordsIn(query).length === 0 ? () => query.trim() === "" : wordMatcherFor(query);
+}
+
+function wordMatcherFor(query: string): (text: string) => boolean {
+  const needles = [...new Set(wordsIn(query))].map((word) => ({
+    start: UNSPACED.test(word.slice(0, 2)) ? word : ` ${word}`,
+    whole: `:${word}:`,
+  }));
+  return (text) => needles.every(({ start, whole }) => text.includes(start) || text.includes(whole));
 }
 
 async function loadNumberData(): Promise<NumberData> {

@@ -1,5 +1,5 @@
-import { invalidArgument } from "../../../common/errors.ts";
 import type { PeopleOptions } from "../model/schema.ts";
+import { unknownCursor } from "../partition/pages.ts";
 import type { Partition } from "../partition/partition.ts";
 import { type Card, type Cards, OPTED_OUT, WAITING } from "./cards.ts";
 import { readCards } from "./roster.ts";
@@ -39,8 +39,7 @@ export const cursorOf = ({ pseudonym, activeMs }: Place, sort: Query["sort"]): s
 export function placeIn(cursor: string | undefined, sort: Query["sort"]): Place | undefined {
   if (cursor === undefined || cursor === "") return undefined;
   const [, pseudonym, activeMs] = /^([0-9a-f]{32})(?:_(-?\d{1,16}))?$/.exec(cursor) ?? [];
-  if (pseudonym === undefined || (activeMs === undefined) === (sort === "active"))
-    throw invalidArgument("The cursor does not belong to this list. Pass the cursor of the previous page");
+  if (pseudonym === undefined || (activeMs === undefined) === (sort === "active")) throw unknownCursor();
   return { pseudonym, activeMs: Number(activeMs ?? 0) };
 }
 

@@ -67,6 +67,7 @@ test("a query reads only the people of its period, and a repeated one only those
   const found = ["ann", "bob"].map((person) => ({ person, text: "day 10" }));
   expect(await all(rig.engine, TEXTS, period)).toEqual(found);
   expect(reads()).toHaveLength(2);
+  expect(await all(rig.engine, "select count(*) as n from people", period)).toEqual([{ n: 2 }]);
   expect(rig.engine.status().cachedPeople).toBe(cached);
   expect(await all(rig.engine, TEXTS, { ...period, until: "2026-01-20T12:00:00.001Z" })).toHaveLength(4);
   expect(reads()).toEqual([]);
@@ -215,6 +216,8 @@ test("any hub answers for all hubs, also after a handover and after an erasure a
   await a.engine.link(ann, bob);
   const linked = await a.call(`POST /v1/people/${bob}/sql?linked=true`, { sql: "select text from messages" });
   expect(linked.json["rows"]).toEqual([{ text: ann }, { text: bob }, { text: "day 2" }]);
+  const inBody = await a.call(`POST /v1/people/${bob}/sql`, { sql: "select text from messages", linked: true });
+  expect(inBody.json).toEqual(linked.json);
   await b.engine.erase(cy);
   await b.engine.append(bob, [on(3)]);
   await b.leave();

@@ -107,6 +107,10 @@ test("the hub links two histories that a channel calls one person, unless a requ
   await shop.fromWhatsApp("5215512345678", "Hola");
   await shop.send("wa", "+525512345678", { text: "Hello" });
   expect(await linkedTo("whatsapp:5215512345678")).toEqual(["whatsapp:5215512345678", "whatsapp:525512345678"]);
+  const addresses = async () => (await shop.root(`GET ${of("whatsapp:5215512345678")}`)).json["addresses"];
+  expect(await addresses()).toContain("whatsapp:525512345678");
+  await shop.root(`DELETE ${of("whatsapp:525512345678")}?linked=false`);
+  expect(await addresses()).toEqual(["whatsapp:5215512345678"]);
 });
 
 test("the model sees linked histories by time, if the worker may read them", async () => {

@@ -110,7 +110,7 @@ test("a restored store does not bring back the link to an erased history", async
   rig.crash();
   for (const { key, value } of rows) await rig.store.put(key, value);
   await rig.restart();
-  expect(await rig.engine.links.namesOf("a")).toEqual([]);
+  expect(await rig.engine.links.readable("a")).toEqual([]);
   await rig.engine.append("b", [{ text: "a stranger" }]);
   expect(await rig.engine.erase("a")).toEqual({ person: "a", found: true, messages: 1, files: 0, others: [] });
   expect(await texts(rig.engine, "b")).toEqual(["a stranger"]);
@@ -126,7 +126,7 @@ test("a full store rejects a link, and still erases linked histories", async () 
   await expect(engine.link("a", "d")).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
   const report = await engine.erase("a", {}, { may: (name) => name === "b" });
   expect(report).toMatchObject({ messages: 2, linked: ["b"], others: ["kept"] });
-  expect(await engine.links.namesOf("kept")).toEqual([]);
+  expect(await engine.links.readable("kept")).toEqual([]);
   await store.compact((await store.delete({ prefix: "filler/" })).revision);
   await rig.restart();
   await expect.poll(async () => (await profileOf(rig.engine, "kept"))?.links, POLL).toBeUndefined();

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { MessageInput } from "../../../hub/history/model/messages.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
@@ -75,6 +75,7 @@ test.each(["before", "after"])("a bot's message %s a handover leaves the person 
   await engine.updatePerson(ANN, { handledBy: "human", lease: turn!.lease });
   if (when === "after") await reply();
   await rig.receive(rig.channel.hook({ messages: [{ from: "ann", text: "Hello?" }] }));
+  await rig.send("ann", "A bot without turns", { role: "assistant" });
   await rig.send("ann", "A reminder", { sendAt: ago(-HOUR_MS) });
   expect(await waitingSince(engine)).toBe(time);
   await rig.crash();
@@ -125,6 +126,21 @@ test("deleted and expired messages leave neither their name nor their time", asy
   const { marks } = (await rig.engine.keyOf(rig.engine.pseudonymOf(ANN)))!;
   expect(JSON.stringify(marks)).not.toMatch(new RegExp(`name"|${Date.parse(old.time)}`));
   expect((await rig.engine.people({ search: "oldname" })).items).toEqual([]);
+});
+
+test("the background job reads a history again only after its deletions have ended", async () => {
+  await using rig = await Rig.open();
+  const { engine } = rig;
+  vi.setSystemTime(Date.now());
+  onTestFinished(() => void vi.useRealTimers());
+  await engine.delete(ANN, (await add(engine, IN, IN)).id);
+  const isStale = async () => {
+    await engine.directory.maintain(new AbortController().signal);
+    return engine.runner.use(engine.pseudonymOf(ANN), ({ activity }) => activity.stale !== undefined);
+  };
+  expect(await isStale()).toBe(true);
+  vi.setSystemTime(Date.now() + 1000);
+  expect(await isStale()).toBe(false);
 });
 
 test.each([1, 2, 3])("the entry always equals one that is read from the messages (seed %i)", async (seed) => {

@@ -7,6 +7,7 @@ import type { Engine } from "../../../hub/history/engine.ts";
 import { History } from "../../../hub/history/index.ts";
 import type { Page, PeopleOptions, PersonInfo } from "../../../hub/history/model/schema.ts";
 import { Release } from "../../compat/released/release.ts";
+import { sized } from "../../support/depth.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { DeliveryRig, NEVER_MS, until } from "../delivery/rig.ts";
 import { ignore, Rig } from "../model/rig.ts";
@@ -55,7 +56,8 @@ describe("the list", () => {
         changed: 0,
       }));
     const before = await page();
-    await rig.sendMany(200, (at) => ({ to: String(199 - at), bulk: true }));
+    for (let left = sized(200, 10_000); left > 0; left -= 200)
+      await rig.sendMany(200, (at) => ({ to: String(left - 1 - at), bulk: true }));
     expect(await page()).toEqual(before);
   });
 

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { matcherFor, searchTextOf } from "../../../hub/history/people/search.ts";
 
-const finds = async (query: string, name: string): Promise<boolean> => (await matcherFor(query))(searchTextOf([name]));
+const finds = async (query: string, name: string): Promise<boolean> =>
+  (await matcherFor(query))(searchTextOf(name, []));
 
 test.each([
   ["Ann Example", ["ann", "EXA", "example ann", " a  e ", ""], ["nn", "ample", "ann b", "?"]],
@@ -18,6 +19,8 @@ test.each([
   ["Sean O’Brien", ["obrien", "o'brien", "brien"], []],
   ["ann_example", ["@ann_example", "ann_ex"], []],
   ["web:order-2027-01", ["web:order", "2027-01", "2027"], ["027"]],
+  ["my-shop:walter", ["w", "shop", "my-shop:wal"], ["m", "sh"]],
+  ["whatsapp:4915123456789", ["whatsapp", "tel:+4915123456789", "https://wa.me/4915123456789"], ["w", "wha"]],
   ["web:1017", ["1017", "web:1017", "101"], ["+1017x", "017"]],
   [
     "whatsapp:4915123456789",

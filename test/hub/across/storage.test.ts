@@ -1,0 +1,87 @@
+import { randomBytes } from "node:crypto";
+import { expect, onTestFinished, test } from "vitest";
+import type { Engine } from "../../../hub/history/engine.ts";
+import type { ExportPage, SqlResult } from "../../../hub/history/model/schema.ts";
+import { FakeBucket } from "../../support/aws/fake-bucket.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
+import { useFormat1 } from "../../support/hub/file-formats.ts";
+import { DeliveryRig } from "../delivery/rig.ts";
+import { ignore, Rig } from "../model/rig.ts";
+
+const all = async (engine: Engine, sql: string, since?: string) =>
+  (JSON.parse(Buffer.from(await engine.sqlAll({ sql, since }, "json")).toString()) as SqlResult).rows;
+const TEXTS = "select person, text from messages order by all";
+
+test.runIf(RUNS_SLOW).each([
+  { format: 1, encryption: true },
+  { format: 1, encryption: false },
+  { format: 2, encryption: true },
+  { format: 2, encryption: true, inBucket: true },
+  { format: 2, encryption: false },
+])("queries and the export read unusual values from %j", async (options) => {
+  const bucket = await FakeBucket.open();
+  onTestFinished(() => bucket.close());
+  const place = options.inBucket && { history: "s3://bucket/chats", env: bucket.env };
+  await using rig = await Rig.open({ encryption: options.encryption, wrapFolder: (folder) => folder, ...place });
+  if (options.format === 1) await useFormat1(rig.store);
+  await rig.restart();
+  const odd = { "": null, "\0": [1e300, -0.5], deep: { a: { b: "\u2028\n" } } };
+  await rig.engine.append("ann", [
+    { text: "\0\r\n\\", time: "0001-01-01T00:00:00Z", metadata: odd, content: [odd], sender: "null" },
+    { text: "", time: "9999-12-31T23:59:59.999Z", content: "text" },
+    { content: 7, time: "1969-12-31T23:59:59.999Z" },
+  ]);
+  // This file is too large for the thread to read it by its path.
+  const many = Array.from({ length: 500 }, () => ({ text: randomBytes(90).toString("hex") }));
+  for (let batch = 0; batch < 6; batch++) await rig.engine.append("bob", many);
+  await rig.engine.updatePerson("ann", { attributes: odd });
+  await rig.restart();
+  const { engine } = rig;
+  const listed = (await engine.list("ann")).items.toReversed();
+  const columns = "person, text, time, metadata, content, sender";
+  const absent = { text: null, metadata: null, sender: null };
+  expect(listed.map((message) => ({ ...absent, ...message }))).toMatchObject(
+    await all(engine, `select ${columns} from messages where person = 'ann' order by position`),
+  );
+  const whole = await all(engine, "select message from messages where person = 'ann' order by position");
+  expect(whole.map(({ message }) => message)).toEqual(listed);
+  const counts = "select person, count(*) as n from messages group by all order by all";
+  expect(await all(engine, counts, "2020-01-01")).toEqual([
+    { person: "ann", n: 1 },
+    { person: "bob", n: 3000 },
+  ]);
+  expect(await all(engine, "select attributes from people where name = 'ann'")).toEqual([{ attributes: odd }]);
+  const page = await engine.across.exportPage({ people: [{ name: "ann" }] });
+  expect(JSON.parse(page.toString()) as ExportPage).toEqual({ items: listed, rest: [] });
+});
+
+test.runIf(RUNS_SLOW)("after a restore, a query has the newer files and lacks whoever was erased", async () => {
+  const rig = await DeliveryRig.open();
+  for (const name of ["ann", "bob"]) await rig.engine.append(name, [{ text: "old", time: "2026-01-01T00:00:00Z" }]);
+  await rig.engine.flush();
+  await rig.engine.directory.maintain(new AbortController().signal);
+  const restore = await rig.backUpStore();
+  await rig.engine.append("ann", [{ text: "new" }]);
+  await rig.engine.erase("bob");
+  await rig.engine.flush();
+  await restore();
+  expect(await all(rig.engine, TEXTS, "2026-01-02")).toEqual([{ person: "ann", text: "new" }]);
+  expect(await all(rig.engine, "select name from people")).toEqual([{ name: "ann" }]);
+});
+
+test.runIf(RUNS_SLOW)("a full store answers queries, also after a flush, an erasure and a restart", async () => {
+  await using rig = await Rig.open({}, { quotaBytes: 2 ** 21 });
+  for (const name of ["ann", "bob"]) await rig.engine.append(name, [{ text: "old", time: "2026-01-01T00:00:00Z" }]);
+  await rig.engine.flush();
+  await rig.engine.directory.maintain(new AbortController().signal);
+  await rig.engine.append("ann", [{ text: "new" }]);
+  await expect(async () => {
+    for (let at = 0; at < 100; at++) await rig.store.put(`filler/${at}`, randomBytes(2 ** 18));
+  }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  await rig.engine.flush().catch(ignore);
+  await rig.engine.erase("bob");
+  rig.crash();
+  await rig.recover();
+  expect(await all(rig.engine, TEXTS, "2026-01-02")).toEqual([{ person: "ann", text: "new" }]);
+  expect(await all(rig.engine, "select name from people")).toEqual([{ name: "ann" }]);
+});
