@@ -21,9 +21,7 @@ export type SqlQuery = Static<typeof SqlQuery>;
 export const SqlAllQuery = Type.Object(
   {
     ...SqlQuery.properties,
-    sql: name(
-      "One SELECT statement over the tables `people` and `messages`. With a period, `people` has only those whose history overlaps it.",
-    ),
+    sql: name("One SELECT over the tables `messages` and `people`. A period leaves out the people outside it."),
     since: optional(text("`messages` has only those from this time on: RFC 3339 with a time zone, or a date in UTC.")),
     until: optional(text("`messages` has only those before this time.")),
   },

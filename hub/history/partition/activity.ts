@@ -34,7 +34,7 @@ function sideOf(message: Message): "person" | "reply" | undefined {
 const handoverOf = ({ profile }: PersonKey): number =>
   profile.handledBy === "human" ? (profile.handledSince ?? 0) : Infinity;
 
-/** A `sender` tells that a human has written. So does a handover, unless a sent message calls itself the assistant's. */
+/** A `sender` tells that a human has written. So does a handover, unless a sent message has the role `assistant`. */
 const isByHuman = ({ id, position, sender, direction, role }: Message, key: PersonKey): boolean =>
   !TURN_REPLY.test(id) &&
   (sender !== undefined || (position > handoverOf(key) && (direction === undefined || role !== "assistant")));

@@ -37,8 +37,8 @@ function wordsIn(text: string): string[] {
 }
 
 /**
- * Returns the words of a history's prefix between colons, and then its other words and those of some names, each after a
- * space. A phone number with separators also counts as one word.
+ * Returns the words of a history's prefix between colons, and then its other words and those of some names, each after
+ * a space. A phone number with separators also counts as one word.
  */
 export function searchTextOf(own: string, others: readonly (string | undefined)[]): string {
   const prefix = PREFIX.exec(own)?.[0] ?? "";

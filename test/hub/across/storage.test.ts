@@ -9,7 +9,7 @@ import { DeliveryRig } from "../delivery/rig.ts";
 import { ignore, Rig } from "../model/rig.ts";
 
 const all = async (engine: Engine, sql: string, since?: string) =>
-  (JSON.parse(Buffer.from(await engine.sqlAll({ sql, since }, "json")).toString()) as SqlResult).rows;
+  (JSON.parse(Buffer.from(await engine.sqlAll({ sql, ...(since && { since }) }, "json")).toString()) as SqlResult).rows;
 const TEXTS = "select person, text from messages order by all";
 
 test.runIf(RUNS_SLOW).each([
