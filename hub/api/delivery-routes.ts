@@ -31,7 +31,8 @@ export const DELIVERY_ROUTES: readonly Route[] = [
       addMessages(call, async (given, idempotencyKey) => {
         call.access.checkAccounts(call.admission, namesIn(given, "account"));
         await checkCampaigns(call, given);
-        return call.delivery.send(given, { idempotencyKey, traceparent: call.exchange.observation.traceparent });
+        const { traceparent } = call.exchange.observation;
+        return call.delivery.send(given, { idempotencyKey, traceparent, isBatch: given[0] !== call.body });
       }),
   }),
   route({

@@ -78,7 +78,7 @@ export class SharedHistories {
         const key = await engine.keyOf(pseudonym);
         if (key === undefined || this.#prefix + key.id !== row.key || !this.#mayName(key.name, wanted)) return;
         if (mentions.isAddress(this.#ownerOf(key.name))) {
-          await engine.erase(key.name);
+          await engine.erase(key.name, { linked: false });
           total += 1;
           return;
         }

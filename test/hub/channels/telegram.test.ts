@@ -347,7 +347,10 @@ test("a business chat has its own history, which is erased with its customer", a
   mock.emit({ business_message: mock.message("47990", { business_connection_id: "Shop1", text: "Someone else" }) });
   await messages(1, "47990@Shop1");
   await send({ to: "4799@Shop2", text: "Never answered" });
-  await polling.engine.erase("telegram:4799");
+  await polling.engine.append("web:kept", [{ text: "Hello" }]);
+  await polling.engine.link("telegram:4799@Shop1", "web:kept");
+  await polling.engine.erase("telegram:4799", { linked: false });
+  expect(await polling.engine.getPerson("web:kept")).toMatchObject({ linked: [] });
   const { items } = await polling.engine.people({ limit: 1000 });
   expect(items.map((person) => person.name).filter((each) => each.includes(":4799"))).toEqual(["telegram:47990@Shop1"]);
   // This customer has never written to the bot itself.
