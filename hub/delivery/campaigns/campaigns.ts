@@ -66,7 +66,10 @@ export class Campaigns {
       if (!backlogs.all().includes(backlog)) throw movedError();
     };
     this.#syncAtOwner = engine.hubs.atOwner("syncCampaigns", sync, { isRepeatable: true });
-    this.#retry = engine.runner.defineWrite("retryMessage", (person, failed) => retry(context, person, failed));
+    this.#retry = engine.runner.define("retryMessage", async (pseudonym, failed: Failed) => {
+      await engine.runner.admitBulk(pseudonym);
+      return engine.runner.write(pseudonym, (person) => retry(context, person, failed));
+    });
   }
 
   /** Returns the accounts on which a caller needs permission, or none if there is no such campaign. */

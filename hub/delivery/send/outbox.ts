@@ -81,11 +81,13 @@ export class Outbox {
   constructor(context: Context) {
     const { runner } = context.engine;
     this.#context = context;
-    this.#submit = runner.defineWrite("accept", (person, submission) => submit(context, person, submission));
+    const accept: ForPerson<Submission, Appended> = async (pseudonym, submission) => {
+      if (submission.requests.every(({ input }) => input.bulk === true)) await runner.admitBulk(pseudonym);
+      return runner.write(pseudonym, (person) => submit(context, person, submission));
+    };
+    this.#submit = runner.define("accept", accept);
     this.#submitUnlessAlias = runner.define("acceptUnlessAlias", async (pseudonym, submission) =>
-      (await context.directory.mayBeAlias(pseudonym))
-        ? undefined
-        : await runner.write(pseudonym, (person) => submit(context, person, submission)),
+      (await context.directory.mayBeAlias(pseudonym)) ? undefined : await accept(pseudonym, submission),
     );
     this.#isKnown = runner.defineRead("isKnown", isKnown);
     this.#lastReceived = runner.defineRead("lastReceived", lastReceived);

@@ -134,6 +134,7 @@ export class Sender {
   }
 
   async #run(name: string, task: Task): Promise<Outcome> {
+    if (task.isBulk === true) await this.#context.engine.runner.admitBulk(task.pseudonym);
     const wasRestored = this.#context.engine.restoredAt !== 0;
     if (wasRestored && (await this.#addStranded(task.pseudonym))) return { result: "skipped", more: true };
     if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
@@ -244,6 +245,7 @@ export class Sender {
   }
 
   async #expire(name: string, task: Task): Promise<Outcome> {
+    if (task.isBulk === true) await this.#context.engine.runner.admitBulk(task.pseudonym);
     if (isParked(task)) {
       if (task.shelf.taskAt(task.parked) !== task) return SKIPPED;
       const fate = this.scheduler.fateOf(task, this.#context.backlogs.of(task.pseudonym).attempts.has(task));

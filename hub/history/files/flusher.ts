@@ -1,4 +1,3 @@
-import { EventEmitter, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError } from "../../../common/errors.ts";
 import { flush } from "./flush.ts";
@@ -18,7 +17,7 @@ const PARALLEL_FLUSHES = 8;
 const RETRY_MS = 1000;
 /** At this pressure, writers wait for flushes. */
 export const PRESSURE_MAX = 2;
-/** People with this much waiting are held earlier, so that one caller's bulk writes leave the rest for others. */
+/** Bulk messages, and people with this much waiting, are held earlier, so that they leave the rest for others. */
 const BUSY = { bytes: 4096, pressureMax: 0.75 * PRESSURE_MAX } as const;
 /** Up to these limits, the writes of other people pass while one person waits for a flush. */
 const BYSTANDER = { pressureMax: 4 * PRESSURE_MAX, peopleMax: 1000 } as const;
@@ -31,9 +30,13 @@ export class Flusher {
   readonly #groups: Groups;
   /** The people who wait for a slot or have one. */
   readonly #scheduled = new Set<Person>();
-  readonly #queue = new Set<Person>();
+  readonly #due = new Set<Person>();
+  /** The oldest people of the partitions that are under pressure. Thousands may be due before them. */
+  readonly #urgent = new Set<Person>();
+  #started = 0;
   readonly #failures = new WeakMap<Person, Error>();
-  readonly #progress = new EventEmitter().setMaxListeners(0);
+  /** The end of the next flush, for the partitions in which writers wait. */
+  readonly #progress = new WeakMap<Partition, PromiseWithResolvers<void>>();
   /** The error of the last flush, if it failed. */
   failure: Error | undefined;
 
@@ -61,14 +64,15 @@ export class Flusher {
   }
 
   /** Resolves when the partition can accept a write, or one for this person. */
-  async admit(partition: Partition, person?: Person): Promise<void> {
+  async admit(partition: Partition, person?: Person, isBulk = false): Promise<void> {
     const { writer } = partition;
     if (writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES) await writer.durable.catch(ignore);
     while (partition.isRunning && partition.pressure >= BUSY.pressureMax) {
       this.#relieve(partition);
       const [oldest] = partition.retaining;
       const cause = oldest && this.#failures.get(oldest);
-      if (partition.pressure < PRESSURE_MAX && (cause !== undefined || person === undefined || !isBusy(person))) return;
+      const isHeldEarly = isBulk || (person !== undefined && isBusy(person));
+      if (partition.pressure < PRESSURE_MAX && (cause !== undefined || !isHeldEarly)) return;
       if (cause !== undefined)
         throw new ConcordError(
           "CONCORD_UNHEALTHY",
@@ -76,7 +80,9 @@ export class Flusher {
           { cause },
         );
       if (person !== undefined && isBystander(person)) return;
-      await once(this.#progress, "flushed");
+      const progress = this.#progress.get(partition) ?? Promise.withResolvers();
+      this.#progress.set(partition, progress);
+      await progress.promise;
     }
   }
 
@@ -148,20 +154,37 @@ export class Flusher {
     let count = 0;
     for (const person of partition.retaining) {
       if ((count += 1) > PARALLEL_FLUSHES) return;
-      this.#schedule(person);
+      this.#schedule(person, this.#urgent);
     }
   }
 
-  #schedule(person: Person): void {
-    if (this.#scheduled.has(person)) return;
+  #schedule(person: Person, queue = this.#due): void {
+    if (this.#scheduled.has(person)) {
+      if (queue === this.#urgent && this.#due.delete(person)) queue.add(person);
+      return;
+    }
     this.#scheduled.add(person);
-    this.#queue.add(person);
-    if (this.#scheduled.size - this.#queue.size < PARALLEL_FLUSHES) void this.#work();
+    queue.add(person);
+    if (this.#scheduled.size - this.#due.size - this.#urgent.size < PARALLEL_FLUSHES) void this.#work();
+  }
+
+  /** Takes the next person from the queues. Every fourth is one who is due, so that lasting pressure starves nobody. */
+  #next(): Person | undefined {
+    const isDueNext = this.#urgent.size === 0 || ((this.#started += 1) % 4 === 0 && this.#due.size > 0);
+    const queue = isDueNext ? this.#due : this.#urgent;
+    const [person] = queue;
+    if (person !== undefined) queue.delete(person);
+    return person;
+  }
+
+  #wake(partition: Partition): void {
+    this.#progress.get(partition)?.resolve();
+    this.#progress.delete(partition);
   }
 
   async #work(): Promise<void> {
-    for (const person of this.#queue) {
-      this.#queue.delete(person);
+    for (let next = this.#next(); next !== undefined; next = this.#next()) {
+      const person = next;
       try {
         await this.flush(person);
         this.#failures.delete(person);
@@ -170,7 +193,7 @@ export class Flusher {
         if (person.partition.isRunning) await this.#failed(person, error as Error);
       }
       this.#scheduled.delete(person);
-      this.#progress.emit("flushed");
+      this.#wake(person.partition);
       // This runs after the loop has taken its next person, so that the number of running flushes is right.
       queueMicrotask(() => this.#relieve(person.partition));
     }
@@ -182,7 +205,7 @@ export class Flusher {
       event: "history.flush_failed",
       detail: error.message,
     });
-    this.#progress.emit("flushed");
+    this.#wake(person.partition);
     await sleep(RETRY_MS, undefined, { ref: false });
   }
 }

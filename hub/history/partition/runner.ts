@@ -75,6 +75,12 @@ export class Runner {
     return this.#run("write", pseudonym, write);
   }
 
+  /** Makes bulk work for a person wait while flushes are behind. It waits earlier than `write`, which others use. */
+  admitBulk(pseudonym: string): Promise<void> | undefined {
+    const partition = this.#people.ifRunning(this.#people.services.hubs.partitionOf(pseudonym));
+    return partition && this.#flusher.isBehind(partition) ? this.#flusher.admit(partition, undefined, true) : undefined;
+  }
+
   /**
    * Waits until a write is durable and has reached the members of a group and the attachments.
    *

@@ -1,6 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openEngine } from "../../../hub/history/open.ts";
 import { temporaryPaths } from "../backup/rig.ts";
+import { DeliveryRig, NEVER_MS, until } from "../delivery/rig.ts";
+import { Rig } from "../model/rig.ts";
 
 test("when flushes fall behind, busy people wait before the others do", async () => {
   const engine = await openEngine({ dataDir: temporaryPaths()("hub"), partitions: 1 });
@@ -19,4 +21,48 @@ test("when flushes fall behind, busy people wait before the others do", async ()
   await write("quiet").finally(() => flushing.resolve(undefined));
   await held;
   expect(order).toEqual(["quiet", "busy0"]);
+});
+
+test("when flushes fall behind, a campaign waits and a reply does not", async () => {
+  const rig = await DeliveryRig.open();
+  await rig.reached("sent", await rig.send("0", "Offer", { campaign: "spring" }));
+  await rig.delivery.campaigns.setState("spring", "paused");
+  const queued = await rig.send("1", "Offer", { campaign: "spring" });
+  const flushes = rig.storage.hold(/^folder\.write/);
+  const { partition } = await rig.engine.runner.use(rig.engine.pseudonymOf("shop:1"), (person) => person);
+  using pressure = vi.spyOn(partition, "pressure", "get").mockReturnValue(1.75);
+  using admitted = vi.spyOn(rig.engine.runner, "admitBulk");
+
+  await rig.delivery.campaigns.setState("spring", "active");
+  const added = rig.send("2", "Offer", { campaign: "spring" });
+  await until(() => admitted.mock.calls.length).toBe(2);
+  await rig.reached("sent", await rig.send("3", "Reply"));
+  expect([rig.channel.texts("1"), await rig.history("shop:2")]).toEqual([[], []]);
+  pressure.mockReturnValue(0);
+  flushes.release();
+  for (const message of [queued, await added]) await rig.reached("sent", message);
+});
+
+test("a partition whose writers wait is flushed before the people who are only due", async () => {
+  await using rig = await Rig.open({ partitions: 2, flushAfterMs: NEVER_MS });
+  const numberOf = (name: string) => rig.engine.hubs.partitionOf(rig.engine.pseudonymOf(name));
+  const names = Map.groupBy(
+    Array.from({ length: 200 }, (_, at) => `person${at}`),
+    numberOf,
+  );
+  const [due, urgent] = [names.get(0)!, names.get(1)![0]!];
+  await Promise.all([...due, urgent].map((name) => rig.engine.append(name, [{ text: "a" }])));
+  const personOf = (name: string) => rig.engine.runner.use(rig.engine.pseudonymOf(name), (person) => person);
+  const [people, last] = [await Promise.all(due.map(personOf)), await personOf(urgent)];
+  const flushes = rig.hold(/^folder\.write/);
+  // A replay makes everybody due in this way.
+  for (const person of people) person.needs = { ...person.needs!, timeMs: 0 };
+  await flushes.reached;
+
+  vi.spyOn(last.partition, "pressure", "get").mockImplementation(() => (last.files.length === 0 ? 9 : 0));
+  const written = rig.engine.append(urgent, [{ text: "b" }]);
+  await until(() => last.admitting.isLocked).toBe(true);
+  flushes.release();
+  await written;
+  expect(people.filter(({ files }) => files.length > 0).length).toBeLessThan(due.length / 2);
 });
