@@ -9,7 +9,7 @@ export const CAMPAIGNS_FOR_ACCOUNT = 1000;
 const DAY_MS = 86_400_000;
 
 export interface Campaign extends Pick<CampaignInfo, "name" | "state" | "created" | "accounts"> {
-  /** When a message was last added or retried, to within a day. */
+  /** The time at which a message was last added or retried, to within a day. */
   readonly usedMs: number;
   readonly resumedMs?: number;
   /** The last restore of which `state` takes account. See `Engine.restoredAt`. */

@@ -33,7 +33,7 @@ export interface Stamp {
 
 /** The part of a person's directory entry that follows from their live messages. `activity.ts` has the rules. */
 export interface Activity {
-  /** Which fields must be read from the messages again: all, or those that depend on the newest messages. */
+  /** The fields that must be read from the messages again: all, or those that depend on the newest messages. */
   stale?: "all" | "recent" | undefined;
   messages: number;
   /** The earliest and the latest time of any message. */
@@ -71,7 +71,7 @@ export interface Profile {
   readonly attributes?: Readonly<Record<string, unknown>> | undefined;
   readonly links?: readonly StoredLink[] | undefined;
   readonly optedOut?: OptOutSource | undefined;
-  /** When the person last opted out, by the channel's clock. */
+  /** The time of the person's last opt-out, by the channel's clock. */
   readonly optedOutMs?: number | undefined;
 }
 

@@ -3,7 +3,7 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { Compare, PutOperation } from "../../../node/contract/operations.ts";
 import { hmac } from "../../../common/hmac.ts";
 
-/** Who has opted a person out: the channel's notice, one of the account's `optOutWords`, or a request. */
+/** The source of an opt-out: the channel's notice, one of the account's `optOutWords`, or a request. */
 export type OptOutSource = "channel" | "word" | "request";
 
 interface Row {

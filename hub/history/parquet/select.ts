@@ -50,7 +50,7 @@ export interface Select {
 export interface Selected {
   /** The JSON of the live messages. Each ends with a line break. */
   readonly lines: string;
-  /** Where to continue. */
+  /** The places at which the next page continues. */
   readonly rest: readonly Start[];
   /** Present if a file cannot be decoded. The other fields are then incomplete. */
   readonly damaged?: { readonly name: string; readonly file: string; readonly cause: string };

@@ -4,7 +4,7 @@ import type { Person } from "../partition/person.ts";
 
 // Changes whether a person has opted out. The caller holds `person.writing`.
 
-/** @param timeMs - when the person said so, by the channel's clock */
+/** @param timeMs - the time of the person's request, by the channel's clock */
 export async function optOut(person: Person, by: OptOutSource, timeMs?: number): Promise<void> {
   const { profile } = person.existingKey;
   // An opt-out by request stops more messages, so no other replaces it.
