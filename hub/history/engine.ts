@@ -28,7 +28,7 @@ import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
 import { Flusher } from "./files/flusher.ts";
 import { Followers } from "./follow/followers.ts";
-import type { Dependents } from "./partition/dependents.ts";
+import type { Dependents } from "./partition/services.ts";
 import { Groups } from "./partition/groups.ts";
 import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "./model/input.ts";
 import type { PersonKey } from "./keys/keys.ts";

@@ -122,8 +122,8 @@ test("send passes a format and split", async () => {
 test("a person is handed to a human and back", async () => {
   await call(["say", "eve", "A human, please"]);
   expect(await json("person", "handle", "sandbox:eve", "human")).toMatchObject({ handledBy: "human" });
-  expect((await call(["person", "show", "sandbox:eve"])).out).toMatch(/^sandbox:eve +human/m);
-  expect((await call(["person", "handle", "sandbox:eve", "bot"])).out).toMatch(/^sandbox:eve +bot/m);
+  expect((await call(["person", "show", "sandbox:eve"])).out).toMatch(/^handledBy +human/m);
+  expect((await call(["person", "handle", "sandbox:eve", "bot"])).out).toMatch(/^handledBy +bot/m);
 });
 
 test("an endpoint's secret is printed once, and a list has more than one page", async () => {

@@ -112,7 +112,7 @@ test("common/ imports no product, and the hub only listed files of the store", (
 
 test("the delivery has one entrance to the history, and only types point back within the history", () => {
   const entrances = SOURCES.filter(
-    (path) => path.startsWith("hub/delivery/") && !/^hub\/delivery\/(turn-)?schema\.ts$/.test(path),
+    (path) => path.startsWith("hub/delivery/") && !/^hub\/delivery\/(turn-|campaign-)?schema\.ts$/.test(path),
   )
     .flatMap((path) => imports(path).map(({ to }) => to))
     .filter((to) => to.startsWith("hub/history/"));

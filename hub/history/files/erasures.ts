@@ -11,9 +11,8 @@ import { Purge } from "../keys/purge.ts";
 import { Revocations } from "../keys/revocations.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { addressesOf } from "../partition/activity.ts";
-import type { Removed } from "../partition/dependents.ts";
 import type { Person } from "../partition/person.ts";
-import type { Services } from "../partition/services.ts";
+import type { Removed, Services } from "../partition/services.ts";
 
 /** While the store is full, this folder has the writes of each erasure that the store could not take. */
 const DEFERRED = "erasures/";

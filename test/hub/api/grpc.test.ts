@@ -143,7 +143,18 @@ describe("history", () => {
   test("the methods for administrators", async () => {
     await client.ok("Append", { person: "admin", text: "a" });
     expect(await client.ok("ImportSalt", { person: "admin" })).toEqual(await rest("/v1/people/admin/import-salt"));
-    expect(await client.ok("ListPeople", { limit: 1 })).toEqual(await rest("/v1/people?limit=1"));
+    // gRPC has no empty lists.
+    const { items, cursor } = await rest("/v1/people?limit=1");
+    expect(await client.ok("ListPeople", { limit: 1 })).toEqual({
+      items: [{ ...(items as Fields[])[0], linked: undefined }],
+      cursor,
+    });
+    await client.ok("Append", { person: "admin2", text: "b" });
+    expect(await client.ok("LinkPerson", { person: "admin", other: "admin2" })).toMatchObject({ linked: ["admin2"] });
+    await client.ok("UnlinkPerson", { person: "admin", other: "admin2" });
+    await client.ok("UpdatePerson", { person: "admin", displayName: "Ann" });
+    const cleared = await client.ok("UpdatePerson", { person: "admin", remove: ["displayName"] });
+    expect(cleared).not.toHaveProperty("displayName");
     await client.ok("Flush");
     expect(await client.ok("Convert")).toMatchObject({ fileFormat: 2 });
     const report = await client.ok("Status");
@@ -313,7 +324,7 @@ describe("errors", () => {
       const missing = await client.open(method, { authorization: "" }).outcome();
       expect(missing, method).toMatchObject({ status: status.UNAUTHENTICATED, code: "CONCORD_CREDENTIALS_MISSING" });
       if (method === "Me") continue;
-      const denied = await client.call(method, { person: "bob", name: "a", id: "a" }, bearer(token));
+      const denied = await client.call(method, { person: "bob", name: "a", id: "a", other: "a" }, bearer(token));
       expect(denied, method).toMatchObject({ status: status.PERMISSION_DENIED, code: "CONCORD_PERMISSION_DENIED" });
     }
     expect((await client.call("Follow", {}, bearer(token))).status).toBe(status.PERMISSION_DENIED);
@@ -327,7 +338,8 @@ describe("errors", () => {
     ["Erase", {}, "INVALID_ARGUMENT", "person is empty"],
     ["Erase", [], "INVALID_ARGUMENT", "no request message"],
     ["Erase", [{ person }, { person }], "INVALID_ARGUMENT", "more than one request"],
-    ["Erase", Buffer.from("0a01611001", "hex"), "INVALID_ARGUMENT", "unknown field 2"],
+    ["Erase", Buffer.from("0a01617801", "hex"), "INVALID_ARGUMENT", "unknown field 15"],
+    ["GetPerson", { person, keepOptOut: true }, "INVALID_ARGUMENT", "not a field of this method"],
     ["Follow", { person: "" }, "INVALID_ARGUMENT", "person is empty"],
     ["Follow", { after: 0 }, "INVALID_ARGUMENT", "after needs a person"],
     ["Follow", { person, after: "9007199254740993" }, "INVALID_ARGUMENT", "after"],
