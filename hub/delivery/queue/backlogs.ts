@@ -62,8 +62,9 @@ export class Backlogs implements Keeper {
     const own = `${prefix}${engine.hubs.ownership.partitions}/`;
     const rows: { readonly key: string; readonly task: Task }[] = [];
     const move = async ({ key, task }: (typeof rows)[number]): Promise<void> => {
-      const target =
-        own + key.slice(prefix.length).replace(/^\d+\/\d+/, String(engine.hubs.partitionOf(task.pseudonym)));
+      // The oldest rows have no partition in their keys.
+      const name = key.slice(prefix.length).replace(/^\d+\/\d+\//, "");
+      const target = `${own}${engine.hubs.partitionOf(task.pseudonym)}/${name}`;
       await store.txn({ if: [when.exists(key)], then: [op.put(target, encodeTask(task)), op.delete(key)] });
     };
     for (const [from, to] of [
