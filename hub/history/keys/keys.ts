@@ -80,7 +80,6 @@ export class PersonKey {
   readonly name: string;
   /** Names the person's folders. It is random, so a history that is started again after an erasure gets a new one. */
   readonly id: string;
-  readonly cipher: KeyObject;
   /** The revision at which the entry was created. */
   readonly createRevision: number;
   /** When the history began. It is 0 if release 0.2.0 created the key. */
@@ -88,29 +87,39 @@ export class PersonKey {
   /** The marks that were last read or saved. */
   marks: Marks | undefined;
   profile: Profile;
-  readonly #hashing: Uint8Array;
+  readonly #secret: string;
+  #keys: { readonly cipher: KeyObject; readonly hashing: Uint8Array } | undefined;
 
   constructor({ name, id, secret, createdMs = 0, marks, profile = {} }: StoredKey, createRevision = 0) {
     this.marks = marks;
     this.profile = profile;
     this.createRevision = createRevision;
     this.createdMs = createdMs;
-    const bytes = Buffer.from(secret, "base64");
     this.name = name;
     this.id = id;
-    this.cipher = createSecretKey(bytes.subarray(0, KEY_BYTES));
-    this.#hashing = new Uint8Array(bytes.subarray(KEY_BYTES));
+    this.#secret = secret;
+  }
+
+  get cipher(): KeyObject {
+    return this.#opened().cipher;
   }
 
   /** Returns a digest that reveals nothing about the text without this key. */
   hash(text: string): string {
-    return hmac(this.#hashing, text, "base64url").slice(0, HASH_CHARACTERS);
+    return hmac(this.#opened().hashing, text, "base64url").slice(0, HASH_CHARACTERS);
   }
 
   /** Returns the content of the key's entry. */
   storedWith(marks: Marks | undefined, profile = this.profile): StoredKey {
-    const secret = Buffer.concat([this.cipher.export(), this.#hashing]).toString("base64");
-    return { name: this.name, id: this.id, secret, createdMs: this.createdMs, marks, profile };
+    return { name: this.name, id: this.id, secret: this.#secret, createdMs: this.createdMs, marks, profile };
+  }
+
+  /** The directory reads many entries without their keys, and a key object is expensive to create and to collect. */
+  #opened(): { readonly cipher: KeyObject; readonly hashing: Uint8Array } {
+    if (this.#keys !== undefined) return this.#keys;
+    const bytes = Buffer.from(this.#secret, "base64");
+    const cipher = createSecretKey(bytes.subarray(0, KEY_BYTES));
+    return (this.#keys = { cipher, hashing: new Uint8Array(bytes.subarray(KEY_BYTES)) });
   }
 }
 

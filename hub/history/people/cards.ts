@@ -1,7 +1,7 @@
 import type { Activity, PersonKey } from "../keys/keys.ts";
 import { addressesOf } from "../partition/activity.ts";
 import { waitOf } from "./info.ts";
-import { searchTextOf } from "./search.ts";
+import { type Matcher, searchTextOf, SIGNATURE_LENGTH, signatureOf } from "./search.ts";
 
 /** The part of a person's entry that a query over all people needs. */
 export interface Card {
@@ -23,7 +23,9 @@ const NEVER_MS = -Number.MAX_SAFE_INTEGER;
 export class Cards {
   readonly all: Card[] = [];
   /** The results of `searchTextOf`. */
-  readonly words: string[] = [];
+  readonly #words: string[] = [];
+  /** The signatures of those texts, one after another. */
+  readonly #signatures: number[] = [];
   /** The times of `lastActive`. */
   readonly activeMs: number[] = [];
   readonly flags: number[] = [];
@@ -38,7 +40,13 @@ export class Cards {
     const pseudonym = this.all[row]?.pseudonym ?? Buffer.from(given, "hex").toString("hex");
     this.#rows.set(pseudonym, row);
     this.all[row] = { pseudonym, name: key.name, changed, firstMs, lastMs, messages };
-    this.words[row] = searchTextOf(key.name, [displayName, author?.name, author?.username, ...aliases]);
+    const words = (this.#words[row] = searchTextOf(key.name, [
+      displayName,
+      author?.name,
+      author?.username,
+      ...aliases,
+    ]));
+    signatureOf([words]).forEach((bits, at) => (this.#signatures[SIGNATURE_LENGTH * row + at] = bits));
     this.activeMs[row] = active?.timeMs ?? NEVER_MS;
     this.flags[row] = (waitOf(key, activity) === undefined ? 0 : WAITING) | (optedOut === undefined ? 0 : OPTED_OUT);
   }
@@ -49,9 +57,20 @@ export class Cards {
     if (row === undefined) return;
     this.#rows.set(this.all.at(-1)?.pseudonym ?? pseudonym, row);
     this.#rows.delete(pseudonym);
-    for (const column of [this.all, this.words, this.activeMs, this.flags]) {
+    for (const column of [this.all, this.#words, this.activeMs, this.flags]) {
       column.copyWithin(row, -1);
       column.pop();
     }
+    this.#signatures.copyWithin(SIGNATURE_LENGTH * row, -SIGNATURE_LENGTH).length -= SIGNATURE_LENGTH;
+  }
+
+  matches(row: number, { signatures, matches }: Matcher): boolean {
+    for (const wanted of signatures) {
+      let lacking = 0;
+      for (let at = 0; at < SIGNATURE_LENGTH; at++)
+        lacking |= (wanted[at] ?? 0) & ~(this.#signatures[SIGNATURE_LENGTH * row + at] ?? 0);
+      if (lacking === 0) return matches(this.#words[row] ?? "");
+    }
+    return false;
   }
 }

@@ -54,18 +54,44 @@ export function searchTextOf(own: string, others: readonly (string | undefined)[
   return [...words].join(" ");
 }
 
+/** The number of integers in a signature. */
+export const SIGNATURE_LENGTH = 4;
+
+/**
+ * Sets one of 128 bits for each run of three characters. A text can contain another only if its signature has all bits
+ * of the other's. That rules out most people without reading their texts, which lie all over the memory.
+ */
+export function signatureOf(texts: readonly string[]): number[] {
+  const signature = new Array<number>(SIGNATURE_LENGTH).fill(0);
+  for (const text of texts)
+    for (let at = 2; at < text.length; at++) {
+      const run = (text.charCodeAt(at - 2) << 16) ^ (text.charCodeAt(at - 1) << 8) ^ text.charCodeAt(at);
+      const bit = Math.imul(run, 0x9e3779b1) >>> 25;
+      signature[bit >> 5] = (signature[bit >> 5] ?? 0) | (1 << (bit & 31));
+    }
+  return signature;
+}
+
+export interface Matcher {
+  /** The signature of a matching text has all bits of one of these. */
+  readonly signatures: readonly (readonly number[])[];
+  readonly matches: (text: string) => boolean;
+}
+
 /** Returns a test for the results of `searchTextOf`. Every word of the query must begin a word of the text. */
-export async function matcherFor(query: string): Promise<(text: string) => boolean> {
+export async function matcherFor(query: string): Promise<Matcher> {
+  const signatures = [signatureOf(wordsIn(query))];
   const plain = toAscii(query.trim()).replace(/^tel:|^(https?:\/\/)?wa\.me\//i, "");
   const [, prefix = "", typed] = /^([^:]*:)?\s*([+(\d].*)$/s.exec(plain) ?? [];
   const number = withoutSeparators(typed ?? "");
   if (/^\+?0*[1-9]\d*$/.test(number)) {
     const [hasPrefix, hasNumber] = [wordMatcherFor(prefix), await numberMatcherFor(number)];
+    signatures.push(signatureOf([endingOf(number)]));
     // The digits may also be words of a name, as in `order-2027-01`.
     const hasWords = number.startsWith("+") ? () => false : wordMatcherFor(query);
-    return (text) => (hasNumber(text) && hasPrefix(text)) || hasWords(text);
+    return { signatures, matches: (text) => (hasNumber(text) && hasPrefix(text)) || hasWords(text) };
   }
-  return wordsIn(query).length === 0 ? () => query.trim() === "" : wordMatcherFor(query);
+  return { signatures, matches: wordsIn(query).length === 0 ? () => query.trim() === "" : wordMatcherFor(query) };
 }
 
 function wordMatcherFor(query: string): (text: string) => boolean {
@@ -80,6 +106,9 @@ async function loadNumberData(): Promise<NumberData> {
   const { getCountries, getCountryCallingCode, parsePhoneNumberFromString: parse } = await import("libphonenumber-js");
   return { codes: new Set(getCountries().map((country) => getCountryCallingCode(country))), parse };
 }
+
+/** Returns the last digits of a number, which all of its forms have. */
+const endingOf = (number: string): string => number.replace(/^(\+|00?)/, "").slice(-ENDING_DIGITS);
 
 /** Matches the beginning of a number with or without its country code, and a whole number as its country dials it. */
 async function numberMatcherFor(number: string): Promise<(text: string) => boolean> {
@@ -100,8 +129,7 @@ async function numberMatcherFor(number: string): Promise<(text: string) => boole
     if (!dialled.has(code)) dialled.set(code, dialledIn(code));
     return dialled.get(code)?.includes(word) === true;
   };
-  // Every form of a number has the same last digits, which rules out most people at once.
-  const ending = (nationals[0] ?? international).slice(-ENDING_DIGITS);
+  const ending = endingOf(number);
   return (text) =>
     text.includes(ending) && (text.includes(` ${international}`) || (text.match(NUMBER) ?? []).some(fits));
 }

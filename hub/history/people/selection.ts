@@ -3,7 +3,7 @@ import { unknownCursor } from "../partition/pages.ts";
 import type { Partition } from "../partition/partition.ts";
 import { type Card, type Cards, OPTED_OUT, WAITING } from "./cards.ts";
 import { readCards } from "./roster.ts";
-import { matcherFor } from "./search.ts";
+import { type Matcher, matcherFor } from "./search.ts";
 
 // Selects the first people of a list in one partition.
 
@@ -44,15 +44,15 @@ export function placeIn(cursor: string | undefined, sort: Query["sort"]): Place 
 }
 
 export async function select(partition: Partition, query: Query): Promise<Found> {
-  const matches = query.search === undefined ? undefined : await matcherFor(query.search);
+  const matcher = query.search === undefined ? undefined : await matcherFor(query.search);
   const read = (cards: Cards, isIncomplete: boolean): Found => ({
-    places: firstIn(cards, query, matches),
+    places: firstIn(cards, query, matcher),
     isIncomplete,
   });
   return readCards(partition, read, query.waitMs);
 }
 
-function firstIn(cards: Cards, query: Query, matches: ((words: string) => boolean) | undefined): Found["places"] {
+function firstIn(cards: Cards, query: Query, matcher: Matcher | undefined): Found["places"] {
   const { waiting, optedOut, sort, after, limit } = query;
   const checked = (waiting === undefined ? 0 : WAITING) | (optedOut === undefined ? 0 : OPTED_OUT);
   const wanted = (waiting === true ? WAITING : 0) | (optedOut === true ? OPTED_OUT : 0);
@@ -65,7 +65,7 @@ function firstIn(cards: Cards, query: Query, matches: ((words: string) => boolea
   for (let row = 0; row < cards.all.length; row++) {
     const activeMs = cards.activeMs[row] ?? 0;
     if (activeMs < oldestMs || activeMs > newestMs || ((cards.flags[row] ?? 0) & checked) !== wanted) continue;
-    if (matches?.(cards.words[row] ?? "") === false) continue;
+    if (matcher !== undefined && !cards.matches(row, matcher)) continue;
     const { pseudonym, name } = cards.all[row] as Card;
     const place = { pseudonym, name, activeMs };
     if ((worst !== undefined && order(place, worst) > 0) || (after !== undefined && order(place, after) <= 0)) continue;

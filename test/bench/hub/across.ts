@@ -21,7 +21,7 @@ const manual = (words: string): string =>
 
 export async function across(directory: string, people: number): Promise<Figures> {
   const dataDir = join(directory, "hub");
-  cpSync(await population(people), dataDir, { recursive: true });
+  cpSync(await population(people, join(directory, "..")), dataDir, { recursive: true });
   const engine = await openEngine({ dataDir });
   await using _closed = { [Symbol.asyncDispose]: () => engine.close() };
   // A running hub has loaded its directory.

@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { CampaignInfo } from "../../../hub/delivery/campaign-schema.ts";
+import { PARALLEL_CALLS } from "../../../hub/delivery/send/sender.ts";
 import type { MessagePage } from "../../../hub/history/model/schema.ts";
 import { Prng } from "../../support/prng.ts";
 import { MockService } from "../channels/webhook-mock.ts";
@@ -69,8 +70,10 @@ class Run {
   readonly #killedMs = new Map<number, number>();
   /** The time from which a person must get no message of the campaign. */
   readonly #optedOutMs = new Map<string, number>();
-  /** The times in which the campaign was paused or cancelled. */
-  readonly #stopped: Period[] = [];
+  readonly #pauses: Period[] = [];
+  #cancelledMs = Infinity;
+  /** The people whose first call arrived after the cancellation. */
+  #late = 0;
   readonly #replies: { readonly to: string; readonly text: string }[] = [];
   #accepted = 0;
   /** The people who got the message in an interrupted call, and opted out before its repeat. */
@@ -110,7 +113,7 @@ class Run {
       await this.#paused(() => restarted);
       await this.#reached(0.6);
       restarted = this.#restart("SIGKILL");
-      this.#stopped.push({ fromMs: await this.#control("cancel"), toMs: Infinity });
+      this.#cancelledMs = await this.#control("cancel");
       await restarted.then(() => this.#restart("SIGKILL"));
       await this.#until("The waiting messages", async () => (await this.#info()).counts.accepted, 0);
     };
@@ -136,6 +139,10 @@ class Run {
         this.#checkCalls(address, error?.reason ?? status);
       }
     });
+    // A kill can come between the mark of a call and its arrival. The hub cannot know that, so it makes the call again.
+    findings.count("3 interrupted calls that first arrived after the cancellation", this.#late);
+    const running = Math.min(PARALLEL_CALLS, Math.ceil(this.#options.recipients / 10));
+    findings.require(this.#late <= running, 3, `${this.#late} first calls followed the cancellation`);
     const info = await this.#info();
     const [reported, stored] = [
       { ...info.counts, ...info.reasons },
@@ -172,9 +179,10 @@ class Run {
       findings.require(isInterrupted, 2, `${address} had a repeat of a call that was not interrupted`);
     }
     findings.count("2 repeats of interrupted calls", Math.max(0, calls.length - 1));
-    const isStopped = this.#stopped.some(({ fromMs, toMs }) => fromMs < firstMs && firstMs < toMs);
-    findings.count("3 new calls while paused or cancelled", Number(isStopped));
-    findings.require(!isStopped, 3, `${address} got a new call while the campaign was stopped`);
+    const isPaused = this.#pauses.some(({ fromMs, toMs }) => fromMs < firstMs && firstMs < toMs);
+    findings.count("3 new calls during a pause", Number(isPaused));
+    findings.require(!isPaused, 3, `${address} got a new call while the campaign was paused`);
+    this.#late += Number(firstMs > this.#cancelledMs);
     const optedOutMs = this.#optedOutMs.get(address);
     const isUnwanted = firstMs > (optedOutMs ?? Infinity);
     findings.count("4 messages to people who had opted out", Number(isUnwanted));
@@ -234,7 +242,7 @@ class Run {
     const before = replies();
     await delay(QUIET_MS);
     await this.#until("The replies during a pause", () => Math.sign(replies() - before), 1);
-    this.#stopped.push({ fromMs, toMs: performance.now() });
+    this.#pauses.push({ fromMs, toMs: performance.now() });
     await this.#control("resume");
   }
 

@@ -1,8 +1,16 @@
 import { expect, test } from "vitest";
-import { matcherFor, searchTextOf } from "../../../hub/history/people/search.ts";
+import { PersonKey } from "../../../hub/history/keys/keys.ts";
+import { Cards } from "../../../hub/history/people/cards.ts";
+import { matcherFor } from "../../../hub/history/people/search.ts";
 
-const finds = async (query: string, name: string): Promise<boolean> =>
-  (await matcherFor(query))(searchTextOf(name, []));
+/** The person moves to the row of a deleted one first. */
+async function finds(query: string, name: string): Promise<boolean> {
+  const cards = new Cards();
+  for (const [pseudonym, each] of Object.entries({ aa: "deleted", bb: name }))
+    cards.put(pseudonym, new PersonKey({ name: each, id: "", secret: "" }), { messages: 0 }, 0);
+  cards.delete("aa");
+  return cards.matches(0, await matcherFor(query));
+}
 
 test.each([
   ["Ann Example", ["ann", "EXA", "example ann", " a  e ", ""], ["nn", "ample", "ann b", "?"]],
