@@ -3,6 +3,7 @@ import { mkdir, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Folder } from "../../../common/objects/location.ts";
+import type { Engine } from "../../../hub/history/engine.ts";
 import type { MessageInput } from "../../../hub/history/model/messages.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import { appendMessages } from "../../../hub/history/partition/writes.ts";
@@ -56,6 +57,16 @@ const unsynced = (folder: Folder): Folder => ({
   }),
 });
 
+/** A hub records this at its first start. Without it, the hub would read all histories once while it is measured. */
+async function markSurveyed(engine: Engine): Promise<void> {
+  const { store, prefix } = await engine.runner.use(
+    engine.pseudonymOf("anyone"),
+    (person) => person.partition.services,
+  );
+  const { partitions } = engine.hubs.ownership;
+  for (let number = 0; number < partitions; number++) await store.put(`${prefix}surveyed/${partitions}/${number}`, "0");
+}
+
 /**
  * Returns the data directory of a hub with this many people. A tenth of them have written in the last week. It is built
  * once a day and then reused, so a benchmark must not write to it.
@@ -67,6 +78,7 @@ export async function population(people: number, parent = tmpdir()): Promise<str
   const dataDir = `${path}-${process.pid}`;
   const engine = await openEngine({ dataDir, flushAfterMs: Infinity, wrapFolder: unsynced });
   try {
+    await markSurveyed(engine);
     for (let first = 0; first < people; first += FLUSHED_TOGETHER) {
       await inFlight(
         256,
