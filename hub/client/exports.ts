@@ -31,7 +31,14 @@ export type { IssuedToken, TokenFunction } from "../history/client/remote-tokens
 export type { HistorySession, SessionOptions } from "../history/client/session.ts";
 export type { TranscriptEntry, TranscriptOptions } from "../history/client/transcript.ts";
 export type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
-export type { AppendOptions, Download, ErasureReport, Following, SqlOptions, UploadOptions } from "../history/model/backend.ts";
+export type {
+  AppendOptions,
+  Download,
+  ErasureReport,
+  Following,
+  SqlOptions,
+  UploadOptions,
+} from "../history/model/backend.ts";
 export type {
   BackupReport,
   Conversation,

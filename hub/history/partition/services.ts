@@ -58,7 +58,7 @@ export interface Removed {
   readonly mentionedIn?: readonly string[];
 }
 
-/** What the delivery keeps about people outside their own histories. A library has none. */
+/** The data that the delivery keeps about people outside their own histories. A library has none. */
 export interface Dependents {
   /** Returns whether events of the person have not reached an endpoint yet. They cannot be read without the key. */
   isWaiting(person: Person): Promise<boolean>;
