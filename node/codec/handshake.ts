@@ -1,5 +1,6 @@
 import type { MemberId } from "../raft/types.ts";
 import { ByteReader, ByteWriter, CodecError } from "./bytes.ts";
+import { type Card, decodeCard, encodeCard } from "./card.ts";
 
 /**
  * The handshake before the first frame: the dialling member sends a hello, and the other sends one response.
@@ -60,7 +61,10 @@ export interface Hello {
   readonly to: MemberName;
   /** The id assigned to `to` if it is still waiting under its self-generated id, otherwise empty. Since version 2. */
   readonly givenId: MemberId;
-  readonly kind: "session" | "probe";
+  /** Releases before 0.3.0 reject a `meeting` as an unknown kind. */
+  readonly kind: "session" | "probe" | "meeting";
+  /** The sender's card, in a `meeting`. */
+  readonly card?: Card;
   /** SHA-256 of the cluster token. */
   readonly tokenHash: Uint8Array;
   /** SHA-256 of the initial member list, or empty if there is none. */
@@ -91,11 +95,12 @@ export type HelloResponse =
   | { readonly type: "refused"; readonly reason: string }
   /** `member` was removed from `clusterId`. Both are echoed so that the response cannot apply to another member. */
   | { readonly type: "removed"; readonly clusterId: string; readonly member: MemberId }
-  | { readonly type: "probed"; readonly reply: ProbeReply };
+  | { readonly type: "probed"; readonly reply: ProbeReply }
+  | { readonly type: "met"; readonly card: Card };
 
-const KINDS = ["session", "probe"] as const;
+const KINDS = ["session", "probe", "meeting"] as const;
 const STATES = ["empty", "member", "refused"] as const;
-const RESPONSES = ["accepted", "refused", "removed", "probed"] as const;
+const RESPONSES = ["accepted", "refused", "removed", "probed", "met"] as const;
 
 export function encodeHello(hello: Hello): Uint8Array {
   const writer = new ByteWriter(256);
@@ -104,6 +109,7 @@ export function encodeHello(hello: Hello): Uint8Array {
   writeMember(writer, hello.to);
   writer.u8(KINDS.indexOf(hello.kind)).bytes(hello.tokenHash).bytes(hello.bootstrapListHash);
   if (hello.minimumVersion >= GIVEN_ID_VERSION) writer.id(hello.givenId);
+  if (hello.card !== undefined) writer.string(encodeCard(hello.card));
   return writer.finish();
 }
 
@@ -132,9 +138,10 @@ export function decodeHello(bytes: Uint8Array): Hello {
     bootstrapListHash: reader.bytes(HASH_BYTES_MAX).slice(),
     givenId: minimumVersion >= GIVEN_ID_VERSION ? reader.id() : "",
   };
+  const card = hello.kind === "meeting" ? { card: decodeCard(reader.string()) } : {};
   reader.end();
   if (hello.from.id === "") throw new CodecError("Hello has no sender id");
-  return hello;
+  return { ...hello, ...card };
 }
 
 export function encodeHelloResponse(response: HelloResponse): Uint8Array {
@@ -151,6 +158,8 @@ export function encodeHelloResponse(response: HelloResponse): Uint8Array {
     case "probed":
       writeReply(writer, response.reply);
       return writer.finish();
+    case "met":
+      return writer.string(encodeCard(response.card)).finish();
   }
 }
 
@@ -179,6 +188,8 @@ function readResponse(reader: ByteReader): HelloResponse {
       return { type, clusterId: reader.id(), member: reader.id() };
     case "probed":
       return { type, reply: readReply(reader) };
+    case "met":
+      return { type, card: decodeCard(reader.string()) };
   }
 }
 

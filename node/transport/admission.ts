@@ -3,6 +3,7 @@
  * dialling side calls `checkResponse`.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
+import type { Card } from "../codec/card.ts";
 import {
   GIVEN_ID_VERSION,
   type Hello,
@@ -26,11 +27,14 @@ export function probeHello(identity: TransportIdentity, minimumVersion = PROTOCO
   return hello(identity, "probe", ANYBODY, minimumVersion);
 }
 
-/** @throws InvariantError if `next` belongs to a different member than the running one. */
-export function requireSameMember(identity: TransportIdentity, next: TransportIdentity): void {
-  const isSettled = identity.clusterId !== "";
-  if (next.groupId !== identity.groupId || (isSettled && next.memberId !== identity.memberId))
-    throw new InvariantError("A running transport cannot change its group or member id");
+export function meetingHello(identity: TransportIdentity, card: Card): Hello {
+  return { ...hello(identity, "meeting", ANYBODY, PROTOCOL_VERSION_MIN), card };
+}
+
+/** @throws InvariantError if `next` belongs to another cluster than the running member. */
+export function requireSameCluster(identity: TransportIdentity, next: TransportIdentity): void {
+  if (next.groupId !== identity.groupId || (identity.clusterId !== "" && next.clusterId !== identity.clusterId))
+    throw new InvariantError("A running transport cannot change its group or cluster");
 }
 
 /**
@@ -47,6 +51,11 @@ export function respondToHello(
 ): HelloResponse {
   const foreign = rejectForeignMember(identity, requested, certificateName);
   if (requested.kind === "probe") return { type: "probed", reply: replyToProbe(identity, handler, requested, foreign) };
+  if (requested.card !== undefined) {
+    const obstacle = foreign ?? rejectMeeting(identity, requested, requested.card);
+    const card = obstacle === undefined ? handler.onCard?.(requested.card) : undefined;
+    return card === undefined ? { type: "refused", reason: obstacle ?? NO_CARD } : { type: "met", card };
+  }
   const reason = foreign ?? rejectSession(identity, requested);
   if (reason !== undefined) return { type: "refused", reason };
   if (identity.clusterId !== "" && handler.isRemoved(requested.from.id))
@@ -100,6 +109,7 @@ export function checkResponse(
     case "refused":
       return rejected(response.reason);
     case "probed":
+    case "met":
       return rejected("the peer responded to a probe that was not sent");
   }
 }
@@ -130,6 +140,12 @@ function rejectSession(identity: TransportIdentity, requested: Hello): string | 
   return undefined;
 }
 
+function rejectMeeting(identity: TransportIdentity, requested: Hello, card: Card): string | undefined {
+  if (card.id !== requested.from.id || card.name !== requested.from.name) return "the card is that of another replica";
+  if (!sameHash(requested.tokenHash, hash(identity.token))) return TOKEN_MISMATCH;
+  return isTooOld(identity, requested) ? tooOld(requested.from.name) : undefined;
+}
+
 function replyToProbe(
   identity: TransportIdentity,
   handler: TransportHandler,
@@ -153,6 +169,7 @@ function rejectProbe(identity: TransportIdentity, requested: Hello): string | un
   if (isTooOld(identity, requested)) return tooOld(requested.from.name);
   const list = bootstrapListHash(identity);
   const bootstrapped = identity.clusterId !== "" || requested.clusterId !== "";
+  if (!bootstrapped && identity.seen) return `it has seen cluster ${identity.seen}, so it does not bootstrap another`;
   if (bootstrapped || list.length === 0 || requested.bootstrapListHash.length === 0) return undefined;
   return sameHash(requested.bootstrapListHash, list)
     ? undefined
@@ -170,6 +187,7 @@ function isTooOld(identity: TransportIdentity, peer: Pick<Hello, "protocolVersio
 }
 
 const TOKEN_MISMATCH = "cluster token mismatch";
+const NO_CARD = "it is configured with a list of members instead of join";
 
 const tooOld = (name: string) => `member "${name}" runs a release that is too old for this cluster: upgrade it`;
 const clusterMismatch = (peer: string, own: string) => `cluster ID mismatch: peer has ${peer}, this member has ${own}`;

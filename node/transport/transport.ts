@@ -1,3 +1,4 @@
+import type { Card } from "../codec/card.ts";
 import type { MemberId } from "../raft/types.ts";
 
 /** A peer as the transport sees it. URLs are dialled in turn and resolved again on each dial. */
@@ -24,6 +25,8 @@ export interface TransportIdentity {
   readonly initialCluster: string;
   /** The member does not bootstrap, but waits for a cluster that knows its address. Tokens are not compared. */
   readonly joins?: boolean;
+  /** A cluster that this waiting member has seen. It then refuses the probes of members that could bootstrap another. */
+  readonly seen?: string;
   /** Lowest peer protocol version that can run this cluster's machine version. @default the oldest one */
   readonly minimumVersion?: number;
 }
@@ -42,7 +45,18 @@ export interface ProbeResponse {
   readonly reason: string;
 }
 
+/** The outcome of an exchange of cards. A `reason` completes the sentence "The process at this URL …". */
+export type Meeting =
+  | { readonly type: "met"; readonly card: Card }
+  /** The process has the secret or a valid certificate, but takes no card, for example as a member of a fixed list. */
+  | { readonly type: "declined"; readonly reason: string }
+  /** A process listens there, but it has another secret, an untrusted certificate, or no TLS. */
+  | { readonly type: "untrusted"; readonly reason: string }
+  | { readonly type: "unreachable"; readonly reason: string };
+
 export interface TransportHandler {
+  /** Takes the card of an authenticated replica, and returns this one's. A member with a fixed list has no card. */
+  onCard?(card: Card): Card | undefined;
   /** A frame from an authenticated member of this cluster. `payload` is valid during the call only. */
   onFrame(from: MemberId, payload: Uint8Array): void;
   /** Called when the last connection with `member` has closed (FIN or RST). */
@@ -67,7 +81,7 @@ export interface TransportHandler {
 /** Moves frames between members. It never blocks or throws, may drop frames, and keeps order within a connection. */
 export interface Transport {
   start(handler: TransportHandler, done: (error: Error | undefined) => void): void;
-  /** Completes the identity once, from waiting to member with its assigned ID. `minimumVersion` may also rise. */
+  /** Replaces the identity. If the member ID changes, all connections are closed and dialled again. */
   setIdentity(identity: TransportIdentity): void;
   setPeers(peers: readonly Peer[]): void;
   /** Queues the chunks as one frame, to be sent when the current callback ends. Returns false if it was dropped. */
@@ -86,5 +100,7 @@ export interface Transport {
     done: (error: Error | undefined, response: ProbeResponse | undefined) => void,
     minimumVersion?: number,
   ): void;
+  /** Exchanges cards with the process at `url`. `done` is called once, never synchronously. */
+  meet(url: string, card: Card, done: (meeting: Meeting) => void): void;
   close(done: () => void): void;
 }

@@ -1,7 +1,7 @@
 import { ASIDE_VERSION, type Hello, type HelloResponse } from "../../codec/handshake.ts";
 import { InvariantError } from "../../../common/assert.ts";
 import type { MemberId } from "../../raft/types.ts";
-import { respondToHello, probeHello, requireSameMember, sessionHello } from "../admission.ts";
+import { respondToHello, probeHello, requireSameCluster, sessionHello } from "../admission.ts";
 import type { TransportLogger } from "../logger.ts";
 import { ASIDE_BYTES_MAX, type AsideOutcome } from "../questions.ts";
 import type { Peer, ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../transport.ts";
@@ -130,7 +130,7 @@ export class TcpTransport implements Transport {
   }
 
   setIdentity(identity: TransportIdentity): void {
-    requireSameMember(this.#identity, identity);
+    requireSameCluster(this.#identity, identity);
     this.#identity = identity;
   }
 

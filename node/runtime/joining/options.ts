@@ -1,0 +1,16 @@
+import type { Discovery } from "../../transport/discovery.ts";
+
+/** The settings of a replica that finds its cluster by itself. */
+export interface JoinOptions {
+  readonly discovery: Discovery;
+  /** The number of voters. */
+  readonly size: number;
+  /** While the size is being changed: the size of the replicas that have not been restarted yet. */
+  readonly previousSize?: number | undefined;
+  /** If false, this replica only joins an existing cluster. */
+  readonly mayFound: boolean;
+  /** How long a member may be silent before it is replaced or removed. */
+  readonly replaceAfterMs: number;
+}
+
+export const REPLACE_AFTER_MS = 10_000;
