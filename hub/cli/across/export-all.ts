@@ -26,6 +26,7 @@ export interface ExportReport {
 
 /** A kill loses the work on at most this many people. */
 const PART_PEOPLE = 5000;
+const HELD_CHARACTERS = 32 * 2 ** 20;
 
 /**
  * Brings a folder up to date with the people and messages of a hub.
@@ -36,7 +37,7 @@ export async function exportAll(
   hub: Source,
   folder: string,
   onProgress: (report: ExportReport, total: number) => void = ignore,
-  partPeople = PART_PEOPLE,
+  { partPeople = PART_PEOPLE, heldCharacters = HELD_CHARACTERS } = {},
 ): Promise<ExportReport> {
   try {
     using _lock = await prepare(folder);
@@ -46,7 +47,7 @@ export async function exportAll(
     let [parts, total] = [0, listed.size];
     // Erasures come first, so that no failure of a download delays them.
     for (; existsSync(Part.statePath(folder, parts)); parts += 1) {
-      const part = new Part(folder, parts);
+      const part = new Part(folder, parts, heldCharacters);
       const gone = new Map<string, undefined>();
       for (const [name, { changed }] of part.people) {
         if (!added.delete(name)) gone.set(name, undefined);
@@ -56,7 +57,7 @@ export async function exportAll(
       report.removedPeople += gone.size;
     }
     for (let number = 0; number < parts || added.size > 0; number += 1) {
-      const part = new Part(folder, number);
+      const part = new Part(folder, number, heldCharacters);
       const versions = new Map<string, number | undefined>();
       for (const [name, { changed }] of part.people)
         if (listed.get(name) !== changed) versions.set(name, listed.get(name));

@@ -8,8 +8,6 @@ import { MESSAGES, messagesIn, writeTable } from "./tables.ts";
 /** Engines skip a folder whose name starts with an underscore. */
 export const STATE = "_state";
 export const SPOOL = join(STATE, "spool");
-/** Downloaded messages beyond this size wait on the disk. */
-const HELD_CHARACTERS = 32 * 2 ** 20;
 /** No person has this version, so the next run reads them again. */
 const UNKNOWN = -1;
 
@@ -26,8 +24,11 @@ export class Part {
   readonly people: Map<string, Entry>;
   readonly #folder: string;
   readonly #number: number;
+  readonly #heldCharacters: number;
 
-  constructor(folder: string, number: number) {
+  /** @param heldCharacters - downloaded messages beyond this size wait on the disk */
+  constructor(folder: string, number: number, heldCharacters: number) {
+    this.#heldCharacters = heldCharacters;
     this.#folder = folder;
     this.#number = number;
     const path = Part.statePath(folder, number);
@@ -55,7 +56,7 @@ export class Part {
     pages: AsyncIterable<Message[]> | [],
   ): Promise<void> {
     if (versions.size === 0) return;
-    const spool = new Spool(join(this.#folder, SPOOL));
+    const spool = new Spool(join(this.#folder, SPOOL), this.#heldCharacters);
     const fresh = new Map<string, Entry["days"]>([...versions.keys()].map((name) => [name, {}]));
     for await (const page of pages)
       for (const message of page) {
@@ -123,15 +124,17 @@ export class Part {
 class Spool {
   readonly folder: string;
   readonly #held = new Map<string, string[]>();
+  readonly #charactersMax: number;
   #characters = 0;
 
-  constructor(folder: string) {
+  constructor(folder: string, charactersMax: number) {
     this.folder = folder;
+    this.#charactersMax = charactersMax;
   }
 
   add(day: string, line: string): void {
     if (this.#held.get(day)?.push(line) === undefined) this.#held.set(day, [line]);
-    if ((this.#characters += line.length) < HELD_CHARACTERS) return;
+    if ((this.#characters += line.length) < this.#charactersMax) return;
     mkdirSync(this.folder, { recursive: true });
     for (const [each, lines] of this.#held) appendFileSync(join(this.folder, each), `${lines.join("\n")}\n`);
     this.#held.clear();

@@ -79,6 +79,7 @@ export class CampaignStates {
         throw new ConcordError("CONCORD_UNHEALTHY", `The old campaign ${quoted(name)} is being removed. Try again`);
       checkNotCancelled(old);
       if (old?.accounts.includes(account) === true) return;
+      if (this.#rows.size < CAMPAIGNS_FOR_ACCOUNT) return;
       if (this.all().filter(([, { accounts }]) => accounts.includes(account)).length < CAMPAIGNS_FOR_ACCOUNT) return;
       throw new ConcordError(
         "CONCORD_TOO_MANY_REQUESTS",

@@ -58,7 +58,7 @@ test("each run reflects the additions, edits, deletions and erasures since the l
       else await engine.append(name, [on(1 + random.below(4), `"${round}"\n🙂`)]);
     }
     if (random.chance(0.5)) await engine.flush();
-    await exportAll(sourceOf(engine), folder, undefined, 2);
+    await exportAll(sourceOf(engine), folder, undefined, { partPeople: 2 });
     await expectCurrent(folder, engine);
   }
 });
@@ -110,15 +110,16 @@ test("a person who is erased after an interrupted run leaves no trace, even if t
 test.runIf(RUNS_SLOW)("a history that is larger than a page and than the buffer is exported once", async () => {
   await using rig = await Rig.open();
   const [{ engine }, folder] = [rig, dataDirectory()];
-  for (let batch = 0; batch < 10; batch++)
+  for (let batch = 0; batch < 3; batch++)
     await engine.append(
       "ann",
-      Array.from({ length: 15 }, (_, at) => on(1 + (at % 2), "é\u2028".padEnd(240_000, "x"))),
+      Array.from({ length: 15 }, (_, at) => on(at % 7 === 1 ? 2 : 1, "é\u2028".padEnd(240_000, "x"))),
     );
   await engine.flush();
-  await exportAll(sourceOf(engine), folder);
+  // The buffer fills twice, and the first day is larger than a row group.
+  await exportAll(sourceOf(engine), folder, undefined, { heldCharacters: 2 ** 22 });
   const counts = "count(*)::int, count(distinct id)::int, min(length(text))::int";
-  expect(await rowsIn(folder, "messages", counts)).toEqual([[150, 150, 240_000]]);
+  expect(await rowsIn(folder, "messages", counts)).toEqual([[45, 45, 240_000]]);
 });
 
 test("a folder with other files is rejected, and so is one that another run is writing", async () => {
@@ -144,6 +145,6 @@ test("one hub exports the people of all hubs, while partitions move", async () =
     if (++pages === 3) await b.leave();
     return source.exportMessages(people);
   };
-  await exportAll({ ...source, exportMessages }, folder, undefined, 1);
+  await exportAll({ ...source, exportMessages }, folder, undefined, { partPeople: 1 });
   await expectCurrent(folder, a.engine);
 });

@@ -60,6 +60,9 @@ export interface FaultOptions {
   readonly when?: (request: MockRequest) => boolean;
 }
 
+/** The default reason would capture a stack for every request. */
+const CLOSED = new Error("The connection has closed");
+
 /** The base of the mock channels: a server on loopback that records what people saw, and that fails on demand. */
 export abstract class MockChannel implements AsyncDisposable {
   /** Every request in the order of arrival, including those that met a fault. */
@@ -121,7 +124,7 @@ export abstract class MockChannel implements AsyncDisposable {
 
   async #serve(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const closed = new AbortController();
-    response.on("close", () => closed.abort());
+    response.on("close", () => closed.abort(CLOSED));
     const request = await read(incoming, closed.signal).catch(() => undefined);
     if (request === undefined) return void response.destroy();
     this.requests.push(request);

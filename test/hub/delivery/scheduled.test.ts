@@ -166,7 +166,7 @@ describe.runIf(RUNS_SLOW)("with many messages or much time", () => {
     const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
     rig.space = { quotaBytes: 2 * MIB, usedBytes: MIB };
     const fill = () =>
-      rig.sendMany(500, (at) => ({ to: `p${at % 10}`, sendAt: inMs(HOUR_MS) })).catch((error: unknown) => error);
+      rig.sendMany(500, (at) => ({ to: `p${at % 50}`, sendAt: inMs(HOUR_MS) })).catch((error: unknown) => error);
     await until(fill).toMatchObject({
       code: "CONCORD_TOO_MANY_REQUESTS",
       message: expect.stringContaining("no space"),
@@ -180,7 +180,10 @@ describe.runIf(RUNS_SLOW)("with many messages or much time", () => {
     expect((await rig.delivery.accounts.get("shop")).waiting).toBeLessThan(total);
     repair();
     await rig.delivery.accounts.put("shop", { ...rig.channel.account, perSecond: 1e6, perSecondInConversation: 1e6 });
-    const seen = () => Array.from({ length: 10 }, (_, at) => rig.channel.seen(`p${at}`).length).reduce((a, b) => a + b);
-    await expect.poll(seen, { timeout: 30_000 }).toBe(total);
+    const seen = () => Array.from({ length: 50 }, (_, at) => rig.channel.seen(`p${at}`).length).reduce((a, b) => a + b);
+    // Each step has its own timeout, so only a stall fails the test, and a slow machine does not.
+    while (seen() < total) await expect.poll(seen).toBeGreaterThan(seen());
+    await rig.drained();
+    expect(seen()).toBe(total);
   });
 });

@@ -40,7 +40,7 @@ const SECRETS = [NAME, PHONE, LINKED, ...Object.values(TEXTS)];
 const P = `/v1/people/${NAME}`;
 /** The rows of scheduled messages and campaigns that belong to one person. */
 const ROWS = ["tasks-parked/", "campaign-messages/", "campaign-failed/"];
-const POLL = { timeout: 60_000, interval: 200 };
+const POLL = { interval: 200 };
 
 async function startShop(keepHistoryMs?: number) {
   const bucket = await FakeBucket.open();
@@ -192,46 +192,38 @@ async function expectNoTraces({ hub, call, traces, keys }: Shop, secrets: readon
   expect(await traces(secrets)).toEqual({});
 }
 
-test.runIf(RUNS_SLOW)(
-  "an erasure leaves no trace of a person who has used every feature",
-  async () => {
-    const shop = await startShop();
-    // An alias is stored only as a pseudonym.
-    const secrets = [...(await useEverything(shop)), shop.hub.engine.pseudonymOf(`whatsapp:${USER_ID}`)];
-    expect(Object.keys(await shop.traces(secrets))).toEqual(secrets);
+test.runIf(RUNS_SLOW)("an erasure leaves no trace of a person who has used every feature", async () => {
+  const shop = await startShop();
+  // An alias is stored only as a pseudonym.
+  const secrets = [...(await useEverything(shop)), shop.hub.engine.pseudonymOf(`whatsapp:${USER_ID}`)];
+  expect(Object.keys(await shop.traces(secrets))).toEqual(secrets);
 
-    for (const folder of ROWS) expect(await shop.keys([folder]), folder).not.toEqual([]);
-    await shop.call(`POST ${P}/links`, { person: "bob" });
-    // The caller may not erase Bob, whose half of the link must go all the same.
-    const bob = shop.hub.engine.pseudonymOf("bob");
-    const { id } = (await shop.hub.engine.keyOf(shop.hub.engine.pseudonymOf(NAME)))!;
-    expect(JSON.stringify((await shop.hub.engine.keyOf(bob))?.profile)).toContain(id);
+  for (const folder of ROWS) expect(await shop.keys([folder]), folder).not.toEqual([]);
+  await shop.call(`POST ${P}/links`, { person: "bob" });
+  // The caller may not erase Bob, whose half of the link must go all the same.
+  const bob = shop.hub.engine.pseudonymOf("bob");
+  const { id } = (await shop.hub.engine.keyOf(shop.hub.engine.pseudonymOf(NAME)))!;
+  expect(JSON.stringify((await shop.hub.engine.keyOf(bob))?.profile)).toContain(id);
 
-    const report = await shop.hub.engine.erase(NAME, {}, { may: (name) => name !== "bob" });
-    expect(report).toMatchObject({ linked: [LINKED], others: ["bob"], keptOptOut: true });
-    expect(JSON.stringify((await shop.hub.engine.keyOf(bob))?.profile)).not.toContain(id);
-    expect((await shop.hub.engine.list("bob")).items.map(({ text }) => text)).toEqual(["Saturday?", "Saturday?"]);
-    await expectNoTraces(shop, secrets);
-  },
-  120_000,
-);
+  const report = await shop.hub.engine.erase(NAME, {}, { may: (name) => name !== "bob" });
+  expect(report).toMatchObject({ linked: [LINKED], others: ["bob"], keptOptOut: true });
+  expect(JSON.stringify((await shop.hub.engine.keyOf(bob))?.profile)).not.toContain(id);
+  expect((await shop.hub.engine.list("bob")).items.map(({ text }) => text)).toEqual(["Saturday?", "Saturday?"]);
+  await expectNoTraces(shop, secrets);
+});
 
-test.runIf(RUNS_SLOW)(
-  "the retention leaves none either, once no message or event is waiting",
-  async () => {
-    const shop = await startShop(10_000);
-    const { hub, call, keepFor, traces } = shop;
-    const secrets = await useEverything(shop);
-    expect(Object.keys(await traces(secrets))).toEqual(secrets);
+test.runIf(RUNS_SLOW)("the retention leaves none either, once no message or event is waiting", async () => {
+  const shop = await startShop(10_000);
+  const { hub, call, keepFor, traces } = shop;
+  const secrets = await useEverything(shop);
+  expect(Object.keys(await traces(secrets))).toEqual(secrets);
 
-    keepFor(1);
-    const texts = async () => (await hub.engine.list(NAME)).items.map(({ text }) => text);
-    await expect.poll(texts, POLL).toEqual([TEXTS.waiting, TEXTS.paused, TEXTS.scheduled]);
-    for (const id of ["waiting", "paused", "scheduled"]) await call(`DELETE ${P}/messages/${id}`);
-    await call("DELETE /v1/endpoints/app");
-    await expect.poll(async () => (await hub.engine.people()).items, POLL).toEqual([]);
-    await expect.poll(() => shop.unfinished(), POLL).toEqual([]);
-    await expectNoTraces(shop, secrets);
-  },
-  120_000,
-);
+  keepFor(1);
+  const texts = async () => (await hub.engine.list(NAME)).items.map(({ text }) => text);
+  await expect.poll(texts, POLL).toEqual([TEXTS.waiting, TEXTS.paused, TEXTS.scheduled]);
+  for (const id of ["waiting", "paused", "scheduled"]) await call(`DELETE ${P}/messages/${id}`);
+  await call("DELETE /v1/endpoints/app");
+  await expect.poll(async () => (await hub.engine.people()).items, POLL).toEqual([]);
+  await expect.poll(() => shop.unfinished(), POLL).toEqual([]);
+  await expectNoTraces(shop, secrets);
+});

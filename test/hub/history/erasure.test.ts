@@ -10,7 +10,7 @@ import { RUNS_SLOW } from "../../support/depth.ts";
 import { Rig } from "../model/rig.ts";
 import { piecesOfFolder } from "./traces.ts";
 
-const POLL = { timeout: 30_000, interval: 100 };
+const POLL = { interval: 100 };
 const servicesOf = (engine: Engine) =>
   engine.runner.use(engine.pseudonymOf("nobody"), ({ partition }) => Promise.resolve(partition.services));
 const messages = async (engine: Engine, name: string) => (await engine.list(name)).items.toReversed();
@@ -78,27 +78,23 @@ test("an erased group leaves its members' copies and their descriptions of its a
   expect(await engine.erase("bob")).toMatchObject({ messages: 1, files: 0 });
 });
 
-test.runIf(RUNS_SLOW)(
-  "a full store deletes the key, and the rest follows after a restart with space",
-  async () => {
-    const quotaBytes = 2 * 1024 * 1024;
-    await using rig = await Rig.open({}, { quotaBytes });
-    await chat(rig.engine);
-    await rig.engine.flush();
-    await expect(async () => {
-      for (let at = 0; at < 100; at++) await rig.store.put(`filler/${at}`, randomBytes(quotaBytes / 8));
-    }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
-    expect(await rig.engine.erase("ann")).toMatchObject({ found: true });
-    expect(await keysBelow(rig, "people")).toBe(2);
+test.runIf(RUNS_SLOW)("a full store deletes the key, and the rest follows after a restart with space", async () => {
+  const quotaBytes = 2 * 1024 * 1024;
+  await using rig = await Rig.open({}, { quotaBytes });
+  await chat(rig.engine);
+  await rig.engine.flush();
+  await expect(async () => {
+    for (let at = 0; at < 100; at++) await rig.store.put(`filler/${at}`, randomBytes(quotaBytes / 8));
+  }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  expect(await rig.engine.erase("ann")).toMatchObject({ found: true });
+  expect(await keysBelow(rig, "people")).toBe(2);
 
-    await rig.restart();
-    await rig.store.compact((await rig.store.delete({ prefix: "filler/" })).revision);
-    await expectAnnGone(rig.engine);
-    expect(await keysBelow(rig, "revoked")).toBe(1);
-    expect(await readdir(join(rig.directory, "history/erasures"))).toEqual([]);
-  },
-  60_000,
-);
+  await rig.restart();
+  await rig.store.compact((await rig.store.delete({ prefix: "filler/" })).revision);
+  await expectAnnGone(rig.engine);
+  expect(await keysBelow(rig, "revoked")).toBe(1);
+  expect(await readdir(join(rig.directory, "history/erasures"))).toEqual([]);
+});
 
 test.runIf(RUNS_SLOW)(
   "the key leaves the disk of an idle history, also after a crash, in one purge for many",
@@ -126,7 +122,6 @@ test.runIf(RUNS_SLOW)(
     onTestFinished(() => restarted.close());
     await expect.poll(() => hasKey(crashed), POLL).toBe(false);
   },
-  90_000,
 );
 
 test("a store that belongs to the caller is never compacted", async () => {
@@ -150,22 +145,18 @@ test("the retention removes people without messages, but not while they have an 
   await expect.poll(() => messages(rig.engine, "bob"), POLL).toEqual([]);
 });
 
-test.runIf(RUNS_SLOW)(
-  "a large batch reaches every member in order, while the journal stays small",
-  async () => {
-    await using rig = await Rig.open({ partitions: 16 });
-    const { engine } = rig;
-    const copyTo = Array.from({ length: 40 }, (_, at) => `member-${at}`);
-    const batch = Array.from({ length: 10 }, (_, at) => ({ id: `m${at}`, text: "a".repeat(240_000), copyTo }));
-    let peakBytes = 0;
-    rig.intercept = (_, perform) => {
-      peakBytes = Math.max(peakBytes, engine.status().journalBytes);
-      return perform();
-    };
-    await engine.append("group", batch);
-    expect(peakBytes).toBeLessThan(70_000_000);
-    for (const name of copyTo)
-      expect((await messages(engine, name)).map(({ id }) => id)).toEqual(batch.map(({ id }) => id));
-  },
-  120_000,
-);
+test.runIf(RUNS_SLOW)("a large batch reaches every member in order, while the journal stays small", async () => {
+  await using rig = await Rig.open({ partitions: 16 });
+  const { engine } = rig;
+  const copyTo = Array.from({ length: 40 }, (_, at) => `member-${at}`);
+  const batch = Array.from({ length: 10 }, (_, at) => ({ id: `m${at}`, text: "a".repeat(240_000), copyTo }));
+  let peakBytes = 0;
+  rig.intercept = (_, perform) => {
+    peakBytes = Math.max(peakBytes, engine.status().journalBytes);
+    return perform();
+  };
+  await engine.append("group", batch);
+  expect(peakBytes).toBeLessThan(70_000_000);
+  for (const name of copyTo)
+    expect((await messages(engine, name)).map(({ id }) => id)).toEqual(batch.map(({ id }) => id));
+});

@@ -9,7 +9,6 @@ import { History } from "../../../hub/history/index.ts";
 import { LIMITS } from "../../../hub/history/model/limits.ts";
 import { FAULTS, ignore, injected, Rig } from "../model/rig.ts";
 
-const POLL = { timeout: 20_000, interval: 50 };
 const profileOf = async (engine: Engine, name: string) => (await engine.keyOf(engine.pseudonymOf(name)))?.profile;
 const texts = async (engine: Engine, name: string) =>
   (await engine.list(name, { linked: true })).items.map(({ text }) => text).sort();
@@ -96,7 +95,7 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7])(
     for (const name of ["a", "b", "c"]) expect(await profileOf(rig.engine, name)).toBeUndefined();
     await rig.engine.append("c", [{ text: "a stranger" }]);
     expect([await texts(rig.engine, "kept"), await texts(rig.engine, "c")]).toEqual([["kept"], ["a stranger"]]);
-    await expect.poll(async () => (await profileOf(rig.engine, "kept"))?.links, POLL).toBeUndefined();
+    await expect.poll(async () => (await profileOf(rig.engine, "kept"))?.links).toBeUndefined();
   },
 );
 
@@ -129,7 +128,7 @@ test("a full store rejects a link, and still erases linked histories", async () 
   expect(await engine.links.readable("kept")).toEqual([]);
   await store.compact((await store.delete({ prefix: "filler/" })).revision);
   await rig.restart();
-  await expect.poll(async () => (await profileOf(rig.engine, "kept"))?.links, POLL).toBeUndefined();
+  await expect.poll(async () => (await profileOf(rig.engine, "kept"))?.links).toBeUndefined();
 });
 
 test("a linked history that cannot be read fails neither an export nor an erasure, and is named", async () => {
