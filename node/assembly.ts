@@ -15,6 +15,7 @@ import { ConcordNode } from "./runtime/node.ts";
 import { ValueCompression } from "./runtime/value-compression.ts";
 import { GROUP_ID, TICK_MS } from "./runtime/constants.ts";
 import { systemEnvironment } from "./runtime/system-environment.ts";
+import { TestClock } from "./runtime/test-clock.ts";
 import type { CheckpointFactory } from "./storage/checkpoint-store.ts";
 import { openDataDirectory } from "./storage/data-directory.ts";
 import { MemoryCheckpoints } from "./storage/memory/checkpoint-store.ts";
@@ -66,6 +67,8 @@ export interface Assembled {
   /** Returns traffic statistics for each of the other members. */
   readonly peerStatistics: () => readonly PeerStatistics[];
   readonly peers: Peers;
+  /** Only a standalone store in memory follows fake timers. */
+  readonly clock: TestClock | undefined;
   /** Stops the member and releases its data directory. */
   close(): Promise<void>;
 }
@@ -73,11 +76,14 @@ export interface Assembled {
 /** Assembles and opens a member. It may still be waiting for its cluster: see `ConcordNode.ready`. */
 export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   const handle = { name: options.name };
-  const storage = options.dataDir === undefined ? memoryStorage() : await diskStorage(options.dataDir, options, handle);
+  const { dataDir, listenPeerUrls } = options;
+  const clock = dataDir === undefined && listenPeerUrls.length === 0 ? new TestClock(() => member.replica) : undefined;
+  const environment = clock ?? systemEnvironment;
+  const storage = dataDir === undefined ? memoryStorage(environment) : await diskStorage(dataDir, options, handle);
   let transport: TcpTransport | undefined;
   const peers = new PeerQuestions((to, payload) => transport?.sendAside(to, payload) ?? "dropped");
-  const member = new Member({
-    environment: systemEnvironment,
+  const member: Member = new Member({
+    environment,
     handle,
     logger: options.logger,
     openLog: storage.openLog,
@@ -113,6 +119,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     onFatal: options.onFatal,
   });
   const close = async (): Promise<void> => {
+    clock?.stop();
     await new Promise<void>((resolve) => {
       if (member.replica === undefined) resolve();
       else member.replica.checkpointer.settled(resolve);
@@ -133,6 +140,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   }
   return {
     member,
+    clock,
     node: new ConcordNode(member, new ValueCompression(options)),
     purge: (done) => {
       if (member.replica === undefined) done(new ConcordError("CONCORD_STOPPED"));
@@ -199,11 +207,12 @@ function syncing(node: NodeHandle, bytes: number): () => void {
   return () => CHANNELS.synced.publish({ node, bytes, durationMs: performance.now() - began });
 }
 
-function memoryStorage(): Storage {
-  const checkpoints = new MemoryCheckpoints((run) => setImmediate(run));
+function memoryStorage(environment: Environment): Storage {
+  const defer = (run: () => void): void => environment.defer(run);
+  const checkpoints = new MemoryCheckpoints(defer);
   return {
     openLog: () => ({ type: "empty" }),
-    createLog: (identity) => new MemoryLogStore(identity),
+    createLog: (identity) => new MemoryLogStore(identity, defer),
     setAside: () => {
       throw new ConcordError("CONCORD_INTERNAL", "An in-memory store has no damaged files to move aside");
     },

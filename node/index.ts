@@ -8,6 +8,7 @@ import { type Assembled, openMember } from "./assembly.ts";
 import { checkedShape } from "./api/embed/check-options.ts";
 import { Failure } from "./api/embed/failure.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
+import { takeOverLeases } from "./api/embed/run-leases.ts";
 import { bootstrapList } from "./bootstrap-list.ts";
 import type { Listeners } from "./listeners.ts";
 import { ByteArena } from "./machine/tables/byte-arena.ts";
@@ -66,6 +67,7 @@ export class Concord extends Store {
     { name, idempotency, limits, quotaBytes, pooledBuffers, advertisePeerUrls }: CheckedOptions,
     { failed, failure }: Failure,
     listeners: Listeners | undefined,
+    nextLeaseId: (() => bigint) | undefined,
   ) {
     const maxRequestBytes = limits.valueBytesMax;
     super(assembled.node, {
@@ -74,6 +76,8 @@ export class Concord extends Store {
       peers: assembled.peerStatistics,
       isStandalone: advertisePeerUrls.length === 0,
       failure,
+      clock: assembled.clock,
+      nextLeaseId,
       arena: new ByteArena(pooledBuffers ? POOL_BYTES : 0),
       close: async () => {
         await assembled.node.handOver();
@@ -125,11 +129,14 @@ export class Concord extends Store {
         assembled.node.ready({ timeoutMs: checked.readyTimeoutMs, signal: waiting.signal }),
         ending.failed.then(() => ending.failure.throwIfAborted()),
       ]);
-      if (listenClientUrls.length === 0 && auth === "off") return new Concord(assembled, checked, ending, undefined);
+      const isPrivate = given.cluster === undefined && listenClientUrls.length === 0;
+      const nextLeaseId = isPrivate ? await takeOverLeases(assembled.node) : undefined;
+      if (listenClientUrls.length === 0 && auth === "off")
+        return new Concord(assembled, checked, ending, undefined, nextLeaseId);
       // The servers are most of the package, so they are loaded only when needed.
       const { openListeners } = await import("./listeners.ts");
       const listeners = await openListeners(assembled, { ...checked, listenClientUrls, auth, logger });
-      return new Concord(assembled, checked, ending, listeners);
+      return new Concord(assembled, checked, ending, listeners, nextLeaseId);
     } catch (error) {
       // After a failure, the wait would keep the process alive until its timeout.
       waiting.abort();

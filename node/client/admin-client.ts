@@ -17,14 +17,17 @@ import { StoreStatus } from "../contract/rest.ts";
 import { AccessClient } from "./access-client.ts";
 import { change, type JsonCaller, jsonCaller, post } from "./admin-call.ts";
 import { HttpConnection, type Call, type CallOptions, type ConnectionOptions } from "./http-connection.ts";
+import { looksLikeId, memberIdOrGiven, membersOf } from "./members.ts";
+import { textOf } from "./store/checks.ts";
 
 /** This allows for the largest store over a slow network. */
 const RESTORE_TIMEOUT_MS = 3_600_000;
+const UNKNOWN_MEMBER: readonly string[] = ["CONCORD_MEMBER_NOT_FOUND", "CONCORD_BAD_LEADER_TRANSFEREE"];
 
 /**
  * A client for one member's admin API. Methods reject only with a ConcordError: the member's own code, or
  * `CONCORD_UNREACHABLE`, `CONCORD_TIMEOUT` (reads) or `CONCORD_OUTCOME_UNKNOWN` (changes). Nothing is retried; check
- * `status()` and then repeat the change if necessary.
+ * `status()` and then repeat the change if necessary. A member is given by its ID or its name.
  *
  * @example
  * ```ts
@@ -91,21 +94,27 @@ export class AdminClient {
   }
 
   /** Promotes a learner to a voter. Fails with the retryable `CONCORD_LEARNER_NOT_READY` until it has caught up. */
-  async promote(id: string, options?: CallOptions): Promise<MembersAnswer> {
-    return this.#json(MembersAnswer, post(`${memberPath(id)}/promote`), change(options));
+  promote(member: string, options?: CallOptions): Promise<MembersAnswer> {
+    return this.#withId(member, options, (id) =>
+      this.#json(MembersAnswer, post(`/admin/v1/members/${id}/promote`), change(options)),
+    );
   }
 
-  async remove(id: string, options?: CallOptions): Promise<MembersAnswer> {
-    return this.#json(MembersAnswer, { method: "DELETE", path: memberPath(id) }, change(options));
+  remove(member: string, options?: CallOptions): Promise<MembersAnswer> {
+    return this.#withId(member, options, (id) =>
+      this.#json(MembersAnswer, { method: "DELETE", path: `/admin/v1/members/${id}` }, change(options)),
+    );
   }
 
   /**
    * Transfers leadership.
    *
-   * @param to - a member id; if empty, the most up-to-date voter is chosen
+   * @param to - a member; if empty, the most up-to-date voter is chosen
    */
   transfer(to = "", options?: CallOptions): Promise<TransferAnswer> {
-    return this.#json(TransferAnswer, post("/admin/v1/transfer", { to }), change(options));
+    const transfer = (id: string): Promise<TransferAnswer> =>
+      this.#json(TransferAnswer, post("/admin/v1/transfer", { to: id }), change(options));
+    return to === "" ? transfer(to) : this.#withId(to, options, transfer);
   }
 
   /**
@@ -125,14 +134,18 @@ export class AdminClient {
    * Clears a member's alarm. A member does this itself once it has free space, so use it for one that no longer
    * responds. A member that is still full raises its alarm again.
    *
-   * @param memberId - if empty, the alarms of all members are cleared
+   * @param member - if empty, the alarms of all members are cleared
    */
-  async disarm(memberId = "", options?: CallOptions): Promise<AlarmsAnswer> {
-    const query = memberId === "" ? "" : `?memberId=${encodeURIComponent(memberId)}`;
+  async disarm(member = "", options?: CallOptions): Promise<AlarmsAnswer> {
+    const disarm = (query: string): Promise<AlarmsAnswer> =>
+      this.#json(AlarmsAnswer, { method: "DELETE", path: `/admin/v1/alarms${query}` }, change(options));
+    // A member does not reject an unknown ID here, so the lookup has to come first.
+    if (member !== "")
+      return disarm(`?memberId=${memberIdOrGiven(await membersOf(this, options), textOf("member", member))}`);
     try {
-      return await this.#json(AlarmsAnswer, { method: "DELETE", path: `/admin/v1/alarms${query}` }, change(options));
+      return await disarm("");
     } catch (error) {
-      if (memberId !== "" || !ConcordError.is(error) || error.code !== "CONCORD_NOT_FOUND") throw error;
+      if (!ConcordError.is(error) || error.code !== "CONCORD_NOT_FOUND") throw error;
       // The operator may manage older members, which support this only through the etcd API.
       const request = { action: "DEACTIVATE", memberID: "0", alarm: "NOSPACE" };
       await this.#connection.call(post("/v3/maintenance/alarm", request), change(options));
@@ -190,6 +203,21 @@ export class AdminClient {
     return this.#connection.stream({ method: "GET", path }, rest);
   }
 
+  /** An ID needs no lookup, so a name that looks like one is resolved only after it was rejected as an ID. */
+  async #withId<T>(member: string, options: CallOptions | undefined, call: (id: string) => Promise<T>): Promise<T> {
+    if (!looksLikeId(textOf("member", member))) return call(memberIdOrGiven(await membersOf(this, options), member));
+    try {
+      return await call(member);
+    } catch (error) {
+      if (!ConcordError.is(error) || !UNKNOWN_MEMBER.includes(error.code)) throw error;
+      const id = await membersOf(this, options)
+        .then((list) => memberIdOrGiven(list, member))
+        .catch(() => member);
+      if (id === member) throw error;
+      return call(id);
+    }
+  }
+
   /** Closes the connections and rejects requests in flight. */
   close(): Promise<void> {
     return this.#connection.close();
@@ -198,13 +226,4 @@ export class AdminClient {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
   }
-}
-
-/** The member validates the id. This only rejects characters with which a proxy could resolve another route. */
-function memberPath(id: string): string {
-  if (/^\w+$/.test(id)) return `/admin/v1/members/${id}`;
-  throw new ConcordError(
-    "CONCORD_INVALID_ARGUMENT",
-    `The member id is ${JSON.stringify(id)}, expected 16 hex digits, as in the members of status()`,
-  );
 }

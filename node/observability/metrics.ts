@@ -226,7 +226,7 @@ export class NodeMetrics {
   }
 
   #numbers(): NodeSnapshot {
-    if (this.#now === undefined) queueMicrotask(() => (this.#now = undefined));
+    if (this.#now === undefined) void Promise.resolve().then(() => (this.#now = undefined));
     return (this.#now ??= this.#snapshot());
   }
 

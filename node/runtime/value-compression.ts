@@ -46,7 +46,7 @@ export class ValueCompression {
     const isLong = hasLonger(command, over);
     const before = this.#newest;
     if (!isLong && before === undefined) return command;
-    if (before === undefined) queueMicrotask(() => (this.#newest = undefined));
+    if (before === undefined) void Promise.resolve().then(() => (this.#newest = undefined));
     const packed = isLong ? this.#pack(command as Operation, over) : command;
     this.#newest = Promise.all([packed, before]).then(([ready]) => ready);
     return this.#newest;

@@ -2,7 +2,6 @@ import { createHash, randomBytes } from "node:crypto";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
-import { memberId } from "../../node/cli/commands/cluster.ts";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { sum } from "../support/quantile.ts";
@@ -198,7 +197,7 @@ test.each(WITH_AUTH)("no write fails or is lost in an upgrade from %s", { timeou
   await install(today, [a, b], writers);
   await using admin = new AdminClient(a.url, { ...credentialsOf(root), ...LONG_TIMEOUT });
   for (const leader of [b, c, a]) {
-    await admin.transfer(memberId(await admin.status(), leader.name));
+    await admin.transfer(leader.name);
     await writers.progress();
   }
   await writers.endPhase("mixed versions, each member leads");
@@ -216,7 +215,7 @@ test(
     await c.succeeds("tenant add shop shop/");
     await a.run(today);
     await using admin = new AdminClient(a.url, LONG_TIMEOUT);
-    await admin.transfer(memberId(await admin.status(), a.name));
+    await admin.transfer(a.name);
     await expect(c.succeeds("tenant limit shop --history-bytes 1KiB")).rejects.toThrow("too old");
     await a.succeeds("tenant limit shop --history-bytes 1KiB");
     await using store = await previousClient.connect({ endpoints: [c.url], ...LONG_TIMEOUT });

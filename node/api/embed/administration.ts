@@ -1,5 +1,4 @@
-import { ConcordError } from "../../../common/errors.ts";
-import { quotedText } from "../../contract/text.ts";
+import { memberIdOrGiven } from "../../client/members.ts";
 import { MEMBER } from "../../machine/access/objects.ts";
 import { checkedOptions, objectOf, textOf, unexpected, checkedInteger } from "../../client/store/checks.ts";
 import { type BackendOptions, REQUEST_OPTIONS, type RequestOptions } from "../../client/store/backend.ts";
@@ -26,17 +25,7 @@ const requestOptions = (options: RequestOptions): BackendOptions =>
 
 /** Validates the embedding program's arguments before they reach the replica loop. */
 export function administration(node: NodeApi): Administration {
-  const idOf = (argument: string, member: string): string => {
-    const given = textOf(argument, member);
-    const { members } = node.info();
-    const found = members.find(({ id }) => id === given) ?? members.find(({ name }) => name !== "" && name === given);
-    // The leader may know an ID that this member has not heard of yet.
-    if (found !== undefined || HEX_ID.test(given)) return found?.id ?? given;
-    throw new ConcordError(
-      "CONCORD_MEMBER_NOT_FOUND",
-      `No member has the ID or name ${quotedText(given)}. store.status() lists the members`,
-    );
-  };
+  const idOf = (argument: string, member: string): string => memberIdOrGiven(node.info(), textOf(argument, member));
   return {
     addLearner: async (request, options = {}) => {
       const { name, peerUrls } = objectOf("The member", request, "{ name, peerUrls }");
@@ -49,12 +38,12 @@ export function administration(node: NodeApi): Administration {
     remove: async (id, options = {}) => node.remove(idOf("id", id), requestOptions(options)),
     transfer: async (to, options = {}) => node.transfer(to === "" ? to : idOf("to", to), requestOptions(options)),
     raiseVersion: async (options = {}) => node.raiseVersion(requestOptions(options)),
-    disarm: async (memberId = "") => {
+    disarm: async (member = "") => {
       const command = {
         type: "alarm",
         action: "clear",
         alarm: "noSpace",
-        member: memberId === "" ? memberId : idOf("memberId", memberId),
+        member: member === "" ? member : idOf("memberId", member),
       } as const;
       responseOf(await node.propose(command, { actor: MEMBER }), "ok");
     },

@@ -1,5 +1,11 @@
 import { ConcordError, STATUS_OK } from "../../../common/errors.ts";
-import type { BackendResponse, BackendOptions, BackendWatch, StoreBackend } from "../../client/store/backend.ts";
+import type {
+  BackendResponse,
+  BackendOptions,
+  BackendWatch,
+  StoreBackend,
+  StoreClock,
+} from "../../client/store/backend.ts";
 import {
   type Bytes,
   bytesOf,
@@ -68,6 +74,9 @@ export interface StoreParts {
   readonly isStandalone: boolean;
   /** See `StoreBackend.failure`. */
   readonly failure: AbortSignal;
+  readonly clock: (StoreClock & { catchUp(): Promise<void> | undefined }) | undefined;
+  /** See `StoreBackend.nextLeaseId`. */
+  readonly nextLeaseId: (() => bigint) | undefined;
   readonly close: () => Promise<void>;
 }
 
@@ -226,15 +235,22 @@ export class Store extends KeyValueStore {
 class LocalBackend implements StoreBackend {
   readonly rows: typeof OWNED = OWNED;
   readonly failure: AbortSignal;
+  readonly clock: StoreParts["clock"];
+  readonly nextLeaseId: StoreParts["nextLeaseId"];
   readonly #arena: ByteArena;
   readonly #services: Services;
   readonly #retries: WriteRetries | undefined;
   readonly #events: RequestEvents;
   readonly #close: () => Promise<void>;
 
-  constructor({ services, arena, isStandalone, failure, close }: StoreParts, events: RequestEvents) {
+  constructor(
+    { services, arena, isStandalone, failure, clock, nextLeaseId, close }: StoreParts,
+    events: RequestEvents,
+  ) {
     this.#retries = isStandalone ? undefined : new WriteRetries();
     this.failure = failure;
+    this.clock = clock;
+    this.nextLeaseId = nextLeaseId;
     this.#arena = arena;
     this.#services = services;
     this.#events = events;
@@ -250,6 +266,8 @@ class LocalBackend implements StoreBackend {
       const signal = (): AbortSignal => settings.signal ?? new AbortController().signal;
       const context = { services: this.#services, principal: OWNER, version: VERSION, signal };
       const valid = checkedRequest(request);
+      const catchingUp = this.clock?.catchUp();
+      if (catchingUp !== undefined) await catchingUp;
       const response = await open.run(() =>
         this.#retries !== undefined && isProposed(valid)
           ? this.#retries.run(valid, settings, (attempt) => dispatch(valid, attempt, context))

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { AdminClient } from "../../client/admin-client.ts";
-import type { MembersAnswer, MemberStatus } from "../../contract/admin.ts";
-import { ConcordError } from "../../../common/errors.ts";
+import { memberId, type MemberList, membersOf } from "../../client/members.ts";
+import type { MembersAnswer } from "../../contract/admin.ts";
 import { counted } from "../../contract/text.ts";
 import { commaList } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
@@ -28,9 +28,7 @@ export function registerCluster(program: Command, io: CommandIo): void {
   addClientOptions(members.command("promote <member>"), io)
     .description("promote a learner (by id or name) to a voter")
     .action((member: string, options: ClientOptions) =>
-      change(options, io, `${member} is now a voter`, async (admin) =>
-        admin.promote(memberId(await admin.status(), member)),
-      ),
+      change(options, io, `${member} is now a voter`, (admin) => admin.promote(member)),
     );
 
   addConfirmOptions(addClientOptions(members.command("remove <member>"), io))
@@ -40,35 +38,9 @@ export function registerCluster(program: Command, io: CommandIo): void {
   addClientOptions(members.command("transfer-leadership [member]"), io)
     .description("make a member (by id or name) the leader; default: the one that is most up to date")
     .action(async (member: string | undefined, options: ClientOptions) => {
-      const response = await atAnyEndpoint(options, loadAdminClient, async (admin) =>
-        admin.transfer(member === undefined ? "" : memberId(await admin.status(), member)),
-      );
+      const response = await atAnyEndpoint(options, loadAdminClient, (admin) => admin.transfer(member));
       print(io, options.output, response, () => `OK, leader is ${response.leaderId}\n`);
     });
-}
-
-type MemberList = Pick<MemberStatus, "members" | "leaderId">;
-
-/** Any user may list the members, but an administrator sees more details. */
-async function membersOf(admin: AdminClient): Promise<MemberList> {
-  try {
-    return await admin.status();
-  } catch (error) {
-    if (!ConcordError.is(error) || error.code !== "CONCORD_PERMISSION_DENIED") throw error;
-    const { health } = await admin.storeStatus();
-    if (health === undefined) throw error;
-    const members = health.members.map(({ id, name, role, answers, peerUrls, clientUrls }) => ({
-      id,
-      name,
-      peerUrls,
-      clientUrls,
-      learner: role === "learner",
-      matchIndex: -1,
-      active: answers,
-      caughtUp: false,
-    }));
-    return { members, leaderId: health.members.find(({ role }) => role === "leader")?.id ?? "" };
-  }
 }
 
 async function remove(member: string, options: ClientOptions & ConfirmFlags, io: CommandIo): Promise<void> {
@@ -80,9 +52,7 @@ async function remove(member: string, options: ClientOptions & ConfirmFlags, io:
     return removalPlan(list, displayedId);
   };
   if (!(await confirm(io, options, makePlan))) return;
-  await change(options, io, `${member} was removed`, async (admin) =>
-    admin.remove(displayedId ?? memberId(await admin.status(), member)),
-  );
+  await change(options, io, `${member} was removed`, (admin) => admin.remove(displayedId ?? member));
 }
 
 function removalPlan({ members, leaderId }: MemberList, id: string): Plan {
@@ -116,11 +86,4 @@ function memberTable({ members, leaderId }: MemberList): string {
     member.clientUrls.join(","),
   ]);
   return table([["ID", "NAME", "ROLE", "PEER URLS", "CLIENT URLS"], ...rows]);
-}
-
-/** @throws ConcordError `CONCORD_MEMBER_NOT_FOUND` */
-export function memberId({ members }: Pick<MemberStatus, "members">, idOrName: string): string {
-  const found = members.find((member) => member.id === idOrName || member.name === idOrName);
-  if (found !== undefined) return found.id;
-  throw new ConcordError("CONCORD_MEMBER_NOT_FOUND", `No member has the id or name "${idOrName}"`);
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { AdminClient } from "../../client/admin-client.ts";
+import { memberId, membersOf } from "../../client/members.ts";
 import type { AlarmsAnswer, HashAnswer } from "../../contract/admin.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan, unlessDenied } from "../confirm.ts";
@@ -14,7 +15,6 @@ import {
   withStore,
 } from "../context.ts";
 import { print, formatText, table } from "../output.ts";
-import { memberId } from "./cluster.ts";
 import { clusterHealth } from "./status.ts";
 
 /** Members do not compact simultaneously, so a comparison that overlaps a compaction is retried. */
@@ -110,7 +110,7 @@ function registerAlarm(program: Command, io: CommandIo, setStatus: (status: numb
     )
     .action(async (member: string | undefined, options: ClientOptions) => {
       const left = await atAnyEndpoint(options, loadAdminClient, async (admin) =>
-        admin.disarm(member === undefined ? "" : memberId(await admin.status(), member)),
+        admin.disarm(member === undefined ? "" : memberId(await membersOf(admin), member)),
       );
       const { health } = await clusterHealth(options);
       const full = health.members.filter(({ databaseBytes = 0, quotaBytes = Infinity }) => databaseBytes > quotaBytes);

@@ -1,9 +1,9 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { KeyRange } from "../../contract/operations.ts";
 import { abandonAfterAbort } from "./abandon.ts";
-import { send, changesOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
+import { send, changesOf, pauseOf, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
 import { type LeaderSeen, leaders, rethrowWithElection } from "./leaders.ts";
-import { checkNotRestored, grantLease, type Lease, revokeIfAlive } from "./lease.ts";
+import { checkNotRestored, grantAutomaticLease, type Lease, revokeIfAlive } from "./lease.ts";
 import {
   type Bytes,
   bytesOf,
@@ -20,7 +20,6 @@ import { type Converters, ignored, lenientOptions, numeric } from "./lenient.ts"
 import type { QueueEntries } from "./queue-entries.ts";
 import { holderLabel } from "./program-name.ts";
 import { Row } from "./row.ts";
-import { pause } from "../../../common/timers.ts";
 
 /** Chooses the lease on which a lock or leadership is held. */
 export interface ContestOptions {
@@ -226,7 +225,7 @@ export async function contend(
   // Granted without the signal: if the caller aborts meanwhile, the lease is revoked below.
   const lease =
     given ??
-    (await grantLease(backend, ttlSeconds).catch((error: unknown) => {
+    (await grantAutomaticLease(backend, ttlSeconds).catch((error: unknown) => {
       checkNotCancelled(signal);
       throw error;
     }));
@@ -259,7 +258,7 @@ export async function contend(
         }
         if (!keepPlace || !isTransient(error)) throw error;
         isStillQueued = true;
-        if (!isHeld(error)) await pause(RETRY_MS, signal);
+        if (!isHeld(error)) await pauseOf(backend, RETRY_MS, signal);
         checkNotCancelled(signal);
       }
     }

@@ -1,4 +1,5 @@
 import { ConcordError } from "../../../common/errors.ts";
+import { pause } from "../../../common/timers.ts";
 import type { Names } from "./checks.ts";
 import type { OWNED } from "./row.ts";
 import type {
@@ -49,6 +50,18 @@ export interface BackendWatch {
   cancel(): void;
 }
 
+/** Keeps the library's background work off a test's fake timers, so that a long advance does not have to run it. */
+export interface StoreClock {
+  /** Like `pause`, but on a real timer. It also ends once the fake clock has moved that far. */
+  readonly pause: typeof pause;
+  /** Renews a lease whenever the fake clock moves, until the returned function is called. */
+  keep(id: bigint): () => void;
+}
+
+/** Waits between two requests that the library makes by itself. */
+export const pauseOf = ({ clock }: StoreBackend, ...wait: Parameters<typeof pause>): Promise<boolean> =>
+  clock === undefined ? pause(...wait) : clock.pause(...wait);
+
 /** Executes a store's requests, either at the embedded member or at a remote one. */
 export interface StoreBackend {
   /** `OWNED` if the caller may keep the bytes of the rows that a range or a query returns. */
@@ -57,6 +70,9 @@ export interface StoreBackend {
   readonly restores?: number;
   /** Aborts with the cause, a ConcordError, if an embedded store fails. Closing the store does not abort it. */
   readonly failure?: AbortSignal;
+  readonly clock?: StoreClock | undefined;
+  /** Returns an ID for an automatic lease, by which the store's next run recognizes and revokes it. */
+  readonly nextLeaseId?: (() => bigint) | undefined;
   /** @throws ConcordError */
   dispatch(request: SessionRequest, options: BackendOptions): Promise<BackendResponse>;
   /** The watch starts before this returns, or at least before any later request. */

@@ -1,8 +1,14 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { send, type BackendOptions, REQUEST_OPTIONS, type RequestOptions, type StoreBackend } from "./backend.ts";
+import {
+  pauseOf,
+  send,
+  type BackendOptions,
+  REQUEST_OPTIONS,
+  type RequestOptions,
+  type StoreBackend,
+} from "./backend.ts";
 import { signalOf } from "./checks.ts";
 import { lenientOptions, numeric } from "./lenient.ts";
-import { pause } from "../../../common/timers.ts";
 import { warnOnce } from "./warnings.ts";
 
 const RENEWALS_PER_TTL = 3;
@@ -92,7 +98,8 @@ export class Lease implements AsyncDisposable {
     // AbortSignal.any rejects a polyfill, which a caller may pass.
     const isCombined = failure !== undefined && (stop === undefined || stop instanceof AbortSignal);
     const ended = isCombined ? AbortSignal.any(stop === undefined ? [failure] : [stop, failure]) : stop;
-    await this.#renewUntil(ended, onRenewed);
+    const forget = this.#backend.clock?.keep(this.id);
+    await this.#renewUntil(ended, onRenewed).finally(forget);
     if (stop?.aborted !== true) failure?.throwIfAborted();
   }
 
@@ -101,7 +108,7 @@ export class Lease implements AsyncDisposable {
     let renewedAt = performance.now();
     let waitMs = periodMs;
     for (;;) {
-      if (!(await pause(waitMs, stop, { background: true }))) return;
+      if (!(await pauseOf(this.#backend, waitMs, stop, { background: true }))) return;
       const begunAt = performance.now();
       try {
         await this.renew({ signal: stop, timeoutMs: Math.max(1000, Math.ceil(periodMs)) });
@@ -150,6 +157,15 @@ export class Lease implements AsyncDisposable {
 export async function revokeIfAlive(lease: Lease, options?: RequestOptions): Promise<void> {
   await lease.revoke(options).catch((error: unknown) => {
     if (!ConcordError.is(error) || error.code !== "CONCORD_LEASE_NOT_FOUND") throw error;
+  });
+}
+
+/** Grants a lease that the library renews and revokes itself, for a lock, an election or a worker. */
+export async function grantAutomaticLease(backend: StoreBackend, ttlSeconds: number): Promise<Lease> {
+  const id = backend.nextLeaseId?.() ?? 0n;
+  return grantLease(backend, ttlSeconds, { id }).catch((error: unknown) => {
+    if (id === 0n || !ConcordError.is(error) || error.code !== "CONCORD_LEASE_EXISTS") throw error;
+    return grantAutomaticLease(backend, ttlSeconds);
   });
 }
 

@@ -340,7 +340,7 @@ export class LiveMap<T = Row> implements ReadonlyMap<string, T>, Disposable, Asy
     for (const wake of this.#waiters) wake();
     // An exception of the callback must not reach the connection that reported the change.
     const error = this.#error;
-    queueMicrotask(() => this.#options.onStatus?.(status, error));
+    void Promise.resolve().then(() => this.#options.onStatus?.(status, error));
   }
 }
 

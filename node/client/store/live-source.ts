@@ -1,9 +1,8 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { type StoreBackend, completeRevisions } from "./backend.ts";
+import { type StoreBackend, completeRevisions, pauseOf } from "./backend.ts";
 import { keyRange } from "./operations.ts";
 import { type Page, type PageOptions, readPage } from "./reads.ts";
 import { Row } from "./row.ts";
-import { pause } from "../../../common/timers.ts";
 
 /** The first page is a plain range, whose size in bytes the member does not limit. It limits the later pages. */
 const FIRST_PAGE_ROWS = 50;
@@ -130,7 +129,7 @@ export class LiveSource {
 
   async #pauseAfter(error: unknown): Promise<void> {
     if (!(ConcordError.is(error) && error.retryable) && !isCompacted(error)) throw error;
-    await pause(RETRY_MS, this.#query.signal);
+    await pauseOf(this.#backend, RETRY_MS, this.#query.signal);
   }
 
   /**
@@ -139,7 +138,9 @@ export class LiveSource {
    */
   async #heartbeat(): Promise<void> {
     const { signal } = this.#query;
-    while (await pause(this.#health.hasQuorum ? HEARTBEAT_MS : RETRY_MS, signal, { background: true })) {
+    while (
+      await pauseOf(this.#backend, this.#health.hasQuorum ? HEARTBEAT_MS : RETRY_MS, signal, { background: true })
+    ) {
       const [read] = await Promise.allSettled([this.#read({ limit: 1, keysOnly: true, where: undefined })]);
       this.#report({ hasQuorum: read.status === "fulfilled" });
     }

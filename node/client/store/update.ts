@@ -1,13 +1,12 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { PutOperation } from "../../contract/operations.ts";
 import { backoffMs } from "../../../common/timing.ts";
-import { send, REQUEST_OPTIONS, type StoreBackend } from "./backend.ts";
+import { pauseOf, send, REQUEST_OPTIONS, type StoreBackend } from "./backend.ts";
 import { type Bytes, type Names, optionsOf, signalOf, unexpected } from "./checks.ts";
 import { PUT_OPTIONS, putOf, type PutOptions, when } from "./operations.ts";
 import { readPage } from "./reads.ts";
 import type { Row } from "./row.ts";
 import { type WriteOptions, writeOptions } from "./settings.ts";
-import { pause } from "../../../common/timers.ts";
 
 /** Computes the new value from the row, which is undefined for a missing key. Return undefined to write nothing. */
 export type Updater = (row: Row | undefined) => Bytes | undefined | Promise<Bytes | undefined>;
@@ -35,7 +34,7 @@ export async function update(
   if (typeof updater !== "function") throw unexpected("The second argument of update", updater, "a function");
   const signal = signalOf(given.signal);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-    if (attempt > 0) await backOff(attempt, signal);
+    if (attempt > 0) await backOff(backend, attempt, signal);
     const { rows, revision } = await readPage(backend, { key }, { signal, timeoutMs: given.timeoutMs });
     const [row] = rows;
     const readAt = performance.now();
@@ -81,7 +80,7 @@ async function replace(
 }
 
 /** The delay is random, so that writers that collided do not collide again. */
-async function backOff(attempt: number, signal: AbortSignal | undefined): Promise<void> {
-  if (!(await pause(Math.random() * backoffMs(attempt, 1, BACKOFF_MAX_MS), signal)))
+async function backOff(backend: StoreBackend, attempt: number, signal: AbortSignal | undefined): Promise<void> {
+  if (!(await pauseOf(backend, Math.random() * backoffMs(attempt, 1, BACKOFF_MAX_MS), signal)))
     throw new ConcordError("CONCORD_CANCELLED", undefined, { cause: signal?.reason });
 }

@@ -37,6 +37,8 @@ export class Guards {
     const check = checker(this.#authorizer, principal, accesses);
     check();
     const guard: Guard = { check, release: () => this.#release(guard) };
+    // An administrator without a token, such as the embedding program, cannot lose a permission.
+    if (principal.kind === "admin" && principal.token === undefined) return guard;
     this.#guards.set(guard, onRejected);
     this.#patrol ??= setInterval(() => this.#review(), PATROL_MS).unref();
     return guard;

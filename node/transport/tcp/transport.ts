@@ -114,11 +114,10 @@ export class TcpTransport implements Transport {
   start(handler: TransportHandler, done: (error: Error | undefined) => void): void {
     if (this.#handler !== undefined) throw new InvariantError("The transport was started twice");
     this.#handler = handler;
-    this.#lastBeat = performance.now();
-    this.#heart = setInterval(() => this.#beat(), this.#limits.pingIntervalMs);
+    if (this.#listeners.length > 0) this.#startHeart();
     let waiting = this.#listeners.length;
     let failure: Error | undefined;
-    if (waiting === 0) process.nextTick(done, undefined);
+    if (waiting === 0) void Promise.resolve(undefined).then(done);
     for (const listener of this.#listeners)
       listener.listen((error) => {
         failure ??= error;
@@ -139,6 +138,7 @@ export class TcpTransport implements Transport {
     const requested = new Map(
       peers.filter((peer) => peer.id !== this.#identity.memberId).map((peer) => [peer.id, peer]),
     );
+    if (requested.size > 0) this.#startHeart();
     for (const [id, dialer] of this.#dialers) if (!requested.has(id)) this.#dropPeer(id, dialer);
     for (const [id, peer] of requested) {
       const dialer = this.#dialers.get(id);
@@ -204,12 +204,19 @@ export class TcpTransport implements Transport {
     this.#links.clear();
     for (const link of links) link.incoming?.finish("this member is shutting down");
     let waiting = this.#listeners.length;
-    if (waiting === 0) process.nextTick(done);
+    if (waiting === 0) void Promise.resolve().then(done);
     for (const listener of this.#listeners)
       listener.close(() => {
         waiting -= 1;
         if (waiting === 0) done();
       });
+  }
+
+  /** A standalone member needs no heartbeat, which a test with fake timers would have to run. */
+  #startHeart(): void {
+    if (this.#heart !== undefined) return;
+    this.#lastBeat = performance.now();
+    this.#heart = setInterval(() => this.#beat(), this.#limits.pingIntervalMs);
   }
 
   #trySend(to: MemberId, chunks: readonly Uint8Array[], bytes: number): DropReason | undefined {

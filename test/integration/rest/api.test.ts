@@ -314,7 +314,7 @@ describe("admin API", () => {
       ["a", false],
       ["b", true],
     ]);
-    await admin.promote("00000000000000b2");
+    await admin.promote("b");
     expect((await admin.remove("00000000000000b2")).members).toHaveLength(1);
     expect(await admin.transfer()).toEqual({ leaderId: "00000000000000a1" });
     expect((await admin.hash()).revision).toBe(1);
@@ -334,7 +334,7 @@ describe("admin API", () => {
     const codes = outcomes.map((each) => (each.status === "rejected" ? (each.reason as ConcordError).code : "none"));
     expect(codes).toEqual([
       "CONCORD_MEMBER_NOT_FOUND",
-      "CONCORD_INVALID_ARGUMENT",
+      "CONCORD_MEMBER_NOT_FOUND",
       "CONCORD_MEMBER_URLS_INVALID",
       "CONCORD_MEMBER_URLS_INVALID",
       "CONCORD_ALREADY_FOUNDED",

@@ -88,7 +88,7 @@ describe("behind a proxy that rewrites paths", () => {
       expect(await admin.access.putUser(name, { roles: [name] }, { ifEpoch: 0 })).toMatchObject({ name });
       expect(await admin.access.logOutUser(name)).toMatchObject({ name });
     }
-    await expect(admin.remove("../users/a")).rejects.toThrow("expected 16 hex digits");
+    await expect(admin.remove("../users/a")).rejects.toThrow('No member has the id or name "../users/a"');
     for (const name of NAMES.toReversed()) expect(await admin.access.deleteUser(name)).toMatchObject({ name });
   });
 });

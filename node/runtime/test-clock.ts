@@ -1,0 +1,190 @@
+import { scheduler } from "node:timers/promises";
+import { callbackify } from "node:util";
+import { inBackground } from "../../common/timers.ts";
+import { TIMER_MS_MAX } from "../../common/timing.ts";
+import type { Command } from "../machine/commands.ts";
+import { currentRequest } from "../observability/channels.ts";
+import type { Environment } from "./environment.ts";
+import { Expiry } from "./replica/expiry.ts";
+import type { Replica } from "./replica/replica.ts";
+import { systemEnvironment } from "./system-environment.ts";
+
+/** A clock of @sinonjs/fake-timers, on which the fake timers of vitest and Jest are built. */
+interface FakeClock {
+  /** The time of `Date`, which `setSystemTime` also moves. */
+  readonly now: number;
+  readonly performance: { now(): number };
+  setTimeout(callback: () => void, delayMs: number): unknown;
+  clearTimeout(timer: unknown): void;
+}
+
+/** After this many turns in a row, the event loop runs, so that an endless loop of requests cannot block it. */
+const TURNS_MAX = 10_000;
+
+const installedClock = (): FakeClock | undefined => (setTimeout as { clock?: FakeClock }).clock;
+/** Calls back after all promise reactions and before any timer. It uses the real `nextTick`, which Jest hides. */
+const afterReactions = callbackify(() => Promise.resolve());
+
+/**
+ * The environment of a standalone store in memory (adr/0059). It equals the system's until a test installs fake timers.
+ * Then the member keeps working on real timers, but its time moves only with the fake clock.
+ */
+export class TestClock implements Environment {
+  readonly wallTime = (): number => systemEnvironment.wallTime();
+  readonly random = (bound: number): number => systemEnvironment.random(bound);
+  readonly randomId = (): string => systemEnvironment.randomId();
+  readonly #kept = new Set<{ readonly id: bigint }>();
+  readonly #pauses = new Set<{ readonly endsAt: number; readonly end: () => void }>();
+  #replica: () => Replica | undefined;
+  #fake = installedClock();
+  /** The member's time under fake timers, and otherwise its distance from the system's. */
+  #ms = 0;
+  #seen = { elapsedMs: this.#fake?.performance.now() ?? 0, dateMs: this.#fake?.now ?? Date.now() };
+  #catchingUp: Promise<void> | undefined;
+  #alarm: unknown;
+  #turns = 0;
+
+  constructor(replica: () => Replica | undefined) {
+    this.#replica = replica;
+  }
+
+  now(): number {
+    return this.#fake === undefined ? systemEnvironment.now() + this.#ms : this.#ms;
+  }
+
+  timer(delayMs: number, callback: () => void): () => void {
+    return realTimer(delayMs, false, () => {
+      if ((this.#fake ?? installedClock()) === undefined) this.#seen.dateMs = Date.now();
+      this.#turns = 0;
+      void this.catchUp();
+      callback();
+    });
+  }
+
+  /** An asynchronous advance yields only once between two timers, so the member's work must be complete by then. */
+  defer(callback: () => void): void {
+    if (installedClock() === undefined) systemEnvironment.defer(callback);
+    else if ((this.#turns += 1) % TURNS_MAX === 0) currentRequest.exit(() => void scheduler.yield().then(callback));
+    else currentRequest.exit(afterReactions, callback);
+  }
+
+  stop(): void {
+    this.#fake?.clearTimeout(this.#alarm);
+    this.#replica = () => undefined;
+  }
+
+  /** Implements `StoreClock.keep`. */
+  keep(id: bigint): () => void {
+    const lease = { id };
+    this.#kept.add(lease);
+    this.#setAlarm();
+    return () => {
+      this.#kept.delete(lease);
+      this.#setAlarm();
+    };
+  }
+
+  /** Implements `StoreClock.pause`. */
+  pause(ms: number, signal?: AbortSignal, { background = false } = {}): Promise<boolean> {
+    if (signal?.aborted === true) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      const end = (): void => {
+        cancel();
+        this.#pauses.delete(pause);
+        signal?.removeEventListener("abort", end);
+        resolve(signal?.aborted !== true);
+      };
+      const cancel = realTimer(ms, background, end);
+      const pause = { endsAt: this.now() + ms, end };
+      this.#pauses.add(pause);
+      signal?.addEventListener("abort", end);
+    });
+  }
+
+  /** If a test has moved the clock, this resolves when everything that is due has expired. */
+  catchUp(): Promise<void> | undefined {
+    const replica = (this.#fake ?? installedClock()) && this.#replica();
+    if (replica === undefined) return undefined;
+    replica.onAdvance(this.#setAlarm);
+    if (this.#isBehind()) this.#catchingUp ??= this.#catchUp(replica);
+    return this.#catchingUp;
+  }
+
+  #isBehind(): boolean {
+    const fake = this.#fake;
+    if (fake !== installedClock()) return true;
+    return fake !== undefined && (fake.now !== this.#seen.dateMs || fake.performance.now() !== this.#seen.elapsedMs);
+  }
+
+  async #catchUp(replica: Replica): Promise<void> {
+    const { machine } = replica;
+    const apply = (command: Command): Promise<unknown> =>
+      new Promise((resolve) => replica.propose(command, Infinity, resolve));
+    // Requests from before the move are applied at the earlier time.
+    await apply({ type: "advanceTime" });
+    const expiry = new Expiry(replica);
+    for (
+      let left = -1;
+      !replica.stopped && (this.#isBehind() || left !== machine.leases.count + machine.rowsWithEnd);
+    ) {
+      left = machine.leases.count + machine.rowsWithEnd;
+      this.#move();
+      // The renewals precede the expiries in the log, so these leases stay.
+      for (const { id } of this.#kept) void apply({ type: "leaseKeepAlive", ids: [id] });
+      expiry.tick();
+      await apply({ type: "advanceTime" });
+    }
+    this.#catchingUp = undefined;
+    for (const { endsAt, end } of this.#pauses) if (endsAt <= this.now()) end();
+    this.#setAlarm();
+  }
+
+  /** Adds the time by which the fake clock has moved forward, and then follows the clock that is installed now. */
+  #move(): void {
+    const fake = this.#fake;
+    if (fake !== undefined) {
+      const seen = { elapsedMs: fake.performance.now(), dateMs: fake.now };
+      this.#ms += Math.max(0, seen.elapsedMs - this.#seen.elapsedMs, seen.dateMs - this.#seen.dateMs);
+      this.#seen = seen;
+    }
+    if (fake === installedClock()) return;
+    fake?.clearTimeout(this.#alarm);
+    this.#alarm = undefined;
+    const now = this.now();
+    this.#fake = installedClock();
+    this.#ms = this.#fake === undefined ? now - systemEnvironment.now() : now;
+    this.#seen = { elapsedMs: 0, dateMs: fake === undefined ? this.#seen.dateMs : Date.now() };
+  }
+
+  /** The store's only fake timer makes an asynchronous advance stop at the next expiry. */
+  readonly #setAlarm = (): void => {
+    const fake = this.#fake;
+    const replica = fake && this.#replica();
+    const now = replica?.clusterTimeMs;
+    if (fake === undefined || replica === undefined || now === undefined || this.catchUp() !== undefined) return;
+    const { machine } = replica;
+    const kept = new Set(Array.from(this.#kept, ({ id }) => id));
+    const lease = machine.leases.due(Infinity, kept.size + 1).find(({ id }) => !kept.has(id));
+    const dueAt = Math.min(lease?.deadlineMs ?? Infinity, machine.endedRows(Infinity, 1)[0]?.endMs ?? Infinity);
+    fake.clearTimeout(this.#alarm);
+    const delayMs = Math.min(Math.max(1, dueAt - now), TIMER_MS_MAX);
+    this.#alarm = dueAt === Infinity ? undefined : fake.setTimeout(() => void this.catchUp(), delayMs);
+  };
+}
+
+/** Returns a function that cancels the timer. Fake timers replace all of `node:timers`, except for `scheduler`. */
+function realTimer(delayMs: number, isBackground: boolean, callback: () => void): () => void {
+  if (installedClock() === undefined) {
+    const timer = setTimeout(callback, delayMs);
+    if (isBackground) inBackground(timer);
+    const clear = clearTimeout;
+    return () => clear(timer);
+  }
+  const cancelled = new AbortController();
+  const options = { signal: cancelled.signal, ref: !isBackground };
+  scheduler.wait(delayMs, options).then(
+    () => cancelled.signal.aborted || callback(),
+    () => undefined,
+  );
+  return () => cancelled.abort();
+}

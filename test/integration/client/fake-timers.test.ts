@@ -1,0 +1,129 @@
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { Concord } from "../../../node/index.ts";
+
+const DAY_MS = 86_400_000;
+
+afterEach(() => void vi.useRealTimers());
+
+async function open(): Promise<Concord> {
+  const store = await Concord.open({ memory: true });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+const STARTS = {
+  "before open": (): Promise<Concord> => (vi.useFakeTimers(), open()),
+  "after open": (): Promise<Concord> => open().finally(() => vi.useFakeTimers()),
+};
+const MOVES = {
+  advanceTimersByTime: (ms: number): unknown => vi.advanceTimersByTime(ms),
+  advanceTimersByTimeAsync: (ms: number): unknown => vi.advanceTimersByTimeAsync(ms),
+  setSystemTime: (ms: number): unknown => vi.setSystemTime(Date.now() + ms),
+};
+
+for (const [when, start] of Object.entries(STARTS))
+  describe.each(Object.entries(MOVES))(`fake timers ${when}, moved with %s`, (_, move) => {
+    test("keys and leases expire after their TTL, and not before", async () => {
+      const store = await start();
+      const lease = await store.lease(60);
+      await store.put("leased", "1", { lease: lease.id });
+      await store.put("timed", "1", { ttlMs: 30 * DAY_MS });
+      await move(60_000);
+      expect(await store.readText("leased")).toBe("1");
+      await move(1);
+      expect(await store.readText("leased")).toBeUndefined();
+      expect((await store.read("timed"))?.ttlMs).toBeCloseTo(30 * DAY_MS - 60_000, -1);
+      await move(30 * DAY_MS);
+      expect(await store.readText("timed")).toBeUndefined();
+    });
+
+    test("a lock is kept while the library renews it, and expires with a lease that is not renewed", async () => {
+      const store = await start();
+      const kept = await store.lock("kept");
+      await store.lock("abandoned", { lease: await store.lease(10) });
+      const next = store.lock("abandoned", { waitMs: Infinity });
+      await move(30 * DAY_MS);
+      expect((await next).name).toBe("abandoned");
+      await expect(store.lock("kept")).rejects.toMatchObject({ code: "CONCORD_LOCK_HELD" });
+      await kept.lease.revoke();
+      await move(20_000);
+      expect(await kept.lost).toMatchObject({ code: "CONCORD_LEASE_NOT_FOUND" });
+    });
+
+    test("a worker runs a job that was delayed by 30 days", async () => {
+      const queue = (await start()).queue<string>("jobs/");
+      const { promise: ran, resolve } = Promise.withResolvers<number>();
+      const stop = new AbortController();
+      const onError = vi.fn<() => void>();
+      const working = queue.work(() => resolve(Date.now()), { signal: stop.signal, onError });
+      const addedAt = Date.now();
+      await queue.add("later", { delayMs: 30 * DAY_MS });
+      await move(29 * DAY_MS);
+      expect(await queue.count()).toBe(1);
+      await move(DAY_MS + 1);
+      expect(await ran).toBe(addedAt + 30 * DAY_MS + 1);
+      stop.abort();
+      await working;
+      expect(onError).not.toHaveBeenCalled();
+    });
+  });
+
+test("an asynchronous advance runs each retry at its time, and updates get and live maps", async () => {
+  const store = await STARTS["before open"]();
+  await store.put("flags/a", "1", { ttlMs: 5000 });
+  using flags = await store.live("flags/");
+  const [began, times] = [Date.now(), [] as number[]];
+  const fail = (): never => {
+    times.push(Date.now() - began);
+    throw new Error("failed");
+  };
+  const queue = store.queue("jobs/");
+  void queue.work(fail, { maxAttempts: 3, onError: () => undefined });
+  await queue.add(1);
+  await vi.advanceTimersByTimeAsync(DAY_MS);
+  expect([times.length, times[0], store.get("flags/a"), flags.size]).toEqual([3, 0, undefined, 0]);
+  expect(times[2]).toBeLessThan(3010);
+});
+
+test("what began under real timers follows the fake ones, and time goes on after them", async () => {
+  const store = await open();
+  await store.lock("kept");
+  await store.put("hour", "1", { ttlMs: 3_600_000 });
+  await store.put("day", "1", { ttlMs: DAY_MS });
+  vi.useFakeTimers({ now: 0 });
+  vi.advanceTimersByTime(3_600_001);
+  expect(await store.readText("hour")).toBeUndefined();
+  vi.useRealTimers();
+  await store.put("moment", "1", { ttlMs: 1 });
+  await expect.poll(() => store.get("moment")).toBeUndefined();
+  expect(await store.readText("day")).toBe("1");
+  await expect(store.lock("kept")).rejects.toMatchObject({ code: "CONCORD_LOCK_HELD" });
+});
+
+test("a request sees the end of more leases and keys than one log entry can expire", async () => {
+  const store = await STARTS["before open"]();
+  const write = async (_: unknown, at: number): Promise<unknown> =>
+    store.put(`k/${at}`, "1", at % 4 === 0 ? { lease: (await store.lease(5)).id } : { ttlMs: 5000 });
+  await Promise.all(Array.from({ length: 2000 }, write));
+  vi.advanceTimersByTime(5001);
+  expect(await store.count({ prefix: "k/" })).toBe(0);
+});
+
+test("conflicting updates and large values need no advance, and close leaves no timer", async () => {
+  const store = await STARTS["before open"]();
+  await Promise.all([1, 2, 3].map(() => store.update("n", (row) => `${row?.text() ?? ""}x`)));
+  await store.put("large", "x".repeat(100_000), { ttlMs: 1000 });
+  expect([store.getText("n"), store.getText("large")?.length]).toEqual(["xxx", 100_000]);
+  await store.campaign("leader", "me");
+  await store.close();
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test("an endless loop of requests does not block an asynchronous advance", async () => {
+  const store = await STARTS["before open"]();
+  await store.put("a", "1", { ttlMs: 1000 });
+  const advancing = vi.advanceTimersByTimeAsync(2000);
+  while ((await store.readText("a")) !== undefined);
+  await advancing;
+  expect(store.get("a")).toBeUndefined();
+});
