@@ -55,6 +55,8 @@ test("the entry points have sources", () => {
     "concord-kv/hub",
     "concord-kv/history",
     "concord-kv/connector",
+    "concord-kv/keyv",
+    "concord-kv/openfeature",
   ]);
   expect(ENTRIES.filter(({ source }) => !FILES.includes(source))).toEqual([]);
 });

@@ -188,6 +188,8 @@ test("every source file is used", () => {
     "node/index.ts",
     "node/main.ts",
     "node/client/index.ts",
+    "node/adapters/keyv.ts",
+    "node/adapters/openfeature.ts",
     "node/cli/concord.js",
     "node/console/main.tsx",
     "operator/main.ts",

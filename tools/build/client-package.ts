@@ -7,12 +7,17 @@ import { buildExports } from "./library.ts";
 import { licenceNotices, packageFolders } from "./licences.ts";
 
 const DIRECTORY = "concord-client";
-const TYPES = { client: "node/client/index.d.ts", hub: "hub/client/index.d.ts" };
+const TYPES = {
+  client: "node/client/index.d.ts",
+  hub: "hub/client/index.d.ts",
+  keyv: "node/adapters/keyv.d.ts",
+  openfeature: "node/adapters/openfeature.d.ts",
+};
 const output = (name: string): string => join(ROOT, "dist", DIRECTORY, name);
 
 function manifest(): object {
   const main = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<string, unknown>;
-  const { version, license, repository, homepage, bugs } = main;
+  const { version, license, repository, homepage, bugs, peerDependencies, peerDependenciesMeta } = main;
   return {
     name: "concord-client",
     version,
@@ -26,7 +31,11 @@ function manifest(): object {
     exports: {
       ".": { types: `./types/${TYPES.client}`, default: "./client.js" },
       "./hub": { types: `./types/${TYPES.hub}`, node: "./hub.js", default: "./hub.browser.js" },
+      "./keyv": { types: `./types/${TYPES.keyv}`, default: "./keyv.js" },
+      "./openfeature": { types: `./types/${TYPES.openfeature}`, default: "./openfeature.js" },
     },
+    peerDependencies,
+    peerDependenciesMeta,
   };
 }
 

@@ -6,7 +6,12 @@ import { build, type Plugin } from "rolldown";
 import { bundle, clean, licencesIn, OUTSIDE, ROOT } from "./bundle.ts";
 import { packageInfo } from "./licences.ts";
 
-const CLIENTS = { client: "node/client/index.ts", hub: "hub/client/index.ts" };
+const CLIENTS = {
+  client: "node/client/index.ts",
+  hub: "hub/client/index.ts",
+  keyv: "node/adapters/keyv.ts",
+  openfeature: "node/adapters/openfeature.ts",
+};
 const EMBEDDED = { index: "node/index.ts", history: "hub/history/index.ts" };
 
 /** Bundled packages use these if they are installed. */
@@ -31,6 +36,12 @@ const withoutRequire: Plugin = {
     if (OPTIONAL.includes(name)) return `module.exports = {};\nthrow new Error("${name} is not part of the build");`;
     return `module.exports = process.getBuiltinModule("node:${name.replace(/^node:/, "")}");`;
   },
+};
+
+/** The provider must use the application's own copy of OpenFeature's SDK. */
+const peers: Plugin = {
+  name: "peers",
+  resolveId: (id) => (id === "@openfeature/server-sdk" ? { id, external: true } : null),
 };
 
 /** The embedded store and history start with this check, so that an older Node.js fails with a clear message. */
@@ -88,7 +99,7 @@ export async function buildExports(directory: string, further: Record<string, st
   const modules = await bundle(
     directory,
     { ...CLIENTS, ...further },
-    { plugins: [withoutRequire, runtimeChecks], define, jsdoc: false },
+    { plugins: [peers, withoutRequire, runtimeChecks], define, jsdoc: false },
   );
   return [...modules, ...(await bundleForBrowsers(directory))];
 }

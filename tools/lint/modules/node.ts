@@ -57,6 +57,12 @@ export const NODE: readonly Module[] = [
     packages: ["node:", "ws", "typebox"],
   },
   {
+    folder: "node/adapters/",
+    purpose: "The exports that plug a store into other libraries: Keyv and OpenFeature.",
+    imports: ["node/client/store/"],
+    packages: ["node:crypto", "@openfeature/server-sdk"],
+  },
+  {
     folder: "node/transfer/",
     purpose: "Import and export: the file formats, the checks of an input, and the batches that write it.",
     imports: ["node/client/store/", "node/contract/"],

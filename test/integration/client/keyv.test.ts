@@ -1,0 +1,52 @@
+import keyvTestSuite, { keyvIteratorTests } from "@keyv/test-suite";
+import { Keyv } from "keyv";
+import { Keyv as Keyv6 } from "keyv-6";
+import * as vitest from "vitest";
+import { KeyvConcord } from "../../../node/adapters/keyv.ts";
+import { connect } from "../../../node/client/connect.ts";
+import { Concord } from "../../../node/index.ts";
+import { openServer } from "../../conformance/apis/member.ts";
+
+const { afterAll, describe, expect, test } = vitest;
+const server = await openServer();
+const stores = { embedded: await Concord.open({ memory: true }), client: await connect({ endpoints: [server.url] }) };
+const store = stores.client;
+
+afterAll(async () => {
+  for (const each of [stores.embedded, stores.client, server]) await each.close();
+});
+
+// The suite reads entries that have a real TTL of a second, which a paused machine can miss.
+describe.each(["embedded", "client"] as const)("Keyv's own suite (%s)", { retry: 2 }, (kind) => {
+  keyvTestSuite(vitest, Keyv, () => new KeyvConcord(stores[kind]));
+  keyvIteratorTests(vitest, Keyv, () => new KeyvConcord(stores[kind]));
+});
+
+describe.each([
+  [5, (prefix: string, namespace: string) => new Keyv(new KeyvConcord(store, { prefix }), { namespace })],
+  [6, (prefix: string, namespace: string) => new Keyv6(new KeyvConcord(store, { prefix }), { namespace })],
+])("Keyv %i", (version, open) => {
+  test("iterates over several pages, and clears neither another namespace nor a neighboring key", async () => {
+    const [users, others] = [open(`v${version}`, "user"), open(`v${version}`, "users")];
+    const keys = Array.from({ length: 120 }, (_, n) => `k${n}`);
+    await Promise.all([...keys.map((key) => users.set(key, key)), others.set("k0", 1), store.put(`v${version}x`, "")]);
+    expect(await users.getMany([...keys, "none"])).toEqual([...keys, undefined]);
+    expect(await Array.fromAsync(users.iterator!(undefined))).toEqual(keys.toSorted().map((key) => [key, key]));
+    await users.clear();
+    expect([await users.has("k0"), await others.has("k0")]).toEqual([false, true]);
+    expect(await store.count({ prefix: `v${version}` })).toBe(2);
+  });
+
+  test("the cluster deletes an expired entry that nobody reads", async () => {
+    const keyv = open(`ttl${version}/`, "n");
+    const ttls = [1.5, 3_600_000, 0, Infinity, 3e12, 1e15, Number.MAX_SAFE_INTEGER];
+    for (const [at, ttl] of ttls.entries()) expect(await keyv.set(`k${at}`, "v", ttl)).toBe(true);
+    const expiring = async () => (await store.list({ prefix: `ttl${version}/` })).map(({ ttlMs }) => ttlMs! > 0);
+    await expect.poll(async () => (await expiring()).slice(0, 3)).toEqual([true, false, false]);
+  });
+});
+
+test("rejects a store that was not awaited, and a prefix with which clear would delete all keys", () => {
+  expect(() => new KeyvConcord(Promise.resolve(store) as never)).toThrow("awaited result of Concord.open or connect");
+  expect(() => new KeyvConcord(store, { prefix: "" })).toThrow('a prefix such as "cache/"');
+});
