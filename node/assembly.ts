@@ -6,11 +6,11 @@ import type { AutoCompaction } from "./config/configuration.ts";
 import { decompressValue } from "./codec/value.ts";
 import { CHANNELS } from "./observability/channels.ts";
 import type { NodeHandle } from "./observability/events.ts";
-import { NONE } from "./raft/types.ts";
 import type { MachineLimits } from "./machine/machine.ts";
 import type { Environment, RuntimeLogger } from "./runtime/environment.ts";
 import { Member } from "./runtime/member/member.ts";
 import type { BootstrapPeer, MemberOptions } from "./runtime/member/member-options.ts";
+import { memoryNotes, type Notes } from "./runtime/member/notes.ts";
 import { ConcordNode } from "./runtime/node.ts";
 import { ValueCompression } from "./runtime/value-compression.ts";
 import { GROUP_ID, TICK_MS } from "./runtime/constants.ts";
@@ -89,7 +89,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     openLog: storage.openLog,
     createLog: storage.createLog,
     setAside: storage.setAside,
-    formerId: storage.formerId,
+    notes: storage.notes,
     checkpoints: storage.checkpoints,
     transport: (identity) => (transport = transportOf(options, identity, handle, peers)),
     name: options.name,
@@ -171,7 +171,7 @@ function transportOf(
   });
 }
 
-interface Storage extends Pick<MemberOptions, "openLog" | "createLog" | "setAside" | "formerId" | "replica"> {
+interface Storage extends Pick<MemberOptions, "openLog" | "createLog" | "setAside" | "notes" | "replica"> {
   readonly checkpoints: CheckpointFactory;
   close(): void;
 }
@@ -193,7 +193,7 @@ async function diskStorage(
     openLog: () => openLog(disk, logDirectory, walOptions),
     createLog: (identity) => createLog(disk, logDirectory, identity, walOptions),
     setAside: () => setAside(disk, directory.path, systemEnvironment),
-    formerId: formerIdFile(disk, join(directory.path, "former-id")),
+    notes: noteFiles(disk, directory.path),
     checkpoints,
     replica: { checkpointLogBytes, capacity: () => capacityAt(directory.path) },
     close: () => directory.close(),
@@ -216,18 +216,21 @@ function memoryStorage(environment: Environment): Storage {
     setAside: () => {
       throw new ConcordError("CONCORD_INTERNAL", "An in-memory store has no damaged files to move aside");
     },
-    formerId: { read: () => NONE, write: () => undefined },
+    notes: memoryNotes(),
     checkpoints: checkpoints.factory(),
     replica: {},
     close: () => undefined,
   };
 }
 
-/** The file holds the id on one line, and is written durably. */
-function formerIdFile(disk: Disk, path: string): MemberOptions["formerId"] {
+/** Each note is a file of one line. */
+function noteFiles(disk: Disk, dataDir: string): Notes {
   return {
-    read: () => (disk.exists(path) ? Buffer.from(disk.readFile(path)).toString("latin1").trim() : NONE),
-    write: (id) => disk.writeFileDurably(path, Buffer.from(`${id}\n`, "latin1")),
+    read(note) {
+      const path = join(dataDir, note);
+      return disk.exists(path) ? Buffer.from(disk.readFile(path)).toString("latin1").trim() : "";
+    },
+    write: (note, text) => disk.writeFileDurably(join(dataDir, note), Buffer.from(`${text}\n`, "latin1")),
   };
 }
 

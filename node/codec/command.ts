@@ -10,7 +10,7 @@ import type {
   TxnOperation,
 } from "../contract/operations.ts";
 import { unreachable } from "../../common/assert.ts";
-import type { Command, Member } from "../machine/commands.ts";
+import { type Command, DEPARTURE_REASONS, type DepartureReason, type Member } from "../machine/commands.ts";
 import { PLAIN_LENGTH_BYTES } from "../machine/compressed-value.ts";
 import { readNames, writeNames } from "../machine/access/object-fields.ts";
 import { readChange, readObjects, writeChange, writeObjects } from "./access.ts";
@@ -209,6 +209,16 @@ export function decodeAddition(bytes: Uint8Array, id: string): Member {
     ...(member.learner ? {} : { promoteWhenReady: true }),
     ...(member.id === id ? {} : { drawnId: member.id }),
   };
+}
+
+/** Encodes the data of a configuration entry that removes a member automatically. Older releases ignore it. */
+export function encodeDeparture(reason: DepartureReason): Uint8Array {
+  return Uint8Array.of(DEPARTURE_REASONS.indexOf(reason));
+}
+
+/** Returns undefined for a removal by an administrator, which has no data. */
+export function decodeDeparture([code]: Uint8Array): DepartureReason | undefined {
+  return code === undefined ? undefined : DEPARTURE_REASONS[code];
 }
 
 function writeOperation(writer: ByteWriter, operation: Operation, depth: number): void {

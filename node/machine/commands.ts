@@ -35,6 +35,21 @@ export interface Member {
   readonly drawnId?: string | undefined;
 }
 
+export const DEPARTURE_REASONS = ["closed", "left", "silent", "restarted", "surplus"] as const;
+
+/**
+ * Why a cluster removed a member without an administrator: it `closed` and a spare took its place, it `left` for good, it
+ * was `silent`, it `restarted` under its name with an empty disk, or it was a `surplus` voter.
+ */
+export type DepartureReason = (typeof DEPARTURE_REASONS)[number];
+
+/** A member that the cluster itself has removed. Its replica may join again. */
+export interface Departure {
+  readonly id: string;
+  readonly name: string;
+  readonly reason: DepartureReason;
+}
+
 /** Returns whether a member was added in advance and no process has claimed its id yet. */
 export function isUnclaimed({ name, joined, drawnId }: Member): boolean {
   return name === "" && !joined && drawnId === undefined;

@@ -7,7 +7,16 @@ import { InvariantError, invariant, unreachable } from "../../common/assert.ts";
 import { atOnce, Budget, type Sliced } from "./budget.ts";
 import { ChangeHistory } from "./changes.ts";
 import { isReadOnly, versionOf } from "./command-kind.ts";
-import type { Command, Member, Outcome, RejectionReason, Reply, ReadOperation } from "./commands.ts";
+import type {
+  Command,
+  Departure,
+  DepartureReason,
+  Member,
+  Outcome,
+  RejectionReason,
+  Reply,
+  ReadOperation,
+} from "./commands.ts";
 import { completed, DeferredReads } from "./deferred-reads.ts";
 import { type EndedRow, endedRows, expireRows } from "./expire-rows.ts";
 import { ALL_CLEAN, FrozenStore, hasLargePages, laterEpochs, NOTHING_CLEAN } from "./pages/frozen.ts";
@@ -157,9 +166,10 @@ export class Machine {
     index: number,
     change: { readonly type: "addLearner" | "promote" | "remove"; readonly member: string },
     added: Member | undefined,
+    reason?: DepartureReason,
   ): void {
     this.applyEmpty(index);
-    this.#members.change(change.type, change.member, added);
+    this.#members.change(change.type, change.member, added, reason);
     if (change.type === "remove") this.#store.access.delete("loginKeys", change.member);
   }
 
@@ -178,6 +188,10 @@ export class Machine {
 
   get retiredIds(): readonly string[] {
     return this.#members.state.removed;
+  }
+
+  get departures(): readonly Departure[] {
+    return this.#members.state.departures;
   }
 
   get clusterUid(): string {

@@ -151,6 +151,10 @@ export interface MembershipChanged extends NodeEvent {
   readonly index: number;
   readonly change: "addLearner" | "promote" | "remove";
   readonly memberId: string;
+  /** Empty if an administrator has removed the member, or has added it before it ran. */
+  readonly name: string;
+  /** Why the cluster removed the member by itself. */
+  readonly reason?: "closed" | "left" | "silent" | "restarted" | "surplus";
   readonly voters: number;
   readonly learners: number;
 }

@@ -127,6 +127,10 @@ export class RaftCore {
       case "campaign":
         campaign(state, "preVote");
         return;
+      case "takeNewId":
+        becomeFollower(state, state.term, NONE);
+        state.id = input.id;
+        return;
       default:
         unreachable(input);
     }
@@ -175,6 +179,10 @@ export class RaftCore {
       snapshotRequests: takeList(state.snapshotRequests),
       install: takeList(state.install),
     };
+  }
+
+  get id(): MemberId {
+    return this.#state.id;
   }
 
   get role(): Role {

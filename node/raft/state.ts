@@ -46,7 +46,7 @@ export interface Leadership {
 /** The mutable state of a core, shared by the files that hold the roles. Only `core.ts` hands it out. */
 export class CoreState {
   readonly options: CoreOptions;
-  readonly id: MemberId;
+  id: MemberId;
   readonly log: RaftLog;
   term: Term;
   vote: MemberId;

@@ -218,7 +218,9 @@ export type Input =
   | { readonly type: "snapshotInstalled"; readonly transfer: number; readonly meta: SnapshotMeta }
   | { readonly type: "snapshotFailed"; readonly transfer: number }
   /** Starts a campaign with a pre-vote. Ignored if this member is not eligible to lead. */
-  | { readonly type: "campaign" };
+  | { readonly type: "campaign" }
+  /** Continues as a member that no configuration has named yet. The removal of the old ID must be committed. */
+  | { readonly type: "takeNewId"; readonly id: MemberId };
 
 /** The effects that the shell must perform. */
 export interface Ready {

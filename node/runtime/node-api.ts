@@ -197,6 +197,17 @@ export interface NodeInfo {
   })[];
   /** Names of the initial members that are not voters yet. */
   readonly awaited: readonly string[];
+  /** The last members that the cluster has removed by itself, oldest first. */
+  readonly departures: Machine["departures"];
+  /** Present if the member finds its cluster by itself. */
+  readonly joining?: {
+    /** The number of voters that it is configured with. */
+    readonly size: number;
+    /** Sentences on why it is not in a working cluster, and on other clusters with its secret. */
+    readonly problems: readonly string[];
+    /** The IDs of those other clusters. */
+    readonly otherClusters: readonly string[];
+  };
 }
 
 /** Member state included in every response. */

@@ -6,7 +6,7 @@ import type { Replica } from "./replica/replica.ts";
 
 /** Uses local state only, without contacting other members. */
 export function infoOf(member: Member): NodeInfo {
-  const { options, memberId, clusterId, replica, state } = member;
+  const { options, memberId, clusterId, replica, state, joining } = member;
   const base = {
     state,
     clusterId,
@@ -14,6 +14,9 @@ export function infoOf(member: Member): NodeInfo {
     memberName: options.name,
     quotaBytes: options.machine.quotaBytes,
     autoCompaction: options.autoCompaction.mode !== "off",
+    ...(joining && {
+      joining: { size: joining.size, problems: joining.problems(), otherClusters: joining.otherClusters() },
+    }),
   };
   if (replica === undefined) return { ...WAITING, ...base, clusterUid: options.clusterUid };
   const { machine, core } = replica;
@@ -46,6 +49,7 @@ export function infoOf(member: Member): NodeInfo {
     savedBytes: stats.savedBytes,
     alarms: machine.alarms,
     awaited: namesAwaited(machine),
+    departures: machine.departures,
     members: machine.members().map((row) => {
       const peer = peers.get(row.id);
       const own = row.id === memberId && status.role === "leader";
@@ -110,5 +114,6 @@ const WAITING = {
   savedBytes: 0,
   alarms: [],
   awaited: [],
+  departures: [],
   members: [],
 } as const;

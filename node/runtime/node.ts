@@ -16,7 +16,7 @@ import { FreshnessTracker } from "./freshness.ts";
 import { Inspector } from "./inspection/inspector.ts";
 import { restoredMachine } from "./restored-machine.ts";
 import type { Member } from "./member/member.ts";
-import { isListed } from "./member/publisher.ts";
+import { untilReady } from "./member/readiness.ts";
 import { headerOf, infoOf } from "./node-info.ts";
 import type { MembershipResponse } from "./replica/membership-requests.ts";
 import type {
@@ -316,28 +316,8 @@ export class ConcordNode implements NodeApi {
   }
 
   async ready(options: RequestOptions = {}): Promise<void> {
-    const { environment } = this.#member.options;
-    const deadline = environment.now() + (options.timeoutMs ?? TIMEOUT_MS);
-    for (;;) {
-      if (this.#member.state === "running") {
-        try {
-          await this.barrier({ ...options, timeoutMs: Math.max(1, deadline - environment.now()) });
-          if (isListed(this.#replica(), this.#member.options)) return;
-          if (environment.now() >= deadline)
-            throw new ConcordError(
-              "CONCORD_TIMEOUT",
-              "This member's name or client URLs are not in the member list yet",
-            );
-        } catch (error) {
-          // The read fails immediately without a majority, but one may form before the deadline.
-          if (!ConcordError.is(error) || error.code !== "CONCORD_NO_LEADER" || environment.now() >= deadline)
-            throw error;
-        }
-      } else if (environment.now() >= deadline)
-        throw new ConcordError("CONCORD_TIMEOUT", `Timed out while the member's state is ${this.#member.state}`);
-      if (options.signal?.aborted === true) throw new ConcordError("CONCORD_CANCELLED");
-      await new Promise<void>((resolve) => environment.timer(20, resolve));
-    }
+    const { timeoutMs = TIMEOUT_MS } = options;
+    await untilReady(this.#member, (left) => this.barrier(left), { ...options, timeoutMs });
   }
 
   #replica(): Replica {

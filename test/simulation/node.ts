@@ -2,6 +2,7 @@ import { decompressValue } from "../../node/codec/value.ts";
 import type { Entry } from "../../node/raft/types.ts";
 import type { Machine } from "../../node/machine/machine.ts";
 import { Member } from "../../node/runtime/member/member.ts";
+import { memoryNotes } from "../../node/runtime/member/notes.ts";
 import type { BootstrapPeer } from "../../node/runtime/member/member-options.ts";
 import type { Replica } from "../../node/runtime/replica/replica.ts";
 import { type MemberId, NONE } from "../../node/raft/types.ts";
@@ -60,7 +61,7 @@ export class SimNode {
   #memberId: MemberId = NONE;
   #process: SimProcess;
   #member: Member | undefined;
-  #formerId = NONE;
+  #notes = memoryNotes();
   #disks = 0;
   incarnation = 0;
 
@@ -155,12 +156,7 @@ export class SimNode {
         disk.renameDurably(`${DATA}/log`, `${DATA}/damaged-${this.incarnation}`);
         return `damaged-${this.incarnation}`;
       },
-      formerId: {
-        read: () => this.#formerId,
-        write: (id) => {
-          this.#formerId = id;
-        },
-      },
+      notes: this.#notes,
       checkpoints: this.#checkpoints.factory(),
       transport: (identity) => new SimTransport(this.#network, process, this.address, identity),
       name: this.name,
@@ -217,7 +213,7 @@ export class SimNode {
     this.#disk = this.#newDisk();
     Object.assign(this.#disk.faults, faults);
     this.#checkpoints = this.#newCheckpoints();
-    this.#formerId = NONE;
+    this.#notes = memoryNotes();
     this.#memberId = NONE;
     this.witness.forget();
     this.removed = false;

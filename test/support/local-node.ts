@@ -173,6 +173,7 @@ export class LocalNode implements NodeApi {
       quotaBytes: this.#quotaBytes,
       autoCompaction: false,
       awaited: [],
+      departures: [],
       keys: stats.keys,
       leases: stats.leases,
       rowsWithEnd: this.machine.rowsWithEnd,

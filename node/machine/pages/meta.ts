@@ -1,7 +1,7 @@
 import type { Bytes } from "../../contract/operations.ts";
 import { ACCESS_VERSION } from "../access/objects.ts";
 import { type AccessMeta, NO_ACCESS } from "../access/table.ts";
-import type { Member } from "../commands.ts";
+import { type Departure, DEPARTURE_REASONS, type Member } from "../commands.ts";
 import type { ClusterState } from "../tables/members.ts";
 import { NewerStateError, PageReader, PageWriter } from "./page-bytes.ts";
 
@@ -112,7 +112,7 @@ function writeCluster(writer: PageWriter, cluster: ClusterState): void {
   }
   writer.u32(cluster.members.length);
   for (const member of cluster.members) writeMember(writer, member);
-  writer.strings(cluster.removed);
+  writer.strings([...cluster.removed, ...cluster.departures.map(({ id, reason, name }) => `${id} ${reason} ${name}`)]);
   writer.strings(cluster.alarms.map(({ member }) => member));
 }
 
@@ -124,9 +124,22 @@ function readCluster(reader: PageReader, format: number): ClusterState {
     foundingComplete: reader.u8() !== 0,
     awaited: reader.list(() => ({ name: reader.string(), peerUrls: reader.strings() })),
     members: reader.list(() => readMember(reader, format)),
-    removed: reader.strings(),
+    ...splitRemoved(reader.strings()),
     alarms: reader.strings().map((member) => ({ member, alarm: "noSpace" as const })),
   };
+}
+
+/** Departures share the list of removed ids, where older releases keep them as ids that match no member. */
+function splitRemoved(list: readonly string[]): Pick<ClusterState, "removed" | "departures"> {
+  const removed: string[] = [];
+  const departures: Departure[] = [];
+  for (const item of list) {
+    const [id = "", word, ...name] = item.split(" ");
+    const reason = DEPARTURE_REASONS.find((known) => known === word);
+    if (reason === undefined) removed.push(item);
+    else departures.push({ id, name: name.join(" "), reason });
+  }
+  return { removed, departures };
 }
 
 function writeMember(writer: PageWriter, member: Member): void {

@@ -114,6 +114,7 @@ function restoredMeta(
       awaited: [],
       members: [...members].sort((a, b) => (a.id < b.id ? -1 : 1)),
       removed: retired.filter((id) => members.every((member) => member.id !== id)).slice(-REMOVED_MEMBERS_MAX),
+      departures: [],
       alarms: [],
     },
   };

@@ -1,7 +1,9 @@
-import { type BootstrapCommand, isUnclaimed, type Member } from "../commands.ts";
+import { type BootstrapCommand, type Departure, type DepartureReason, isUnclaimed, type Member } from "../commands.ts";
 
 /** Maximum number of removed member ids that are remembered. */
 export const REMOVED_MEMBERS_MAX = 10_000;
+/** Maximum number of departures that are remembered. An older one is forgotten together with its id. */
+const DEPARTURES_MAX = 1_000;
 
 export interface AwaitedMember {
   readonly name: string;
@@ -24,6 +26,8 @@ export interface ClusterState {
   readonly members: readonly Member[];
   /** Ids of removed members, and of the clusters that this one was restored from, oldest first. */
   readonly removed: readonly string[];
+  /** The removed members that no administrator removed, oldest first. */
+  readonly departures: readonly Departure[];
   /** Sorted by member id. */
   readonly alarms: readonly Alarm[];
 }
@@ -75,7 +79,12 @@ export class Members {
   }
 
   /** Applies a committed configuration change. Idempotent. */
-  change(type: "addLearner" | "promote" | "remove", id: string, added: Member | undefined): void {
+  change(
+    type: "addLearner" | "promote" | "remove",
+    id: string,
+    added: Member | undefined,
+    reason?: DepartureReason,
+  ): void {
     switch (type) {
       case "addLearner": {
         const known = this.#state.members.find((member) => member.id === id);
@@ -91,7 +100,7 @@ export class Members {
         return;
       }
       case "remove":
-        this.#remove(id);
+        this.#remove(id, reason);
     }
   }
 
@@ -115,14 +124,20 @@ export class Members {
     });
   }
 
-  #remove(id: string): void {
-    const removed = [...this.#state.removed.filter((known) => known !== id), id].slice(-REMOVED_MEMBERS_MAX);
+  #remove(id: string, reason: DepartureReason | undefined): void {
+    const name = this.#state.members.find((member) => member.id === id)?.name;
+    const departures = [...this.#state.departures];
+    if (reason !== undefined && name !== undefined) departures.push({ id, name, reason });
+    const forgotten = departures.length > DEPARTURES_MAX ? departures.shift()?.id : undefined;
+    const others = this.#state.removed.filter((known) => known !== id && known !== forgotten);
+    const removed = [...others, id].slice(-REMOVED_MEMBERS_MAX);
     this.#removed = new Set(removed);
     this.#set({
       ...this.#state,
       members: this.#state.members.filter((member) => member.id !== id),
       alarms: this.#state.alarms.filter(({ member }) => member !== id),
       removed,
+      departures,
     });
   }
 
@@ -142,6 +157,7 @@ const NOT_BOOTSTRAPPED: ClusterState = {
   awaited: [],
   members: [],
   removed: [],
+  departures: [],
   alarms: [],
 };
 

@@ -22,6 +22,15 @@ export class BootstrapReport {
       logger.info("Waiting to be added to the cluster", { event: "member.waiting_to_be_added", name, peerUrls });
   }
 
+  /** Reports that the member has seen a cluster, and now finds none. */
+  lost([reason]: readonly string[]): void {
+    if (this.#isNew("lost"))
+      this.#options.logger.warn("This member does not bootstrap a second cluster", {
+        event: "bootstrap.cluster_lost",
+        reason,
+      });
+  }
+
   /** @param missing - names of the initial members that do not respond */
   founds(missing: readonly string[]): void {
     const { environment, initialCluster, logger } = this.#options;

@@ -63,13 +63,14 @@ export class BootstrapWait {
     const others = initialCluster.filter((peer) => peer.name !== name);
     if (initialCluster.length === 0) return;
     const names = initialCluster.map((peer) => peer.name).sort();
-    const founds = initialClusterState === "new" && names[0] === name && !this.#gaveUpItsId;
+    const founds = initialClusterState === "new" && names[0] === name && !this.#gaveUpItsId && this.#member.seen === "";
     if (founds && others.every((peer) => this.#responses.get(peer.name)?.state === "empty")) {
       this.#found();
       return;
     }
     const responses = [...this.#responses.values()];
     if (initialClusterState === "existing" || responses.some(({ state }) => state === "member")) this.#report.joins();
+    else if (this.#member.seen !== "") this.#report.lost(this.#member.problems);
     else this.#report.founds(this.absent);
     let open = others.length;
     const next = (): void => {
@@ -106,7 +107,7 @@ export class BootstrapWait {
 
   /** Whether this member dropped its ID after log damage. The cluster knows the old ID and will add the new one. */
   get #gaveUpItsId(): boolean {
-    return this.#member.options.formerId.read() !== NONE;
+    return this.#member.options.notes.read("former-id") !== NONE;
   }
 
   /** The founder proceeds as soon as all members have responded. */
@@ -124,10 +125,12 @@ export class BootstrapWait {
       this.#report.rejected(peer, response.reason);
     } else if (response.state === "member") {
       const known = response.members.find((member) => member.name === name);
+      const isExpected = known?.id === NONE || known?.id === this.#member.memberId;
+      if (!isExpected && response.members.length > 0) this.#member.see(response.clusterId);
       if (known === undefined && initialClusterState === "new") this.#report.founded(peer, response);
       // A name that is still awaited has no ID. Any ID other than ours belonged to a disk that is gone, even if that
       // member was lost before it could report that it had joined.
-      if (known === undefined || known.id === NONE || known.id === this.#member.memberId || this.#gaveUpItsId) return;
+      if (known === undefined || isExpected || this.#gaveUpItsId) return;
       // A peer on an older release knows a joining member only by its new ID.
       this.#idConflictSince ??= this.#member.options.environment.now();
       if (!known.joined && this.#member.options.environment.now() < this.#idConflictSince + JOINING_MS) return;

@@ -3,12 +3,13 @@ import type { AccessObject } from "../../machine/access/objects.ts";
 import type { MachineOptions } from "../../machine/machine.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import type { CoreOptions } from "../../raft/config.ts";
-import type { MemberId } from "../../raft/types.ts";
 import type { CheckpointFactory } from "../../storage/checkpoint-store.ts";
 import type { LogIdentity, LogStore, OpenedLog } from "../../storage/log-store.ts";
 import type { Transport, TransportIdentity } from "../../transport/transport.ts";
 import type { AutoCompactionPolicy } from "./auto-compaction.ts";
 import type { Environment, RuntimeLogger } from "../environment.ts";
+import type { JoinOptions } from "../joining/options.ts";
+import type { Notes } from "./notes.ts";
 import type { ReplicaOptions } from "../replica/replica-options.ts";
 
 /** One entry of `--initial-cluster`. */
@@ -30,8 +31,7 @@ export interface MemberOptions {
    * an interrupted move restarts when the damage is found again, and never leaves a checkpoint without a log.
    */
   readonly setAside: () => string;
-  /** The ID that this member gave up because of damage, kept until it is a voter again; otherwise `NONE`. */
-  readonly formerId: { read(): MemberId; write(id: MemberId): void };
+  readonly notes: Notes;
   readonly checkpoints: CheckpointFactory;
   /** Called once the member knows its ID. */
   readonly transport: (identity: TransportIdentity) => Transport;
@@ -42,6 +42,8 @@ export interface MemberOptions {
   readonly clusterUid: string;
   /** The initial members, including this one. Empty for a member that only waits to be added. */
   readonly initialCluster: readonly BootstrapPeer[];
+  /** Makes the member find its cluster by itself. `initialCluster` is then empty, and `peerUrls` may be at first. */
+  readonly join?: JoinOptions | undefined;
   /** `new`: the first initial member bootstraps the cluster. `existing`: wait to be added. */
   readonly initialClusterState: "new" | "existing";
   /**

@@ -8,19 +8,19 @@ import { RaftCore } from "../../raft/core.ts";
 import { type MemberId, NONE, type SnapshotMeta } from "../../raft/types.ts";
 import type { LogIdentity, LogStore, OpenedLog } from "../../storage/log-store.ts";
 import type { Transport, TransportHandler, TransportIdentity } from "../../transport/transport.ts";
-import { PendingMembers } from "./pending-members.ts";
-import { AutoCompaction } from "./auto-compaction.ts";
+import { Joining } from "../joining/joining.ts";
+import { lostCluster } from "../joining/problems.ts";
+import { type Attendant, startAttendants } from "./attendants.ts";
+import { abandonDamagedLog } from "./damaged-log.ts";
+import { currentId, idsOf, type Note } from "./notes.ts";
 import { type CheckpointSlot, CheckpointSlots } from "../replica/checkpoint-slots.ts";
 import { writeFullCheckpoint } from "../replica/checkpoint-writing.ts";
 import { membersConfiguration } from "../replica/members-configuration.ts";
 import { firstMachine, BOOTSTRAP_INDEX, type NewCluster } from "./first-machine.ts";
-import { BootstrapDriver, BootstrapWait } from "./bootstrap.ts";
+import { BootstrapWait } from "./bootstrap.ts";
 import { bootstrapList, type MemberOptions } from "./member-options.ts";
-import { Publisher } from "./publisher.ts";
-import { QuotaGuard } from "./quota-guard.ts";
 import { findTwin, ignoredList, probedMembers } from "./startup-checks.ts";
-import { isAlone, type RecoveredState, recoverState, RESTORE_ADVICE } from "./recovery.ts";
-import { Rejoin, Repair } from "./repair.ts";
+import { type RecoveredState, recoverState } from "./recovery.ts";
 import { GROUP_ID } from "../constants.ts";
 import { Replica } from "../replica/replica.ts";
 
@@ -38,14 +38,15 @@ export class Member {
   readonly slots: CheckpointSlots;
   /** Identifies this member in its events. */
   readonly handle: NodeHandle;
+  readonly joining: Joining | undefined;
+  #seen: string;
   #log: LogStore | undefined;
   #transport: Transport | undefined;
   #identity: LogIdentity;
   #replica: Replica | undefined;
   #state: MemberState = "waiting";
   #wait: BootstrapWait | undefined;
-  /** Background tasks that run alongside the replica, each with its own timer. */
-  #attendants: readonly { stop(): void }[] = [];
+  #attendants: readonly Attendant[] = [];
   /** While the identity is being written: the cluster that is adopting this member, and the ID that it assigns. */
   #adopting = "";
   #adoptedAs: MemberId = NONE;
@@ -56,6 +57,8 @@ export class Member {
     this.slots = new CheckpointSlots(options.checkpoints);
     this.handle = options.handle ?? { name: options.name };
     this.#identity = { groupId: GROUP_ID, clusterId: "", memberId: NONE, memberName: options.name };
+    this.#seen = options.notes.read("seen-cluster");
+    this.joining = options.join && new Joining(this, options.join);
   }
 
   get options(): MemberOptions {
@@ -83,6 +86,16 @@ export class Member {
     return this.#wait?.absent ?? [];
   }
 
+  /** A cluster that this member saw while it belonged to none, or empty. */
+  get seen(): string {
+    return this.#seen;
+  }
+
+  /** Sentences on why this member is not in a working cluster, beyond what its state says. */
+  get problems(): readonly string[] {
+    return this.joining?.problems() ?? (this.clusterId === "" && this.#seen !== "" ? [lostCluster(this.#seen)] : []);
+  }
+
   get closed(): boolean {
     return this.#closed;
   }
@@ -98,30 +111,10 @@ export class Member {
   open(done: (error: Error | undefined) => void): void {
     const opened = this.#options.openLog();
     if (opened.type === "damaged") {
-      const { segment, offset, reason } = opened.damage;
-      if (isAlone(opened.damage, this.#options.initialCluster)) {
-        const what = `The log of this member is damaged in ${segment} at byte ${offset}: ${reason}`;
-        const others =
-          "If other members have joined its cluster, remove this member and add it again with an empty data directory";
-        const message = `${what}. Nothing was changed or removed. ${others}; otherwise no other copy of its data exists. ${RESTORE_ADVICE}`;
-        done(new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { segment, offset } }));
-        return;
-      }
-      // Record this first, so that the old ID can never be used again.
-      this.#options.formerId.write(opened.damage.identity?.memberId ?? NONE);
-      const directory = this.#options.setAside();
-      this.#options.logger.error(
-        "The log is damaged; this member has discarded its id and is waiting to be added again",
-        {
-          event: "member.log_damaged",
-          segment,
-          offset,
-          reason,
-          directory,
-          formerId: opened.damage.identity?.memberId ?? "",
-        },
-      );
-      this.#openEmpty(done);
+      const error = abandonDamagedLog(this.#options, opened.damage);
+      this.#seen = this.#options.notes.read("seen-cluster");
+      if (error === undefined) this.#openEmpty(done);
+      else done(error);
       return;
     }
     if (opened.type === "empty") {
@@ -136,7 +129,8 @@ export class Member {
         );
       return;
     }
-    this.#identity = opened.recovered.identity;
+    const { identity } = opened.recovered;
+    this.#identity = { ...identity, memberId: currentId(this.#options.notes, identity.memberId) };
     if (this.#identity.clusterId !== "") {
       this.#recover(opened, done);
       return;
@@ -201,7 +195,7 @@ export class Member {
       this.#commitBootstrap(clusterId, slot, snapshot, machine, (commitError) => {
         const { founding, revision } = machine;
         if (commitError === undefined)
-          logger.info("Bootstrapped the cluster", {
+          logger.info(revision > 1 ? "Bootstrapped the cluster" : "Bootstrapped a new, empty cluster", {
             event: "bootstrap.finished",
             clusterId,
             size: founding.size,
@@ -210,6 +204,34 @@ export class Member {
         done(commitError);
       });
     });
+  }
+
+  /** Records that a cluster exists, so that this member never founds another. */
+  see(clusterId: string): void {
+    if (clusterId === this.#seen) return;
+    this.#seen = clusterId;
+    if (this.#note("seen-cluster", clusterId)) this.transport.setIdentity(this.#transportIdentity());
+  }
+
+  /** Replaces an ID that the cluster has released. The log and the state stay, since they are the cluster's too. */
+  takeNewId(): void {
+    const { environment, notes, logger } = this.#options;
+    const formerId = this.memberId;
+    const memberId = environment.randomId();
+    if (this.#adopting !== "" || !this.#note("member-id", [...idsOf(notes, formerId), memberId].join(" "))) return;
+    this.#identity = { ...this.#identity, memberId };
+    this.#replica?.step({ type: "takeNewId", id: memberId });
+    this.transport.setIdentity(this.#transportIdentity());
+    logger.info("The cluster removed this member while it was away; it joins again", {
+      event: "join.returning",
+      formerId,
+      memberId,
+    });
+  }
+
+  /** Stops this member because an administrator has removed it. */
+  expel(): void {
+    this.#end("removed", new ConcordError("CONCORD_MEMBER_REMOVED"));
   }
 
   close(done: () => void): void {
@@ -277,6 +299,7 @@ export class Member {
   /** Called on first contact from a cluster that has this member in its configuration. */
   #adopt(clusterId: string, memberId: MemberId): boolean {
     if (this.clusterId !== "" || this.#closed) return this.clusterId === clusterId;
+    if (this.joining !== undefined && this.joining.wants !== clusterId && this.#adopting === "") return false;
     if (this.#adopting !== "") return this.#adopting === clusterId && this.#adoptedAs === memberId;
     this.#adopting = clusterId;
     this.#adoptedAs = memberId;
@@ -361,7 +384,6 @@ export class Member {
       machineOptions: this.#options.machine,
       slots: this.slots,
       log: this.#requireLog(),
-      memberId: this.memberId,
       handle: this.handle,
       core: new RaftCore({
         ...CORE_DEFAULTS,
@@ -373,7 +395,9 @@ export class Member {
         random: (bound) => environment.random(bound),
       }),
       onFatal: (error) => this.#fail(error),
-      onRemoved: () => this.#removed(),
+      onRemoved: () => this.expel(),
+      rejoins: this.joining !== undefined,
+      locate: (peers) => this.joining?.locate(peers) ?? peers,
       onVersionRaised: () => this.transport.setIdentity(this.#transportIdentity()),
       logEntriesKept: this.#options.logEntriesKept,
       ...this.#options.replica,
@@ -381,17 +405,7 @@ export class Member {
     this.#wait?.stop();
     this.#replica = replica;
     this.#state = "running";
-    this.#attendants = [
-      new BootstrapDriver(replica),
-      new Publisher(replica, this.#options),
-      new AutoCompaction(replica, this.#options),
-      new QuotaGuard(replica),
-      new Repair(replica),
-      new PendingMembers(replica),
-      ...(this.#options.formerId.read() === NONE
-        ? []
-        : [new Rejoin(replica, () => this.#options.formerId.write(NONE))]),
-    ];
+    this.#attendants = startAttendants(replica, this.#options);
     replica.start(recovered.entries);
   }
 
@@ -401,11 +415,13 @@ export class Member {
       onConnectionLost: (member) => this.#replica?.connectionLost(member),
       onUnreachable: (member) => this.#replica?.unreachable(member),
       onAdopt: (clusterId, _from, memberId) => this.#adopt(clusterId, memberId),
-      onRemoved: () => this.#removed(),
+      onCard: (card) => this.joining?.respond(card),
+      onRemoved: () => (this.joining === undefined ? this.expel() : this.joining.removalReported()),
       members: () => probedMembers(this.#replica?.machine),
       isRemoved: (id) => this.#replica?.machine.isRemoved(id) ?? false,
     };
     this.transport.start(handler, (error) => {
+      if (error === undefined && !this.#closed) this.joining?.start();
       if (error === undefined && this.#replica === undefined && !this.#closed) {
         this.#wait = new BootstrapWait(this);
         this.#wait.start();
@@ -416,10 +432,13 @@ export class Member {
 
   #transportIdentity(): TransportIdentity {
     const { token, initialCluster, initialClusterState } = this.#options;
-    const formerId = this.clusterId === "" ? this.#options.formerId.read() : NONE;
+    const formerId = this.clusterId === "" ? this.#options.notes.read("former-id") : NONE;
     const joins = initialClusterState === "existing" || initialCluster.length === 0;
     const minimumVersion = protocolOf(this.#replica?.machine.version ?? 1);
-    return { ...this.#identity, formerId, token, initialCluster: bootstrapList(initialCluster), joins, minimumVersion };
+    const settings = { token, initialCluster: bootstrapList(initialCluster), joins, minimumVersion };
+    // A replica that joins by itself may have another name than the one that it wrote to its log.
+    const memberName = this.joining === undefined ? this.#identity.memberName : this.#options.name;
+    return { ...this.#identity, ...settings, memberName, formerId, seen: this.#seen };
   }
 
   #requireLog(): LogStore {
@@ -427,21 +446,30 @@ export class Member {
     return this.#log;
   }
 
-  #removed(): void {
-    if (this.#state === "removed" || this.#closed) return;
-    this.#state = "removed";
-    this.#stopReplica();
-    this.#options.onFatal(new ConcordError("CONCORD_MEMBER_REMOVED"));
+  /** Returns false if the disk has failed, which stops the member. */
+  #note(note: Note, text: string): boolean {
+    try {
+      this.#options.notes.write(note, text);
+      return true;
+    } catch (cause) {
+      this.#fail(new ConcordError("CONCORD_STORAGE_FAILED", `Cannot write "${note}": ${String(cause)}`, { cause }));
+      return false;
+    }
   }
 
   #fail(error: Error): void {
-    if (this.#state === "failed" || this.#closed) return;
-    this.#state = "failed";
+    this.#end("failed", error);
+  }
+
+  #end(state: "removed" | "failed", error: Error): void {
+    if (this.#state === state || this.#closed) return;
+    this.#state = state;
     this.#stopReplica();
     this.#options.onFatal(error);
   }
 
   #stopReplica(): void {
+    this.joining?.stop();
     for (const attendant of this.#attendants) attendant.stop();
     this.#replica?.stop();
   }

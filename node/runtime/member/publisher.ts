@@ -3,9 +3,11 @@ import type { MemberOptions } from "./member-options.ts";
 import type { Replica } from "../replica/replica.ts";
 
 const RETRY_MS = 500;
+/** A member that joins by itself learns its address from its first search. */
+const SEARCH_MS = 50;
 const TIMEOUT_MS = 5_000;
 
-type Published = Pick<MemberOptions, "name" | "peerUrls" | "clientUrls">;
+type Published = Pick<MemberOptions, "name" | "peerUrls" | "clientUrls" | "join">;
 
 /** Whether the locally applied member list has this member's name and client URLs. */
 export function isListed({ machine, memberId }: Replica, { name, clientUrls }: Published): boolean {
@@ -47,6 +49,11 @@ export class Publisher {
     this.#checked = replica.machine.members();
     const own = this.#checked.find(({ id }) => id === replica.memberId);
     if (own === undefined || replica.stopped) return;
+    if (this.#options.join !== undefined && peerUrls.length === 0) {
+      this.#isBusy = true;
+      this.#cancel = replica.environment.timer(SEARCH_MS, () => this.#publish());
+      return;
+    }
     this.#hasPeerUrls ||= same(own.peerUrls, peerUrls) && own.joined;
     if (this.#hasPeerUrls && isListed(replica, this.#options)) return;
     this.#isBusy = true;

@@ -4,7 +4,7 @@ import { decodeEntryHead } from "../../codec/entry-data.ts";
 import { Machine, type MachineOptions, NewerStateError } from "../../machine/machine.ts";
 import { applyChange } from "../../raft/membership.ts";
 import type { Entry, MemberId, SnapshotMeta } from "../../raft/types.ts";
-import type { LogDamage, RecoveredLog } from "../../storage/log-store.ts";
+import type { RecoveredLog } from "../../storage/log-store.ts";
 import { newerData } from "../../storage/newer-data.ts";
 import type { CheckpointSlot, CheckpointSlots } from "../replica/checkpoint-slots.ts";
 import type { RuntimeLogger } from "../environment.ts";
@@ -17,12 +17,6 @@ export interface RecoveredState {
   readonly snapshot: SnapshotMeta;
   /** The state is lost: this member still votes, and requests a snapshot from the leader. */
   readonly machineMissing: boolean;
-}
-
-/** Whether no other member has the damaged log's data, judging by the initial member list or the readable part. */
-export function isAlone({ identity, configuration }: LogDamage, initialCluster: readonly unknown[]): boolean {
-  if (initialCluster.length > 0) return initialCluster.length === 1;
-  return identity !== undefined && configuration.voters.length === 1 && configuration.voters[0] === identity.memberId;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { decodeAddition } from "../../codec/command.ts";
+import { decodeAddition, decodeDeparture } from "../../codec/command.ts";
 import { decodeEntry, type EntryHeader } from "../../codec/entry-data.ts";
 import type { Command, Outcome } from "../../machine/commands.ts";
 import type { Machine } from "../../machine/machine.ts";
@@ -91,6 +91,7 @@ export class ApplyQueue {
         entry.index,
         entry.change,
         entry.change.type === "addLearner" ? decodeAddition(entry.data, entry.change.member) : undefined,
+        entry.change.type === "remove" ? decodeDeparture(entry.data) : undefined,
       );
       this.#handler.configurationApplied(entry);
       this.#handler.applied(entry, undefined);

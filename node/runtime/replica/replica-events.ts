@@ -105,11 +105,15 @@ export class ReplicaEvents {
     if (!CHANNELS.membership.hasSubscribers) return;
     const members = machine.members();
     const learners = members.filter(({ learner }) => learner).length;
+    const isChanged = ({ id }: { readonly id: string }): boolean => id === entry.change.member;
+    const departure = machine.departures.findLast(isChanged);
     CHANNELS.membership.publish({
       node: this.#node,
       index: entry.index,
       change: entry.change.type,
       memberId: entry.change.member,
+      name: (members.find(isChanged) ?? departure)?.name ?? "",
+      ...(departure && { reason: departure.reason }),
       voters: members.length - learners,
       learners,
     });

@@ -1,10 +1,10 @@
 import type { Machine, MachineOptions } from "../../machine/machine.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import type { RaftCore } from "../../raft/core.ts";
-import type { Entry, MemberId } from "../../raft/types.ts";
+import type { Entry } from "../../raft/types.ts";
 import type { LogStore } from "../../storage/log-store.ts";
 import type { Capacity } from "../../storage/volume.ts";
-import type { Transport } from "../../transport/transport.ts";
+import type { Peer, Transport } from "../../transport/transport.ts";
 import type { CheckpointSlots } from "./checkpoint-slots.ts";
 import type { Environment, RuntimeLogger } from "../environment.ts";
 
@@ -18,13 +18,16 @@ export interface ReplicaOptions {
   readonly machineOptions: MachineOptions;
   readonly slots: CheckpointSlots;
   readonly transport: Transport;
-  readonly memberId: MemberId;
   /** Identifies the member in its events. */
   readonly handle: NodeHandle;
   /** Called once, when this replica has to stop: a bug, a failed disk. */
   readonly onFatal: (error: Error) => void;
   /** Called when the member has been removed from its cluster. */
   readonly onRemoved: () => void;
+  /** Whether the replica keeps running if the cluster itself has removed it, rather than an administrator. */
+  readonly rejoins: boolean;
+  /** Corrects the addresses that the member list has for the other members. */
+  readonly locate: (peers: readonly Peer[]) => readonly Peer[];
   /** Called when startup, an entry or a snapshot brings a machine version that older releases do not support. */
   readonly onVersionRaised: () => void;
   /** Called right after each entry is applied, for tests and metrics. */

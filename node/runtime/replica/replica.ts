@@ -130,7 +130,7 @@ export class Replica {
   }
 
   get memberId(): MemberId {
-    return this.#options.memberId;
+    return this.#core.id;
   }
 
   get core(): RaftCore {
@@ -178,7 +178,7 @@ export class Replica {
   start(recovered: readonly Entry[]): void {
     this.checkpointer.logged(recovered);
     this.version.enforce();
-    this.#setPeers();
+    this.setPeers();
     this.queries.advanced();
     this.#scheduleTick();
     const { voters } = this.#core.status().configuration;
@@ -276,6 +276,14 @@ export class Replica {
     return this.#outbox.send(to, message);
   }
 
+  /** Gives the transport the current addresses of the other members. */
+  setPeers(): void {
+    // A removed member is about to lose its connection, and a held message may carry the commit of its removal.
+    this.#outbox.flush();
+    this.#peersOf = this.#machine.members();
+    this.transport.setPeers(this.#options.locate(peersOf(this.memberId, this.#peersOf)));
+  }
+
   /** Switches to the machine of an installed snapshot. */
   replaceMachine(machine: Machine): void {
     const old = this.#machine;
@@ -284,7 +292,7 @@ export class Replica {
     this.#applyQueue.skipTo(machine.appliedIndex);
     this.proposals.skippedTo(machine.appliedIndex);
     this.reads.applied(machine.appliedIndex);
-    this.#setPeers();
+    this.setPeers();
     this.watches.replaced(old);
     this.queries.replaced();
     for (const listener of this.#advanceListeners) listener();
@@ -400,7 +408,7 @@ export class Replica {
     if (result !== undefined) this.events.applied(entry, result);
     settleApplied(this, entry, result?.outcome);
     // A member's URLs may have changed.
-    if (this.#machine.members() !== this.#peersOf) this.#setPeers();
+    if (this.#machine.members() !== this.#peersOf) this.setPeers();
     if (entry.type === "configuration") this.events.membership(entry, this.#machine);
   }
 
@@ -408,18 +416,12 @@ export class Replica {
     this.#core.step({ type: "applied", index });
     // Respond before a removed member loses its connection, since it may have sent the request.
     this.membership.applied(index, term);
-    this.#setPeers();
+    this.setPeers();
     if (!this.#machine.isRemoved(this.memberId)) return;
+    if (this.#options.rejoins && this.#machine.departures.some(({ id }) => id === this.memberId)) return;
     // Only the departing leader knows of the commit, so it must send its last messages.
     for (const { to, message } of this.#core.ready().messages) this.send(to, message);
     this.#options.onRemoved();
-  }
-
-  #setPeers(): void {
-    // A removed member is about to lose its connection, and a held message may carry the commit of its removal.
-    this.#outbox.flush();
-    this.#peersOf = this.#machine.members();
-    this.transport.setPeers(peersOf(this.memberId, this.#peersOf));
   }
 
   #scheduleTick(): void {

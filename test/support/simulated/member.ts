@@ -4,6 +4,7 @@ import { type MemberId, NONE } from "../../../node/raft/types.ts";
 import type { AutoCompactionPolicy } from "../../../node/runtime/member/auto-compaction.ts";
 import { Member } from "../../../node/runtime/member/member.ts";
 import type { BootstrapPeer } from "../../../node/runtime/member/member-options.ts";
+import { memoryNotes } from "../../../node/runtime/member/notes.ts";
 import type { Replica } from "../../../node/runtime/replica/replica.ts";
 import { MemoryCheckpoints } from "../../../node/storage/memory/checkpoint-store.ts";
 import { createLog, openLog } from "../../../node/storage/wal/open.ts";
@@ -33,6 +34,7 @@ export class SimMember {
   readonly #peer: BootstrapPeer;
   readonly #disk: SimDisk;
   readonly #checkpoints: MemoryCheckpoints;
+  readonly #notes = memoryNotes();
   #process: SimProcess;
   #member: Member;
   #transport: Transport | undefined;
@@ -120,7 +122,7 @@ export class SimMember {
       openLog: () => openLog(disk, LOG, LOG_OPTIONS),
       createLog: (identity) => createLog(disk, LOG, identity, LOG_OPTIONS),
       setAside: () => fail(new Error("The log is damaged")),
-      formerId: { read: () => NONE, write: () => undefined },
+      notes: this.#notes,
       checkpoints: this.#checkpoints.factory(),
       transport: (identity) => {
         this.#transport = new SimTransport(this.#world.network, process, this.#address, identity);
@@ -163,6 +165,7 @@ export class SimMember {
       },
       connected: (member) => inner.connected(member),
       probe: (...requested) => inner.probe(...requested),
+      meet: (...requested) => inner.meet(...requested),
       close: (done) => inner.close(done),
     };
   }

@@ -1,7 +1,15 @@
-import { respondToHello, checkResponse, probeHello, sessionHello } from "../../../node/transport/admission.ts";
+import {
+  respondToHello,
+  checkResponse,
+  meetingHello,
+  probeHello,
+  sessionHello,
+} from "../../../node/transport/admission.ts";
 import { decodeMessage } from "../../../node/codec/message.ts";
+import type { Card } from "../../../node/codec/card.ts";
 import type { Hello } from "../../../node/codec/handshake.ts";
 import type {
+  Meeting,
   Peer,
   ProbeResponse,
   Transport,
@@ -222,6 +230,24 @@ export class SimTransport implements Transport {
         );
         if (response.type !== "probed") return;
         this.#network.carry(to, this.address, () => this.#process.later(0, () => end(undefined, response.reply)));
+      });
+    });
+  }
+
+  meet(url: string, card: Card, done: (meeting: Meeting) => void): void {
+    let open = true;
+    const end = (meeting: Meeting): void => {
+      if (open) done(meeting);
+      open = false;
+    };
+    const hello = meetingHello(this.identity, card);
+    this.#process.later(PROBE_TIMEOUT_MS, () => end({ type: "unreachable", reason: "did not respond" }));
+    this.#network.carry(this.address, url, (receiver) => {
+      receiver.#process.later(0, () => {
+        if (receiver.#handler === undefined) return;
+        const response = respondToHello(receiver.identity, receiver.#handler, hello, undefined);
+        const meeting: Meeting = response.type === "met" ? response : { type: "declined", reason: "takes no card" };
+        this.#network.carry(url, this.address, () => this.#process.later(0, () => end(meeting)));
       });
     });
   }

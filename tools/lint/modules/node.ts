@@ -119,8 +119,17 @@ export const NODE: readonly Module[] = [
     packages: [],
   },
   {
+    folder: "node/runtime/joining/rules/",
+    purpose: "Decides when a replica founds or joins a cluster, and the leader's next change to the membership.",
+    pure: true,
+    imports: ["node/codec/card.ts", "node/machine/commands.ts", "node/raft/"],
+    packages: [],
+  },
+  {
     folder: "node/runtime/",
-    purpose: "`ConcordNode`, the interface of a running member. `member/` has its lifecycle, from bootstrap to repair.",
+    purpose:
+      "`ConcordNode`, the interface of a running member. `member/` has its lifecycle, from bootstrap to repair, and " +
+      "`joining/` that of a replica that finds its cluster by itself.",
     imports: [
       "node/query/",
       "node/raft/",

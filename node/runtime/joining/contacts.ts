@@ -1,0 +1,119 @@
+import type { Card } from "../../codec/card.ts";
+import type { MemberId } from "../../raft/types.ts";
+import type { Meeting, Transport } from "../../transport/transport.ts";
+import type { Environment } from "../environment.ts";
+
+/** A replica that has not been heard from for this long no longer counts, and a promise to it ends. */
+const HEARD_MS = 10_000;
+/** A replica that is starting soon listens, so a failed address is first retried sooner. */
+const QUICK_RETRY_MS = 250;
+const QUICK_RETRIES = 8;
+
+interface Address {
+  /** The outcome of the last finished meeting. */
+  meeting: Meeting | undefined;
+  calledAt: number;
+  failures: number;
+  isCalling: boolean;
+  /** Whether it is called again regardless of its period. */
+  isDue: boolean;
+}
+
+export interface ContactEvents {
+  ownCard(): Card;
+  /** Called when a meeting that this replica started has ended. */
+  onMeeting(meeting: Meeting, sent: Card): void;
+}
+
+/** The addresses that a replica calls, and the newest card of each replica that it has met. */
+export class Contacts {
+  readonly #transport: Pick<Transport, "meet">;
+  readonly #environment: Pick<Environment, "now">;
+  readonly #events: ContactEvents;
+  readonly #addresses = new Map<string, Address>();
+  readonly #cards = new Map<MemberId, { readonly card: Card; readonly heardAt: number }>();
+
+  constructor(transport: Pick<Transport, "meet">, environment: Pick<Environment, "now">, events: ContactEvents) {
+    this.#transport = transport;
+    this.#environment = environment;
+    this.#events = events;
+  }
+
+  /** The cards of the replicas that were heard from lately. */
+  get heard(): Card[] {
+    const since = this.#environment.now() - HEARD_MS;
+    return [...this.#cards.values()].filter(({ heardAt }) => heardAt > since).map(({ card }) => card);
+  }
+
+  /** Each address with the outcome of its last meeting, which is undefined until the first has ended. */
+  get meetings(): [string, Meeting | undefined][] {
+    return [...this.#addresses].map(([url, { meeting }]) => [url, meeting]);
+  }
+
+  /** The last card of a replica. That of a member is kept however old it is. */
+  cardOf(id: MemberId): Card | undefined {
+    return this.#cards.get(id)?.card;
+  }
+
+  meetingAt(url: string): Meeting | undefined {
+    return this.#addresses.get(url)?.meeting;
+  }
+
+  /** Whether the replica responded at one of its own URLs when it was last called. */
+  isReached({ id, urls }: Card): boolean {
+    return urls.some((url) => {
+      const meeting = this.meetingAt(url);
+      return meeting?.type === "met" && meeting.card.id === id;
+    });
+  }
+
+  /** Stores another replica's card, unless a newer one has arrived first. */
+  record(card: Card): void {
+    for (const [id, known] of this.#cards) {
+      if (known.card.run !== card.run) continue;
+      if (known.card.sequence > card.sequence) return;
+      if (id !== card.id) this.#cards.delete(id);
+    }
+    this.#cards.set(card.id, { card, heardAt: this.#environment.now() });
+  }
+
+  /** Makes the next `call` include these addresses, or all of them. */
+  hurry(urls: Iterable<string> = this.#addresses.keys()): void {
+    for (const url of urls) {
+      const address = this.#addresses.get(url);
+      if (address !== undefined) address.isDue = true;
+    }
+  }
+
+  /**
+   * Starts the meetings that are due, and forgets the other addresses and the old cards.
+   *
+   * @param periods - the time between meetings for each address, in ms. A new address is called at once.
+   */
+  call(periods: ReadonlyMap<string, number>, isMember: (id: MemberId) => boolean): void {
+    const now = this.#environment.now();
+    for (const [id, { heardAt }] of this.#cards) if (heardAt <= now - HEARD_MS && !isMember(id)) this.#cards.delete(id);
+    for (const url of this.#addresses.keys()) if (!periods.has(url)) this.#addresses.delete(url);
+    for (const [url, periodMs] of periods) {
+      const address = this.#addresses.get(url) ?? newAddress();
+      this.#addresses.set(url, address);
+      const isQuick = address.failures > 0 && address.failures <= QUICK_RETRIES;
+      const waitMs = isQuick ? Math.min(periodMs, QUICK_RETRY_MS) : periodMs;
+      if (!address.isCalling && (address.isDue || now >= address.calledAt + waitMs)) this.#meet(url, address, now);
+    }
+  }
+
+  #meet(url: string, address: Address, now: number): void {
+    Object.assign(address, { isCalling: true, isDue: false, calledAt: now });
+    const sent = this.#events.ownCard();
+    this.#transport.meet(url, sent, (meeting) => {
+      const failures = meeting.type === "unreachable" ? address.failures + 1 : 0;
+      Object.assign(address, { isCalling: false, meeting, failures });
+      this.#events.onMeeting(meeting, sent);
+    });
+  }
+}
+
+function newAddress(): Address {
+  return { meeting: undefined, calledAt: 0, failures: 0, isCalling: false, isDue: true };
+}

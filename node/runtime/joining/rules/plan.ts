@@ -1,0 +1,182 @@
+import { type Intent, REPLICAS_MAX } from "../../../codec/card.ts";
+import type { DepartureReason } from "../../../machine/commands.ts";
+import { quorumOf } from "../../../raft/quorum.ts";
+import type { MemberId } from "../../../raft/types.ts";
+
+/** A member as the leader observes it. The leader itself is always active and caught up. */
+export interface Observed {
+  readonly id: MemberId;
+  readonly name: string;
+  readonly learner: boolean;
+  readonly intent: Intent;
+  readonly isConnected: boolean;
+  readonly isActive: boolean;
+  readonly isCaughtUp: boolean;
+  /** How long this leader has known it as a member, and how much of that time it has lately been inactive. */
+  readonly knownMs: number;
+  readonly silentMs: number;
+}
+
+/** A replica that asks to join, and that the leader has reached at these URLs. */
+export interface Newcomer {
+  readonly id: MemberId;
+  readonly name: string;
+  readonly urls: readonly string[];
+}
+
+export interface ClusterView {
+  readonly size: number;
+  readonly replaceAfterMs: number;
+  readonly isFounding: boolean;
+  readonly leader: Observed;
+  /** All members, including the leader. */
+  readonly members: readonly Observed[];
+  readonly newcomers: readonly Newcomer[];
+}
+
+export type Step =
+  | { readonly type: "add"; readonly newcomer: Newcomer }
+  | { readonly type: "promote" | "transfer"; readonly member: Observed }
+  | { readonly type: "remove"; readonly member: Observed; readonly reason: DepartureReason };
+
+/** A member that is silent for less than this may only be busy, or not yet in contact with a new leader. */
+export const GRACE_MS = 1_000;
+
+const RULES: readonly ((view: ClusterView) => Step | undefined)[] = [
+  handOverLeadership,
+  removeSurplusVoter,
+  fillVacancy,
+  removeAbsentVoter,
+  relieveDepartingVoter,
+  removeLearner,
+  addNewcomer,
+];
+
+/** Returns the leader's next change to the membership, if any. The first rule that applies wins. */
+export function planStep(view: ClusterView): Step | undefined {
+  for (const rule of RULES) {
+    const step = rule(view);
+    if (step !== undefined) return step;
+  }
+  return undefined;
+}
+
+/** Whether a closing voter gains nothing by waiting: the plan is finished, and no spare is on its way. */
+export function isAtRest(view: ClusterView): boolean {
+  const hasSpare = view.members.some((member) => member.learner && isStaying(member));
+  return !hasSpare && votersOf(view).length <= view.size && planStep(view) === undefined;
+}
+
+/** The leader never removes itself, because the members that remain must know that the removal is committed. */
+function handOverLeadership(view: ClusterView): Step | undefined {
+  if (view.leader.intent === "staying") return undefined;
+  const member = votersOf(view).find((voter) => isStaying(voter) && voter.isCaughtUp);
+  return member && { type: "transfer", member };
+}
+
+function removeSurplusVoter(view: ClusterView): Step | undefined {
+  if (votersOf(view).length <= view.size) return undefined;
+  const voters = removableVoters(view);
+  for (const reasonOf of [(voter: Observed) => absence(view, voter), departure]) {
+    const step = removal(voters, reasonOf);
+    if (step !== undefined) return step;
+  }
+  // A departing leader is itself the surplus, and a new one first waits to hear who is departing.
+  if (view.leader.intent !== "staying" || view.leader.knownMs < GRACE_MS) return undefined;
+  const member = voters.find(({ isActive }) => !isActive) ?? voters.find(isStaying);
+  return member && { type: "remove", member, reason: "surplus" };
+}
+
+function fillVacancy(view: ClusterView): Step | undefined {
+  const vacancies = view.size - votersOf(view).length;
+  // A founder promotes nobody until all are ready, because with two voters it could not replace the other one.
+  if (vacancies <= 0 || (view.isFounding && sparesOf(view).length < vacancies)) return undefined;
+  return promotion(view);
+}
+
+/**
+ * Makes room for a spare or for the member's successor. Removing first never raises the quorum, whereas promoting first
+ * would make it depend on the spare.
+ */
+function removeAbsentVoter(view: ClusterView): Step | undefined {
+  const hasSpare = sparesOf(view).length > 0;
+  return removal(removableVoters(view), (voter) => {
+    const reason = absence(view, voter);
+    return hasSpare || reason === "restarted" || reason === "left" ? reason : undefined;
+  });
+}
+
+/** Promotes a spare, which makes the departing voter the surplus. */
+function relieveDepartingVoter(view: ClusterView): Step | undefined {
+  if (!votersOf(view).some((voter) => departure(voter) !== undefined)) return undefined;
+  const leaves = (voter: Observed): "left" | undefined => (departure(voter) === "left" ? "left" : undefined);
+  return (votersOf(view).length <= view.size ? promotion(view) : undefined) ?? removal(removableVoters(view), leaves);
+}
+
+function removeLearner(view: ClusterView): Step | undefined {
+  const learners = view.members.filter(({ learner }) => learner);
+  return removal(learners, (learner) => departure(learner) ?? absence(view, learner));
+}
+
+function addNewcomer({ members, newcomers }: ClusterView): Step | undefined {
+  if (members.length >= REPLICAS_MAX) return undefined;
+  const newcomer = newcomers.find(({ name }) => members.every((member) => member.name !== name));
+  return newcomer && { type: "add", newcomer };
+}
+
+/** Returns why a member is not expected back, if so. */
+function absence(view: ClusterView, member: Observed): DepartureReason | undefined {
+  if (member.silentMs < GRACE_MS) return undefined;
+  if (member.intent === "leaving") return "left";
+  if (view.newcomers.some(({ name }) => name === member.name)) return "restarted";
+  if (member.intent !== "staying") return "closed";
+  // A deploy that kills a replica and starts another goes on to kill the next, so this replacement cannot wait.
+  const hasSuccessor =
+    !member.learner && !member.isConnected && sparesOf(view).some(({ knownMs }) => knownMs < member.silentMs);
+  return hasSuccessor || member.silentMs >= view.replaceAfterMs ? "silent" : undefined;
+}
+
+/** Returns why a running member asks to be removed, if it does. */
+function departure({ intent, isActive }: Observed): DepartureReason | undefined {
+  if (!isActive) return undefined;
+  if (intent === "leaving") return "left";
+  return intent === "closing" ? "closed" : undefined;
+}
+
+function removal(
+  members: readonly Observed[],
+  reasonOf: (member: Observed) => DepartureReason | undefined,
+): Step | undefined {
+  for (const member of members) {
+    const reason = reasonOf(member);
+    if (reason !== undefined) return { type: "remove", member, reason };
+  }
+  return undefined;
+}
+
+/** Prefers the newest spare, because a rolling deploy stops the old replicas next. */
+function promotion(view: ClusterView): Step | undefined {
+  const [member] = sparesOf(view).sort((a, b) => a.knownMs - b.knownMs);
+  return member && hasLiveMajority([...votersOf(view), member]) ? { type: "promote", member } : undefined;
+}
+
+function removableVoters(view: ClusterView): Observed[] {
+  const voters = votersOf(view);
+  return voters.filter((voter) => voter !== view.leader && hasLiveMajority(voters.filter((other) => other !== voter)));
+}
+
+function hasLiveMajority(voters: readonly Observed[]): boolean {
+  return voters.filter(({ isActive }) => isActive).length >= quorumOf(voters.length);
+}
+
+function votersOf({ members }: ClusterView): Observed[] {
+  return members.filter(({ learner }) => !learner);
+}
+
+function sparesOf({ members }: ClusterView): Observed[] {
+  return members.filter((member) => member.learner && member.isCaughtUp && isStaying(member));
+}
+
+function isStaying({ intent, isActive }: Observed): boolean {
+  return isActive && intent === "staying";
+}

@@ -1,0 +1,29 @@
+import { NONE } from "../../raft/types.ts";
+import type { Replica } from "../replica/replica.ts";
+import { AutoCompaction } from "./auto-compaction.ts";
+import { BootstrapDriver } from "./bootstrap.ts";
+import type { MemberOptions } from "./member-options.ts";
+import { PendingMembers } from "./pending-members.ts";
+import { Publisher } from "./publisher.ts";
+import { QuotaGuard } from "./quota-guard.ts";
+import { Rejoin, Repair } from "./repair.ts";
+
+/** A background task that runs alongside a replica, with its own timer. */
+export interface Attendant {
+  stop(): void;
+}
+
+/** Starts a replica's background tasks. With `join`, the autopilot does the work of those that choose voters. */
+export function startAttendants(replica: Replica, options: MemberOptions): readonly Attendant[] {
+  const { notes, join } = options;
+  const hasList = join === undefined;
+  return [
+    ...(hasList ? [new BootstrapDriver(replica)] : []),
+    new Publisher(replica, options),
+    new AutoCompaction(replica, options),
+    new QuotaGuard(replica),
+    ...(hasList ? [new Repair(replica)] : []),
+    new PendingMembers(replica),
+    ...(hasList && notes.read("former-id") !== NONE ? [new Rejoin(replica, () => notes.write("former-id", NONE))] : []),
+  ];
+}

@@ -1,0 +1,31 @@
+import { type MemberId, NONE } from "../../raft/types.ts";
+
+/**
+ * - `former-id`: the ID that this member gave up because its log was damaged, until it is a voter again.
+ * - `seen-cluster`: a cluster that it has seen without being a member, after which it never founds one.
+ * - `member-id`: the ID in its log, followed by each ID that it has taken since its cluster released it.
+ */
+export type Note = "former-id" | "seen-cluster" | "member-id";
+
+/** Lines of text that a member keeps outside its log, so that older releases still read the log. */
+export interface Notes {
+  /** Returns an empty string for a note that was never written. */
+  read(note: Note): string;
+  /** The note is durable when this returns. */
+  write(note: Note, text: string): void;
+}
+
+export function memoryNotes(): Notes {
+  const notes = new Map<Note, string>();
+  return { read: (note) => notes.get(note) ?? "", write: (note, text) => void notes.set(note, text) };
+}
+
+/** Returns all IDs of the member that has had `id`, oldest first. */
+export function idsOf(notes: Notes, id: MemberId): readonly MemberId[] {
+  const ids = notes.read("member-id").split(" ");
+  return id !== NONE && ids.includes(id) ? ids : [id];
+}
+
+export function currentId(notes: Notes, id: MemberId): MemberId {
+  return idsOf(notes, id).at(-1) ?? id;
+}
