@@ -101,11 +101,13 @@ export class ApiServer {
   readonly #healthChecks = { passed: 0, failed: 0 };
   readonly #tls: TlsSource | undefined;
   readonly #onCertificate: () => void;
+  readonly #isEmbedded: boolean;
 
   constructor(node: NodeApi, configuration: ApiServerConfiguration, options: ApiServerOptions) {
     const { logger, tls } = options;
     this.#handle = node.handle;
     this.#tls = tls;
+    this.#isEmbedded = options.process?.embedded !== undefined;
     this.#onCertificate = () => {
       if (!CHANNELS.certificate.hasSubscribers) return;
       const notAfter = tls?.notAfter.toISOString() ?? "";
@@ -266,6 +268,8 @@ export class ApiServer {
   }
 
   #watchCount(): number {
+    // The program's own watches and live maps pass through none of the APIs.
+    if (this.#isEmbedded) return this.#node.activity().openWatches;
     const others = this.#etcd.watchCount + this.#sessions.numbers().watches;
     return this.#http.reduce((sum, api) => sum + api.watchCount, others);
   }
@@ -292,7 +296,7 @@ export class ApiServer {
       sessionRequests: sessions.requests,
       sessionBufferedBytes: sessions.bufferedBytes,
       sessionLimitHits: sessions.limitHits,
-      isConfigurationRejected: options.process?.source.rejection !== undefined,
+      isConfigurationRejected: options.process?.source?.rejection !== undefined,
       certificateNotAfter: (this.#tls?.notAfter.getTime() ?? 0) / 1000,
       connections: this.#ports.reduce((sum, port) => sum + port.connectionCount, 0),
     };

@@ -18,6 +18,8 @@ export interface NodeActivity {
   readonly unconfirmedReads: number;
   /** Versions removed by compaction. */
   readonly removedVersions: number;
+  /** Watches of any origin, including those of requests that wait for a lock. */
+  readonly openWatches: number;
   /** Watches that have not read all changes yet. */
   readonly laggingWatches: number;
   /** Events read by watches. */

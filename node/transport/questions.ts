@@ -24,6 +24,8 @@ export class PeerQuestions implements Peers {
   readonly #open = new Map<string, (reply: Aside) => void>();
   /** Starts at the current time, so that a reply meant for a previous process matches no question. */
   #lastId = Date.now();
+  #prepare: (() => Promise<void>) | undefined;
+  #preparing: Promise<void> | undefined;
 
   constructor(send: (to: MemberId, payload: Uint8Array) => AsideOutcome) {
     this.#send = send;
@@ -54,6 +56,10 @@ export class PeerQuestions implements Peers {
     );
   }
 
+  handleOnDemand(prepare: () => Promise<void>): void {
+    this.#prepare = prepare;
+  }
+
   /** Drops unreadable payloads, but keeps the connection because Raft needs it. */
   receive(from: MemberId, payload: Uint8Array): void {
     const aside = read(payload);
@@ -63,6 +69,11 @@ export class PeerQuestions implements Peers {
       this.#open.get(`${from} ${id}`)?.(aside);
       return;
     }
+    if (this.#prepare === undefined) this.#answer(from, id, kind, body);
+    else void (this.#preparing ??= this.#prepare()).then(() => this.#answer(from, id, kind, body));
+  }
+
+  #answer(from: MemberId, id: number, kind: string, body: unknown): void {
     const reply = this.#answerers.get(kind)?.(body) ?? { failure: "unsupported" };
     if (reply.body instanceof Promise) void reply.body.then((later: unknown) => this.#reply(from, { id, body: later }));
     else this.#reply(from, { id, ...reply });

@@ -75,7 +75,8 @@ export class Gatherer {
     const others = members.filter(({ id }) => id !== memberId && !this.#requested.has(id));
     await waitForRound(others.map(async ({ id, name }) => this.#request(id, name)));
     const info = this.#options.info();
-    for (const id of this.#heard.keys()) if (!info.members.some((each) => each.id === id)) this.#heard.delete(id);
+    for (const known of [this.#heard, this.#older])
+      for (const id of known.keys()) if (!info.members.some((each) => each.id === id)) known.delete(id);
     const own = this.#options.report(this.#ownCursor);
     this.#ownCursor = own.cursor;
     this.#take(info.memberId, info.memberName, own, 0);

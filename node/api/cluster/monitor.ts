@@ -1,3 +1,4 @@
+import type { AutoCompaction } from "../../config/configuration.ts";
 import type { ConfigurationSource } from "../../config/source.ts";
 import type { AuditPage, AuditQuery } from "../../contract/audit.ts";
 import type { ClusterSettings } from "../../contract/cluster/settings.ts";
@@ -17,14 +18,30 @@ import { Gatherer } from "./gatherer.ts";
 import { Recorder } from "./recorder.ts";
 import { type KnownRenewer, Renewers } from "./renewers.ts";
 import { type Report, REPORT, SETTINGS } from "./report.ts";
-import { oncePerSecond, GRACE_PERIOD_MS } from "./rounds.ts";
-import { compareSettings, settingsHash, type DisplayedSettings, formatSettings, withoutSecrets } from "./settings.ts";
+import { oncePerSecond } from "./rounds.ts";
+import {
+  compareSettings,
+  settingsHash,
+  type DisplayedSettings,
+  type SettingsView,
+  formatSettings,
+  withoutSecrets,
+} from "./settings.ts";
 
-/** Dependencies that exist only when `concord node` runs the member. */
+/** Long enough for an embedded member to load its monitor, which it does at the first question. */
+const SETTINGS_TIMEOUT_MS = 1_000;
+
+/** The program that runs the member: `concord node` has a `source`, and any other program is `embedded`. */
 export interface MemberProcess {
   readonly peers: Peers;
-  readonly source: ConfigurationSource;
-  readonly lastError: () => MemberDetails["lastError"];
+  readonly source?: ConfigurationSource;
+  readonly embedded?: {
+    readonly settings: SettingsView;
+    readonly dataDir: string | undefined;
+    readonly autoCompaction: AutoCompaction;
+    readonly startedAtMs: number;
+  };
+  readonly lastError?: () => MemberDetails["lastError"];
   /** Names of the initial members that are not responding while this member waits for its cluster. */
   readonly absentInitialMembers: () => readonly string[];
 }
@@ -56,7 +73,7 @@ export class ClusterMonitor {
     this.#node = node;
     this.#options = options;
     this.#delays = new Delays(node.handle, options.logger);
-    this.#recorder = new Recorder(node, options.backups);
+    this.#recorder = new Recorder(node, options.backups, process?.embedded?.startedAtMs);
     this.#gatherer = new Gatherer({
       peers: process?.peers,
       info: () => node.info(),
@@ -82,7 +99,7 @@ export class ClusterMonitor {
       ...this.#delays.longest(),
       ...this.#recorder.trends,
       ...(tls && { certificateNotAfter: tls.notAfter.toISOString() }),
-      ...(process?.source.rejection && { configurationRejected: true }),
+      ...(process?.source?.rejection && { configurationRejected: true }),
       ...(backupAtMs === 0 ? {} : { lastBackupAt: new Date(backupAtMs).toISOString() }),
     };
     return healthOf(info, own, (index) => this.#recorder.contacts.behindMs(index, Date.now()));
@@ -116,8 +133,9 @@ export class ClusterMonitor {
 
   #attend({ peers, source }: MemberProcess): void {
     peers.handle(REPORT, ({ since }) => this.#report(since));
-    peers.handle(SETTINGS, () => formatSettings(source.configuration));
+    peers.handle(SETTINGS, () => this.#ownSettings());
     if (this.#options.audit !== undefined) serveAuditPages(peers, this.#options.audit.log);
+    if (source === undefined) return;
     let hash = source.configuration.configFile?.hash;
     source.on("changed", () => {
       // The quota also changes with the size of the disk.
@@ -163,21 +181,26 @@ export class ClusterMonitor {
     };
   }
 
+  #ownSettings(): DisplayedSettings {
+    const { source, embedded } = this.#options.process ?? {};
+    return source ? formatSettings(source.configuration) : (embedded?.settings.values ?? {});
+  }
+
   async #gatherSettings(): Promise<ClusterSettings> {
     const { memberId, memberName, members } = this.#node.info();
-    const { peers, source } = this.#options.process ?? {};
-    const reported: (readonly [string, DisplayedSettings])[] = source
-      ? [[memberName, formatSettings(source.configuration)]]
-      : [];
+    const { peers, embedded } = this.#options.process ?? {};
+    const reported: (readonly [string, DisplayedSettings])[] = [[memberName, this.#ownSettings()]];
     const others = members.filter(({ id }) => id !== memberId);
-    const replies = await Promise.all(others.map(async ({ id }) => peers?.request(id, SETTINGS, {}, GRACE_PERIOD_MS)));
+    const replies = await Promise.all(
+      others.map(async ({ id }) => peers?.request(id, SETTINGS, {}, SETTINGS_TIMEOUT_MS)),
+    );
     const missing: string[] = [];
     for (const [at, { name }] of others.entries()) {
       const reply = replies[at];
       if (reply?.type === "replied") reported.push([name, reply.body]);
       else missing.push(name);
     }
-    return { memberName, missing, settings: compareSettings(reported) };
+    return { memberName, missing, settings: compareSettings(reported, embedded?.settings.descriptions) };
   }
 }
 
@@ -186,12 +209,13 @@ function certificateOf(use: CertificateInUse["use"], tls: TlsSource | undefined)
   return [{ use, subject: tls.subject, notAfterMs: tls.notAfter.getTime(), fingerprint: tls.status.certificate }];
 }
 
-function detailsOf({ source: { configuration, rejection }, lastError }: MemberProcess): Partial<MemberDetails> {
-  const error = lastError();
+function detailsOf({ source, embedded, lastError }: MemberProcess): Partial<MemberDetails> {
+  const { dataDir, autoCompaction } = source?.configuration ?? embedded ?? {};
+  const [rejection, error] = [source?.rejection, lastError?.()];
   return {
-    ...diskOf(configuration.dataDir),
-    autoCompaction: configuration.autoCompaction,
-    settingsHash: settingsHash(configuration),
+    ...(dataDir === undefined ? {} : diskOf(dataDir)),
+    ...(autoCompaction && { autoCompaction }),
+    settingsHash: source ? settingsHash(source.configuration) : (embedded?.settings.hash ?? ""),
     ...(rejection && { configurationRejection: withoutSecrets(rejection.message) }),
     ...(error && { lastError: { atMs: error.atMs, message: withoutSecrets(error.message) } }),
   };

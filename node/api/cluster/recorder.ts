@@ -35,7 +35,7 @@ type Happening = Omit<ClusterEvent, "atMs" | "seenBy"> & { readonly atMs?: numbe
 
 /** Records this member's events and load since it started. It generates no network traffic. */
 export class Recorder {
-  readonly startedAtMs = Date.now();
+  readonly startedAtMs: number;
   readonly contacts = new Contacts();
   readonly #node: NodeApi;
   readonly #backups: () => BackupReads;
@@ -48,7 +48,7 @@ export class Recorder {
   readonly #problems = new Map<Problem, number>();
   /** State at the last poll. It still has the name of a member that was removed since. */
   #seen: NodeInfo;
-  #stateSinceMs = this.startedAtMs;
+  #stateSinceMs: number;
   #leaderless: { readonly sinceMs: number; isReported: boolean } | undefined;
   /** Until it has caught up, this member replays old entries, which must not be recorded as events. */
   #hasCaughtUp = false;
@@ -56,14 +56,15 @@ export class Recorder {
   #lastBackupMs = 0;
   #fullInMs: number | undefined;
 
-  constructor(node: NodeApi, backups: () => BackupReads) {
+  constructor(node: NodeApi, backups: () => BackupReads, startedAtMs: number = Date.now()) {
     const { handle } = node;
+    this.startedAtMs = this.#stateSinceMs = startedAtMs;
     this.#node = node;
     this.#backups = backups;
     this.#seen = node.info();
-    this.#sampler = new Sampler(node, this.startedAtMs);
-    if (this.#seen.leaderId === "") this.#leaderless = { sinceMs: this.startedAtMs, isReported: true };
-    this.noteOwn({ type: "memberStarted" });
+    this.#sampler = new Sampler(node, Date.now());
+    if (this.#seen.leaderId === "") this.#leaderless = { sinceMs: Date.now(), isReported: true };
+    this.noteOwn({ type: "memberStarted", atMs: startedAtMs });
     this.#ends = [
       listen(CHANNELS.peer, handle, (ping) => this.contacts.pinged(ping.memberId, ping.durationMs, Date.now())),
       listen(CHANNELS.leader, handle, ({ leaderId, term }) => this.#leaderChanged(leaderId, term)),

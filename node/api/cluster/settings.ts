@@ -4,8 +4,17 @@ import { flagName, isReloadable, SETTING_GROUPS, SETTING_NAMES, settingSchema } 
 import type { SettingName } from "../../config/schema.ts";
 import type { ClusterSetting, SettingValue } from "../../contract/cluster/settings.ts";
 
-/** Settings by flag name. */
+/** Settings by the name of their flag or option. */
 export type DisplayedSettings = Readonly<Record<string, SettingValue>>;
+
+export type SettingDescription = Omit<ClusterSetting, "values" | "differs">;
+
+/** The settings of a member that has options instead of flags. */
+export interface SettingsView {
+  readonly descriptions: readonly SettingDescription[];
+  readonly values: DisplayedSettings;
+  readonly hash: string;
+}
 
 /** A collector's URL may contain a password or a key. */
 const SECRET: readonly SettingName[] = ["initialClusterToken", "otlpEndpoint"];
@@ -39,8 +48,11 @@ export function settingsHash({ given }: Configuration): string {
   const changed = shared
     .map((name) => [name, JSON.stringify(given[name]?.value), JSON.stringify(settingSchema(name).default)])
     .filter(([, value, fallback]) => value !== undefined && value !== fallback);
-  return createHash("sha256").update(JSON.stringify(changed)).digest("hex").slice(0, 16);
+  return hashOf(changed);
 }
+
+export const hashOf = (settings: unknown): string =>
+  createHash("sha256").update(JSON.stringify(settings)).digest("hex").slice(0, 16);
 
 /** An error about a configuration file may quote its content. */
 export function withoutSecrets(message: string): string {
@@ -50,25 +62,30 @@ export function withoutSecrets(message: string): string {
     : `The setting "${secret}" has a problem; see the member's log for details`;
 }
 
+const FLAGS = SETTING_GROUPS.flatMap(({ title: group, properties }) =>
+  (Object.keys(properties) as SettingName[]).map((setting): SettingDescription => {
+    const { description, placeholder: unit } = settingSchema(setting);
+    return {
+      name: flagName(setting),
+      group,
+      description,
+      unit,
+      isReloadable: isReloadable(setting),
+      isSecret: SECRET.includes(setting),
+      isPerMember: isPerMember(setting),
+    };
+  }),
+);
+
 /** Lists each setting with its value on every member. */
-export function compareSettings(members: readonly (readonly [name: string, DisplayedSettings])[]): ClusterSetting[] {
-  return SETTING_GROUPS.flatMap(({ title: group, properties }) =>
-    (Object.keys(properties) as SettingName[]).map((setting) => {
-      const name = flagName(setting);
-      const { description, placeholder: unit } = settingSchema(setting);
-      const values = members.flatMap(([member, { [name]: shown }]) => (shown ? [{ member, ...shown }] : []));
-      const areEqual = new Set(values.map(({ value }) => JSON.stringify(value))).size < 2;
-      return {
-        name,
-        group,
-        description,
-        unit,
-        values,
-        isReloadable: isReloadable(setting),
-        isSecret: SECRET.includes(setting),
-        isPerMember: isPerMember(setting),
-        differs: !areEqual && !isPerMember(setting) && values.some(({ from }) => from !== "default"),
-      };
-    }),
-  );
+export function compareSettings(
+  members: readonly (readonly [name: string, DisplayedSettings])[],
+  descriptions: readonly SettingDescription[] = FLAGS,
+): ClusterSetting[] {
+  return descriptions.map((setting) => {
+    const values = members.flatMap(([member, { [setting.name]: shown }]) => (shown ? [{ member, ...shown }] : []));
+    const areEqual = new Set(values.map(({ value }) => JSON.stringify(value))).size < 2;
+    const differs = !areEqual && !setting.isPerMember && values.some(({ from }) => from !== "default");
+    return { ...setting, values, differs };
+  });
 }

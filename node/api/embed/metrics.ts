@@ -11,7 +11,6 @@ const OTHERS = /^concord_(auth_|sessions?_|connections_|certificate_|config_|pro
 const NO_SERVER = {
   etcdVersion: "",
   auth: { mode: undefined, denied: 0, wouldDeny: 0 },
-  watches: 0,
   watchStreams: 0,
   grpcTraffic: [],
   healthChecks: { passed: 0, failed: 0 },
@@ -35,6 +34,7 @@ export class EmbeddedMetrics {
       ...NO_SERVER,
       ...memberNumbers(node.info()),
       activity: node.activity(),
+      watches: node.activity().openWatches,
       ...limits,
     });
     this.#metrics = new NodeMetrics(node.handle, snapshot, peers);

@@ -8,12 +8,12 @@ export const SettingValue = Type.Object({
       description: "The effective value; absent for a secret",
     }),
   ),
-  from: Type.Enum(["default", "file", "variable", "flag"]),
+  from: Type.Enum(["default", "file", "variable", "flag", "option"]),
 });
 export type SettingValue = Readonly<Static<typeof SettingValue>>;
 
 export const ClusterSetting = Type.Object({
-  name: Type.String({ description: "The flag without its dashes" }),
+  name: Type.String({ description: "The flag without its dashes, or an embedded member's option" }),
   group: Type.String(),
   description: Type.String(),
   unit: Type.String({ description: "The kind of value, as in `--help`: `bytes`, `ms`, `path`, …" }),

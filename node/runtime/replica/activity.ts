@@ -70,6 +70,7 @@ export function activityOf(replica: Replica | undefined): NodeActivity {
     repeatedReads: replica?.reads.repeated ?? 0,
     unconfirmedReads: replica?.reads.unconfirmed ?? 0,
     removedVersions: replica?.machine.sweptVersions ?? 0,
+    openWatches: replica?.watches.count ?? 0,
     laggingWatches: replica?.watches.lagging ?? 0,
     watchedEvents: replica?.watches.events ?? 0,
     queries: replica && queriesOf(replica),

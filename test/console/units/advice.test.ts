@@ -193,3 +193,14 @@ test("replaces samples with the same time, and keeps only one hour", () => {
   expect(joinHistory(known, update)).toEqual({ ...update, steps: [...known.steps.slice(1, -1), ...update.steps] });
   expect(joinHistory(known, { ...update, isComplete: true }).steps).toEqual(update.steps);
 });
+
+test("passes no check that needs a report from a member that has sent none", () => {
+  const status = statusOf([{}, {}, {}]);
+  expect(passedChecks(status)).toContain("All members run the same version");
+  const members = status.health.members.map(({ state: _, ...member }) => member);
+  expect(passedChecks({ ...status, health: { ...status.health, members } })).toEqual([
+    "A leader is elected",
+    "All members respond",
+    "The cluster survives a failure",
+  ]);
+});

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { readablePrefixes } from "../../../node/console/cluster/readable.ts";
-import { reasonOf, leaseStatusOf } from "../../../node/console/pages/locks/reasons.ts";
+import { reasonOf, leaseStatusOf, whoIs } from "../../../node/console/pages/locks/reasons.ts";
 import { formatKey, utf8 } from "../../../common/console/text/bytes.ts";
 import type { Caller, Permission } from "../../../node/contract/access.ts";
+import type { Contender } from "../../../node/contract/rest-inspection.ts";
 
 test.each([
   [
@@ -37,4 +38,11 @@ test("finds the widest fully readable prefixes for a restricted user", () => {
   const caller = { permissions, capabilities: [] } as unknown as Caller;
   const within = (prefix: string): string[] => readablePrefixes(caller, utf8(prefix)).map(formatKey);
   expect(["", "j", "shop/j", "logs/"].map(within)).toEqual([["jobs/a/", "shop/", "x"], ["jobs/a/"], ["shop/j"], []]);
+});
+
+test("names a candidate by its value only if it has no user", () => {
+  const candidate = { valueText: "web-2", joined: {}, lease: { id: "00000000000000a7" } } as Contender;
+  expect(whoIs(candidate)).toBe("web-2");
+  expect(whoIs({ ...candidate, joined: { user: "cron" } })).toBe("cron");
+  expect(whoIs({ ...candidate, valueText: "" })).toBe("lease 00000000000000a7");
 });

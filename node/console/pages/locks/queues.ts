@@ -8,6 +8,7 @@ import { LOCAL } from "../../../../common/console/requests/load.ts";
 import { store } from "../../cluster/session.ts";
 import type { Parameters } from "../../../../common/console/text/address.ts";
 import { compareBytes, joinBytes, NO_BYTES } from "../../../../common/console/text/bytes.ts";
+import { isKnownByValue } from "./reasons.ts";
 
 export const POLL_MS = 2000;
 const PAGE_ROWS = 50;
@@ -33,6 +34,13 @@ export const keysOf = (name: Uint8Array): Uint8Array => joinBytes(name, Uint8Arr
 const get = <T>(path: string, query: Parameters, signal: AbortSignal): Promise<T> =>
   call("GET", `api/v1/${path}`, { query: { ...query, ...LOCAL }, signal });
 
+/** Loads the values only if they are requested, or if a candidate has no other name. */
+async function loadPage(query: Parameters, withValues: boolean, signal: AbortSignal): Promise<QueuePage> {
+  const page = await get<QueuePage>("queues", { ...query, keysOnly: String(!withValues) }, signal);
+  const needsValues = !withValues && page.items.some(({ contenders }) => contenders.some(isKnownByValue));
+  return needsValues ? loadPage(query, true, signal) : page;
+}
+
 export async function loadQueues(
   prefixes: readonly Uint8Array[],
   from: Position,
@@ -42,8 +50,7 @@ export async function loadQueues(
   for (let { part, cursor } = from; part < prefixes.length; [part, cursor] = [part + 1, ""]) {
     const space = PAGE_ROWS - queues.length;
     if (space === 0 || part === from.part + PAGE_PREFIXES) return { queues, next: { part, cursor } };
-    const query = { prefix: prefixes[part], cursor, limit: String(space), keysOnly: "true" };
-    const page = await get<QueuePage>("queues", query, signal);
+    const page = await loadPage({ prefix: prefixes[part], cursor, limit: String(space) }, false, signal);
     queues.push(...page.items);
     if (page.cursor !== undefined) return { queues, next: { part, cursor: page.cursor } };
   }
@@ -52,8 +59,7 @@ export async function loadQueues(
 
 /** Returns null if the lock is free. */
 export async function loadQueue(name: Uint8Array, withValues: boolean, signal: AbortSignal): Promise<Queue | null> {
-  const query = { prefix: keysOf(name), limit: "1", keysOnly: String(!withValues) };
-  const { items } = await get<QueuePage>("queues", query, signal);
+  const { items } = await loadPage({ prefix: keysOf(name), limit: "1" }, withValues, signal);
   return items.find((queue) => compareBytes(bytesOf(queue.name), name) === 0) ?? null;
 }
 

@@ -8,6 +8,7 @@ export type LeaseStatus = "frozen" | "overdue" | "fresh" | "renewed";
 
 /** The join time is rounded down to a second, and the lease was granted just before it. */
 const JOINING_MS = 1500;
+const VALUE_LENGTH_MAX = 80;
 
 /** Clients renew after a third of the TTL, so a lease with less than half of it left has missed a renewal. */
 export function leaseStatusOf(lease: LeaseState, hasLeader: boolean, joinedMs?: number): LeaseStatus {
@@ -18,11 +19,23 @@ export function leaseStatusOf(lease: LeaseState, hasLeader: boolean, joinedMs?: 
 
 export const timeLeft = (lease: LeaseState): string => duration(1000 * lease.ttlSeconds);
 
-/** A client chooses its own label, so the authenticated user is shown too. Without either, the address is used. */
-export function whoIs({ holder, joined, lease }: Contender): string {
-  const user = joined.administrator === true ? "an administrator" : (joined.user ?? lease.renewer?.user);
+const userOf = ({ joined, lease }: Contender): string | undefined =>
+  joined.administrator === true ? "an administrator" : (joined.user ?? lease.renewer?.user);
+
+export const isKnownByValue = (contender: Contender): boolean =>
+  contender.valueBytes > 0 && contender.holder === undefined && userOf(contender) === undefined;
+
+/**
+ * A client chooses its own label, so the authenticated user is shown too. Without either, a candidate is known
+ * by its value, and anyone else by an address.
+ */
+export function whoIs(contender: Contender): string {
+  const { holder, valueText, lease } = contender;
+  const user = userOf(contender);
   if (user !== undefined && holder !== undefined) return visible(`${user} (${holder})`);
-  return visible(user ?? holder ?? lease.renewer?.address ?? `lease ${lease.id}`);
+  return visible(
+    user ?? holder ?? (valueText?.slice(0, VALUE_LENGTH_MAX) || lease.renewer?.address) ?? `lease ${lease.id}`,
+  );
 }
 
 /** Returns text such as `by report from 10.2.14.8 through member b`. */

@@ -32,8 +32,11 @@ export function passedChecks(status: ClusterStatus): string[] {
   const failed = new Set(findings.map(({ code }) => code));
   if (members.some(({ details, slowestSyncMs = 0 }) => (details?.load.syncP99Ms ?? slowestSyncMs) >= FAST_SYNC_MS))
     failed.add("slowDisk");
-  return CHECKS.filter(
-    ([, codes, field]) =>
-      !codes.some((code) => failed.has(code)) && members.some((member) => member[field] !== undefined),
-  ).map(([text]) => text);
+  // Only a member itself knows its `state`, and the same is true of most other fields.
+  const haveAllReported = members.every((member) => member.state !== undefined);
+  const isMeasured = (field: keyof MemberHealth): boolean =>
+    (haveAllReported || field === "id" || field === "lag") && members.some((member) => member[field] !== undefined);
+  return CHECKS.filter(([, codes, field]) => !codes.some((code) => failed.has(code)) && isMeasured(field)).map(
+    ([text]) => text,
+  );
 }
