@@ -26,3 +26,25 @@ export interface PeerCredentials {
    */
   checkPeer(certificate: X509Certificate, role: "client" | "server", host: string): CertificateDecision;
 }
+
+/** The keys that are derived from one cluster secret. */
+export interface SecretKeys {
+  /** Identifies the secret in a TLS handshake, where it is sent in the clear. */
+  readonly id: string;
+  /** The pre-shared key of TLS. */
+  readonly connections: Uint8Array;
+  /** The key that signs multicast announcements. */
+  readonly announcements: Uint8Array;
+}
+
+/** One cluster secret, or two during a change. Replicas that share any of them trust each other. */
+export interface PeerSecret {
+  readonly keys: readonly SecretKeys[];
+}
+
+/** The means by which peers authenticate each other. */
+export type PeerTrust = PeerCredentials | PeerSecret;
+
+export function isSecret(trust: PeerTrust): trust is PeerSecret {
+  return "keys" in trust;
+}

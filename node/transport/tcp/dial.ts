@@ -5,8 +5,9 @@ import { decodeHelloResponse, encodeHello, type Hello, type HelloResponse } from
 import { tlsFailure } from "../../../common/certificates/tls-failure.ts";
 import { parsePeerUrl, type PeerAddress } from "./address.ts";
 import { Connection } from "./connection.ts";
-import type { PeerCredentials } from "../credentials.ts";
+import { isSecret, type PeerTrust } from "../credentials.ts";
 import type { TransportLimits } from "./limits.ts";
+import { clientOptions, secretFailure, WRONG_SECRET } from "./pre-shared-key.ts";
 import type { NameResolver } from "./resolver.ts";
 
 /** ALPN protocol ID. It is negotiated before the first byte, which prevents cross-protocol use of a certificate. */
@@ -14,7 +15,7 @@ export const PEER_PROTOCOL = "concord-peer/1";
 
 export interface DialContext {
   readonly limits: TransportLimits;
-  readonly credentials: PeerCredentials | undefined;
+  readonly credentials: PeerTrust | undefined;
   readonly resolver: NameResolver;
 }
 
@@ -26,13 +27,16 @@ export interface Handshake {
   readonly certificateName: string | undefined;
 }
 
-/** The peer was reached, but one side rejected the other's certificate. */
+/** The peer was reached, but one side rejected the other's certificate or secret. */
 export class CertificateError extends Error {
   constructor(message: string) {
     super(message);
     this.name = "CertificateError";
   }
 }
+
+/** The peer accepted the connection but broke off the TLS handshake, as a plain-text listener does. */
+export class NoTlsError extends Error {}
 
 /**
  * Connects to one URL, sends `hello` and waits for the response.
@@ -66,7 +70,7 @@ export function dial(
     () => settle(new Error(`The peer at ${url} did not finish the handshake within ${handshakeTimeoutMs} ms`)),
     handshakeTimeoutMs,
   );
-  const opened = open(context, url, (certificateName, ready) => {
+  const greet = (certificateName: string | undefined, ready: Socket): void => {
     connection = new Connection(ready, hello.groupId, context.limits, {
       onFrame: (kind, payload) => {
         if (finished || connection === undefined) return;
@@ -79,13 +83,32 @@ export function dial(
       onEnd: (reason) => settle(new Error(`No response to the handshake: ${reason}`)),
     });
     connection.send("hello", [encodeHello(hello)]);
-  });
-  if (opened instanceof Error) process.nextTick(() => settle(opened));
-  else {
+  };
+  const { credentials } = context;
+  const secrets = credentials !== undefined && isSecret(credentials) ? credentials.keys.length : 0;
+  // A TLS client of Node.js offers one key per handshake, so the second secret takes a second connection.
+  const attempt = (keyIndex: number): void => {
+    const opened = open(context, url, keyIndex, greet);
+    if (opened instanceof Error) {
+      process.nextTick(settle, opened);
+      return;
+    }
     socket = opened;
-    socket.on("error", (error: Error) => settle(describe(error)));
-    socket.on("close", () => settle(new Error("The connection was closed during the handshake")));
-  }
+    let isReached = false;
+    opened.once("connect", () => (isReached = true));
+    opened.on("error", (error: NodeJS.ErrnoException) => {
+      const isInTls = isReached && connection === undefined;
+      const mismatch = isInTls && secrets > 0 ? secretFailure(error) : undefined;
+      if (mismatch === WRONG_SECRET && keyIndex + 1 < secrets && !finished) attempt(keyIndex + 1);
+      else if (mismatch !== undefined) settle(new CertificateError(mismatch));
+      else if (isInTls && error.code === "ECONNRESET") settle(new NoTlsError(error.message));
+      else settle(describe(error));
+    });
+    opened.on("close", () => {
+      if (socket === opened) settle(new Error("The connection was closed during the handshake"));
+    });
+  };
+  attempt(0);
   return () => {
     if (finished) return;
     finished = true;
@@ -98,6 +121,7 @@ export function dial(
 function open(
   context: DialContext,
   url: string,
+  keyIndex: number,
   ready: (certificateName: string | undefined, socket: Socket) => void,
 ): Socket | Error {
   let address: PeerAddress;
@@ -116,6 +140,11 @@ function open(
   const credentials = context.credentials;
   if (credentials === undefined)
     return new CertificateError(`"${url}" requires TLS, but no peer certificate is configured`);
+  if (isSecret(credentials)) {
+    const options = { ...target, ...clientOptions(credentials, keyIndex), ALPNProtocols: [PEER_PROTOCOL] };
+    const socket = connectTls(options, () => ready(undefined, socket));
+    return socket;
+  }
   let certificateName: string | undefined;
   const socket = connectTls(
     {
@@ -151,12 +180,12 @@ function lookupWith(resolver: NameResolver): LookupFunction {
 /** Matches the node:tls codes for OpenSSL's certificate errors and alerts. */
 const CERTIFICATE_CODE = /CERT|^UNABLE_TO|^ERR_TLS|^ERR_SSL|INVALID_PURPOSE|INVALID_CA/;
 
-function describe(error: Error & { readonly code?: string }): Error {
+function describe(error: NodeJS.ErrnoException): Error {
   // Every address of the host was tried, and each failed with its own error.
   if (error instanceof AggregateError) return new Error(error.errors.map(String).join("; "));
   const reason = tlsFailure(error, "the peer's certificate");
   if (error.code !== undefined && CERTIFICATE_CODE.test(error.code))
     return new CertificateError(`${reason ?? error.message} (${error.code})`);
-  if (reason !== undefined) return new Error(reason);
+  if (reason !== undefined) return new NoTlsError(reason);
   return error;
 }

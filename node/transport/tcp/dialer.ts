@@ -28,6 +28,15 @@ export interface DialerEvents {
 /** A connection that lasted this long resets the backoff. */
 const PROVEN_MS = 1000;
 
+/**
+ * The time that each of several URLs gets, in successive rounds. It starts short, so that a black hole does not hold up
+ * the next URL. They are not dialled at once, because a second session with a peer would replace the first.
+ */
+const ROUND_TIMEOUTS_MS = [400, 1000, Infinity];
+
+/** Number of failures that are remembered during an outage, so that each is logged once. */
+const FAILURES_REMEMBERED_MAX = 32;
+
 /** Maintains one connection to a peer: tries its URLs in order, and redials after every disconnect. */
 export class Dialer {
   readonly #context: DialerContext;
@@ -39,7 +48,9 @@ export class Dialer {
   #stopped = false;
   #urlIndex = 0;
   #pauseMs = 0;
-  #lastFailure = "";
+  /** Dials since the last connection, or since the URLs changed. */
+  #attempts = 0;
+  readonly #failures = new Set<string>();
   #upSince = 0;
 
   constructor(context: DialerContext, peer: Peer, events: DialerEvents) {
@@ -60,11 +71,17 @@ export class Dialer {
     this.#dial();
   }
 
-  /** New URLs take effect at the next dial. An existing connection is kept. */
+  /** New URLs replace a dial in progress. An existing connection is kept. */
   setPeer(peer: Peer): void {
     const changed = peer.urls.join() !== this.#peer.urls.join() || peer.drawnId !== this.#peer.drawnId;
     this.#peer = peer;
-    if (changed) this.dialNow();
+    if (changed) this.#startOver();
+  }
+
+  /** Closes the connection and dials again, for example to present a new identity. */
+  reconnect(reason: string): void {
+    this.#connection?.destroy(reason);
+    this.#startOver();
   }
 
   /** Closes the connection after flushing queued frames. No event follows. */
@@ -76,6 +93,15 @@ export class Dialer {
     this.#connection?.finish("the peer is no longer needed");
   }
 
+  #startOver(): void {
+    this.#cancelDial?.();
+    this.#cancelDial = undefined;
+    this.#urlIndex = 0;
+    this.#attempts = 0;
+    this.#pauseMs = 0;
+    this.dialNow();
+  }
+
   #dial(): void {
     const urls = this.#peer.urls;
     const url = urls[this.#urlIndex % Math.max(urls.length, 1)];
@@ -85,7 +111,13 @@ export class Dialer {
       return;
     }
     const peer = this.#peer;
-    this.#cancelDial = dial(this.#context, url, this.#context.hello(peer), (error, responded) => {
+    const round = Math.floor(this.#attempts / urls.length) % ROUND_TIMEOUTS_MS.length;
+    this.#attempts += 1;
+    const { limits } = this.#context;
+    const allowedMs = urls.length > 1 ? (ROUND_TIMEOUTS_MS[round] ?? Infinity) : Infinity;
+    const handshakeTimeoutMs = Math.min(allowedMs, limits.handshakeTimeoutMs);
+    const context = { ...this.#context, limits: { ...limits, handshakeTimeoutMs } };
+    this.#cancelDial = dial(context, url, this.#context.hello(peer), (error, responded) => {
       this.#cancelDial = undefined;
       if (responded === undefined) this.#retry(error?.message ?? "no response");
       else this.#check(peer, responded);
@@ -109,7 +141,8 @@ export class Dialer {
   #becomeConnected(connection: Connection): void {
     this.#connection = connection;
     this.#upSince = performance.now();
-    this.#lastFailure = "";
+    this.#attempts = 0;
+    this.#failures.clear();
     // The URL that worked is the first to be tried again.
     this.#urlIndex -= 1;
     connection.becomeSession({
@@ -135,11 +168,12 @@ export class Dialer {
     this.#events.onUp(connection);
   }
 
-  /** Redials with exponential backoff. Jitter shortens each delay by up to half. */
+  /** Redials, with exponential backoff once every URL has failed. Jitter shortens each delay by up to half. */
   #retry(reason: string): void {
     if (this.#stopped) return;
-    if (reason !== this.#lastFailure) {
-      this.#lastFailure = reason;
+    if (!this.#failures.has(reason)) {
+      if (this.#failures.size >= FAILURES_REMEMBERED_MAX) this.#failures.clear();
+      this.#failures.add(reason);
       this.#context.logger.warn("Peer is not connected", {
         event: "peer.disconnected",
         peer: this.#peer.name,
@@ -148,7 +182,9 @@ export class Dialer {
       });
     }
     const { reconnectMinMs, reconnectMaxMs } = this.#context.limits;
-    this.#pauseMs = Math.min(Math.max(this.#pauseMs * 2, reconnectMinMs), reconnectMaxMs);
-    this.#timer = setTimeout(() => this.#dial(), this.#pauseMs * (0.5 + this.#context.random() / 2));
+    const isMidRound = this.#attempts % Math.max(this.#peer.urls.length, 1) !== 0;
+    if (!isMidRound) this.#pauseMs = Math.min(Math.max(this.#pauseMs * 2, reconnectMinMs), reconnectMaxMs);
+    const pauseMs = isMidRound ? 0 : this.#pauseMs;
+    this.#timer = setTimeout(() => this.#dial(), pauseMs * (0.5 + this.#context.random() / 2));
   }
 }

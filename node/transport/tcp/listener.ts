@@ -1,5 +1,5 @@
 import { createServer as createPlainServer, type Server, type Socket } from "node:net";
-import { createServer as createTlsServer, type Server as TlsServer, type TLSSocket } from "node:tls";
+import { createServer as createTlsServer, type Server as TlsServer, type TlsOptions, type TLSSocket } from "node:tls";
 import { decodeHello, encodeHelloResponse, type Hello, type HelloResponse } from "../../codec/handshake.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { certificateFault, tlsFailure } from "../../../common/certificates/tls-failure.ts";
@@ -7,16 +7,17 @@ import type { TransportLogger } from "../logger.ts";
 import { acceptedSocket } from "./accepted-socket.ts";
 import { bindHost, formatPeerUrl, parsePeerUrl, type PeerAddress } from "./address.ts";
 import { Connection } from "./connection.ts";
-import type { PeerCredentials } from "../credentials.ts";
+import { isSecret, type PeerCredentials, type PeerSecret, type PeerTrust } from "../credentials.ts";
 import { PEER_PROTOCOL } from "./dial.ts";
 import type { FrameKind } from "./frame.ts";
 import type { TransportLimits } from "./limits.ts";
 import { respondToForeignClient, foreignProtocolOf } from "./misdirected.ts";
+import { serverOptions, WRONG_SECRET } from "./pre-shared-key.ts";
 import { removeStaleSocket } from "./socket-file.ts";
 
 export interface ListenerContext {
   readonly limits: TransportLimits;
-  readonly credentials: PeerCredentials | undefined;
+  readonly credentials: PeerTrust | undefined;
   readonly logger: TransportLogger;
   readonly groupId: number;
 }
@@ -30,6 +31,19 @@ export interface ListenerEvents {
 
 /** Number of peers whose last rejection is remembered, so that it is logged once instead of on every attempt. */
 const REJECTIONS_REMEMBERED_MAX = 256;
+/** Further rejections within a minute are logged at the debug level, so that a flood cannot fill the log. */
+const REJECTIONS_PER_MINUTE_MAX = 30;
+
+/** The result of authenticating a connection. */
+interface Caller {
+  readonly isAuthenticated: boolean;
+  /** The member named in its certificate, if any. */
+  readonly certificateName?: string | undefined;
+  /** The reason to refuse any hello from it. */
+  readonly rejection?: string;
+}
+
+const ANONYMOUS: Caller = { isAuthenticated: false };
 
 /** Accepts connections on one listen URL, authenticates them, and passes on those that become sessions. */
 export class Listener {
@@ -40,6 +54,7 @@ export class Listener {
   /** Every open connection without a session, oldest first, with the timer that closes it. */
   readonly #pending = new Map<Socket, NodeJS.Timeout>();
   readonly #rejections = new Map<string, string>();
+  #minute = { startMs: -Infinity, logged: 0 };
   #closed = false;
   #material: unknown;
 
@@ -54,8 +69,9 @@ export class Listener {
         "CONCORD_CONFIGURATION_INVALID",
         `Cannot listen on "${url}": TLS requires a peer certificate, but none is configured`,
       );
-    this.#server =
-      this.#address.secure && credentials !== undefined ? this.#createTls(credentials) : this.#createPlain();
+    if (!this.#address.secure || credentials === undefined) this.#server = this.#createPlain();
+    else if (isSecret(credentials)) this.#server = this.#createWithSecret(credentials);
+    else this.#server = this.#createWithCertificate(credentials);
     // Later errors (out of file descriptors) concern single connections; the server keeps running.
     this.#server.on("error", (error) =>
       this.#context.logger.warn("Peer listener failed", { event: "peer.listener_failed", url, error: error.message }),
@@ -83,7 +99,10 @@ export class Listener {
         return;
       }
       this.#server.once("error", onError);
-      this.#server.listen(path === undefined ? { host: bindHost(host), port } : { path }, () => {
+      // Without a host, Node.js binds `::`, or 0.0.0.0 where IPv6 is disabled.
+      const target = path === undefined ? { host: host === "::" ? undefined : bindHost(host), port } : { path };
+      // Workers of `node:cluster` would otherwise share one port, even if each asks for a free one.
+      this.#server.listen({ ...target, exclusive: true }, () => {
         this.#server.off("error", onError);
         done(undefined);
       });
@@ -102,41 +121,70 @@ export class Listener {
 
   #createPlain(): Server {
     return createPlainServer((socket) => {
-      if (this.#admitPending(socket))
-        this.#unlessForeignProtocol(socket, () => this.#handshake(socket, undefined, undefined));
+      if (this.#admitPending(socket)) this.#unlessForeignProtocol(socket, () => this.#handshake(socket, ANONYMOUS));
     });
   }
 
-  #createTls(credentials: PeerCredentials): TlsServer {
+  #createWithCertificate(credentials: PeerCredentials): TlsServer {
     const material = credentials.material();
     this.#material = material;
-    const server = createTlsServer({
-      ...material,
-      requestCert: true,
-      // `#judge` verifies the certificate instead, so that a rejected peer learns the reason.
-      rejectUnauthorized: false,
-      // An HTTP client may complete the handshake, so that it can be told that it has the wrong address.
-      ALPNCallback: ({ protocols }) => [PEER_PROTOCOL, "http/1.1"].find((each) => protocols.includes(each)),
-      handshakeTimeout: this.#context.limits.handshakeTimeoutMs,
-    });
-    server.prependListener("connection", (socket: Socket) => {
-      if (!this.#admitPending(socket)) return;
+    const server = this.#createTls(
+      // `checkCertificate` verifies the certificate instead, so that a rejected peer learns the reason.
+      { ...material, requestCert: true, rejectUnauthorized: false },
+      (socket) => checkCertificate(socket, credentials),
+      (_socket, reason) => reason,
+    );
+    server.prependListener("connection", () => {
       const present = credentials.material();
       if (present === this.#material) return;
       this.#material = present;
       server.setSecureContext(present);
     });
+    return server;
+  }
+
+  #createWithSecret(secret: PeerSecret): TlsServer {
+    const { options, offerOf } = serverOptions(secret);
+    const NO_SECRET = "it did not present a cluster secret";
+    return this.#createTls(
+      options,
+      // OpenSSL reports a handshake with a pre-shared key as a resumed session.
+      (socket) =>
+        offerOf(socket) === "known" && socket.isSessionReused() ? { isAuthenticated: true } : refuse(NO_SECRET),
+      (socket, reason) => {
+        const offer = offerOf(socket);
+        if (offer === undefined) return `${NO_SECRET} (${reason})`;
+        return offer === "next" ? undefined : WRONG_SECRET;
+      },
+    );
+  }
+
+  /** @param explain Returns the reason to log for a failed handshake, or undefined if the failure is expected. */
+  #createTls(
+    options: TlsOptions,
+    authenticate: (socket: TLSSocket) => Caller,
+    explain: (socket: TLSSocket, reason: string) => string | undefined,
+  ): TlsServer {
+    const server = createTlsServer({
+      ...options,
+      // An HTTP client may complete the handshake, so that it can be told that it has the wrong address.
+      ALPNCallback: ({ protocols }) => [PEER_PROTOCOL, "http/1.1"].find((each) => protocols.includes(each)),
+      handshakeTimeout: this.#context.limits.handshakeTimeoutMs,
+    });
+    server.prependListener("connection", (socket: Socket) => this.#admitPending(socket));
     server.on("tlsClientError", (error: Error & { readonly code?: string }, socket) => {
       const reason = tlsFailure(error, "the peer's certificate") ?? error.message;
-      if (error.code === "ECONNRESET")
+      const rejection = error.code === "ECONNRESET" ? undefined : explain(socket, reason);
+      if (rejection === undefined)
         this.#context.logger.debug("Peer TLS handshake failed", { event: "peer.handshake_failed", reason });
-      else this.#logRejection("", remoteOf(socket), reason);
+      else this.#logRejection("", remoteOf(socket), rejection);
       socket.destroy();
     });
     server.on("secureConnection", (socket) => {
+      const proceed = (): void => this.#handshake(socket, authenticate(socket));
       // Members negotiate the peer protocol; clients negotiate another one or none.
-      if (socket.alpnProtocol === PEER_PROTOCOL) this.#check(socket, credentials);
-      else this.#unlessForeignProtocol(socket, () => this.#check(socket, credentials));
+      if (socket.alpnProtocol === PEER_PROTOCOL) proceed();
+      else this.#unlessForeignProtocol(socket, proceed);
     });
     return server;
   }
@@ -186,33 +234,11 @@ export class Listener {
     });
   }
 
-  #check(socket: TLSSocket, credentials: PeerCredentials): void {
-    if (credentials.acceptsAnyone) {
-      this.#handshake(socket, undefined, undefined);
-      return;
-    }
-    const certificate = socket.getPeerX509Certificate();
-    if (certificate === undefined) {
-      this.#handshake(socket, undefined, "a client certificate is required");
-      return;
-    }
-    if (!socket.authorized) {
-      // Despite its declared type, this is an error code string and not an Error.
-      const code = String(socket.authorizationError);
-      const fault = certificateFault(code, "it") ?? "OpenSSL rejected it";
-      this.#handshake(socket, undefined, `the certificate was not accepted: ${fault} (${code})`);
-      return;
-    }
-    const decision = credentials.checkPeer(certificate, "client", "");
-    if (decision.ok) this.#handshake(socket, decision.memberName, undefined);
-    else this.#handshake(socket, undefined, decision.reason);
-  }
-
-  #handshake(socket: Socket, certificateName: string | undefined, rejection: string | undefined): void {
+  #handshake(socket: Socket, caller: Caller): void {
     const accepted = acceptedSocket(socket);
     const connection: Connection = new Connection(socket, this.#context.groupId, this.#context.limits, {
       onFrame: (kind, payload) => {
-        const { hello, answer } = this.#respond(kind, payload, certificateName, rejection);
+        const { hello, answer } = this.#respond(kind, payload, caller);
         connection.send("answer", [encodeHelloResponse(answer)]);
         if (answer.type === "accepted" && hello !== undefined && this.#settlePending(accepted)) {
           connection.protocolVersion = answer.protocolVersion;
@@ -229,14 +255,18 @@ export class Listener {
   #respond(
     kind: FrameKind,
     payload: Uint8Array,
-    certificateName: string | undefined,
-    rejection: string | undefined,
+    { isAuthenticated, certificateName, rejection }: Caller,
   ): { readonly hello: Hello | undefined; readonly answer: HelloResponse } {
     if (rejection !== undefined) return { hello: undefined, answer: { type: "refused", reason: rejection } };
     if (kind !== "hello")
       return { hello: undefined, answer: { type: "refused", reason: `received a ${kind} instead of a hello` } };
     try {
       const hello = decodeHello(payload);
+      if (hello.kind === "meeting" && !isAuthenticated)
+        return {
+          hello,
+          answer: { type: "refused", reason: "it does not authenticate its peers, so it takes no card" },
+        };
       return { hello, answer: this.#events.onHello(hello, certificateName) };
     } catch (error) {
       if (!(error instanceof Error) || error.name !== "CodecError") throw error;
@@ -254,9 +284,36 @@ export class Listener {
     const peer = `${from} ${remote.slice(0, remote.lastIndexOf(":"))}`;
     const known = this.#rejections.get(peer) === reason;
     if (!known && this.#rejections.size >= REJECTIONS_REMEMBERED_MAX) this.#rejections.clear();
-    this.#rejections.set(peer, reason);
-    this.#context.logger[known ? "debug" : "info"]("Rejected a peer", { event: "peer.rejected", from, remote, reason });
+    const now = performance.now();
+    if (now - this.#minute.startMs >= 60_000) this.#minute = { startMs: now, logged: 0 };
+    const isLogged = !known && this.#minute.logged < REJECTIONS_PER_MINUTE_MAX;
+    if (isLogged) {
+      this.#minute.logged += 1;
+      this.#rejections.set(peer, reason);
+    }
+    this.#context.logger[isLogged ? "info" : "debug"]("Rejected a peer", {
+      event: "peer.rejected",
+      from,
+      remote,
+      reason,
+    });
   }
 }
 
 const remoteOf = (socket: Socket): string => `${socket.remoteAddress ?? "?"}:${socket.remotePort ?? 0}`;
+
+const refuse = (rejection: string): Caller => ({ isAuthenticated: false, rejection });
+
+function checkCertificate(socket: TLSSocket, credentials: PeerCredentials): Caller {
+  if (credentials.acceptsAnyone) return ANONYMOUS;
+  const certificate = socket.getPeerX509Certificate();
+  if (certificate === undefined) return refuse("a client certificate is required");
+  if (!socket.authorized) {
+    // Despite its declared type, this is an error code string and not an Error.
+    const code = String(socket.authorizationError);
+    const fault = certificateFault(code, "it") ?? "OpenSSL rejected it";
+    return refuse(`the certificate was not accepted: ${fault} (${code})`);
+  }
+  const decision = credentials.checkPeer(certificate, "client", "");
+  return decision.ok ? { isAuthenticated: true, certificateName: decision.memberName } : refuse(decision.reason);
+}

@@ -104,14 +104,14 @@ export class NameResolver {
 
   /**
    * Falls back to `getaddrinfo` for names from other sources (mDNS, NIS). It blocks a pool thread, so it runs one
-   * lookup at a time, and never when the name servers are unresponsive.
+   * lookup at a time, and never when the name servers are unresponsive or were chosen by the caller.
    */
   #lastResort(
     host: string,
     error: DnsError,
     done: (error: Error | undefined, addresses: readonly LookupAddress[]) => void,
   ): void {
-    if (this.#lookupRuns || error.code === undefined || !NAME_UNKNOWN.has(error.code)) {
+    if (this.#lookupRuns || this.#servers !== undefined || !isUnknownName(error)) {
       done(error, []);
       return;
     }
@@ -119,7 +119,7 @@ export class NameResolver {
     lookup(host, { all: true }, (failure, addresses) => {
       this.#lookupRuns = false;
       if (failure === null && addresses.length > 0) done(undefined, addresses);
-      else done(failure ?? error, []);
+      else done(error, []);
     });
   }
 }
@@ -131,6 +131,11 @@ const LOOPBACK: readonly LookupAddress[] = [
   { address: "::1", family: 6 },
 ];
 const NAME_UNKNOWN: ReadonlySet<string> = new Set(["ENOTFOUND", "ENODATA"]);
+
+/** Whether a lookup failed because the name has no records, and not because the name servers failed. */
+export function isUnknownName(error: DnsError): boolean {
+  return NAME_UNKNOWN.has(error.code ?? "");
+}
 
 /** Where one member of a service listens. */
 export interface ServiceTarget {

@@ -1,18 +1,19 @@
+import type { Card } from "../../codec/card.ts";
 import { ASIDE_VERSION, type Hello, type HelloResponse } from "../../codec/handshake.ts";
 import { InvariantError } from "../../../common/assert.ts";
 import type { MemberId } from "../../raft/types.ts";
-import { respondToHello, probeHello, requireSameCluster, sessionHello } from "../admission.ts";
+import { meetingHello, respondToHello, probeHello, requireSameCluster, sessionHello } from "../admission.ts";
 import type { TransportLogger } from "../logger.ts";
 import { ASIDE_BYTES_MAX, type AsideOutcome } from "../questions.ts";
-import type { Peer, ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../transport.ts";
+import type { Meeting, Peer, ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../transport.ts";
 import type { Connection } from "./connection.ts";
-import type { PeerCredentials } from "../credentials.ts";
+import type { PeerTrust } from "../credentials.ts";
 import type { DialContext } from "./dial.ts";
 import { Dialer, type DialerContext } from "./dialer.ts";
 import { payloadLength } from "./frame.ts";
 import { type TransportLimits, transportLimits } from "./limits.ts";
 import { Listener } from "./listener.ts";
-import { probe } from "./probe.ts";
+import { meet, probe } from "./probe.ts";
 import { NameResolver } from "./resolver.ts";
 import {
   countConnection,
@@ -32,8 +33,8 @@ export interface TcpTransportOptions {
    */
   readonly listenUrls: readonly string[];
   readonly identity: TransportIdentity;
-  /** The local certificate and the checks for peers. Required if any URL, local or a peer's, uses TLS. */
-  readonly tls?: PeerCredentials;
+  /** The cluster secret, or a certificate and the checks for peers. Required if any URL, local or a peer's, uses TLS. */
+  readonly tls?: PeerTrust;
   readonly limits?: Partial<TransportLimits>;
   readonly logger: TransportLogger;
   /** Reports a ping's round-trip time, about every `pingIntervalMs` on each connection. */
@@ -130,7 +131,14 @@ export class TcpTransport implements Transport {
 
   setIdentity(identity: TransportIdentity): void {
     requireSameCluster(this.#identity, identity);
+    // A waiting member takes its assigned ID over a connection that must stay open.
+    const isAnotherMember = this.#identity.clusterId !== "" && identity.memberId !== this.#identity.memberId;
     this.#identity = identity;
+    if (!isAnotherMember) return;
+    const links = [...this.#links.values()];
+    this.#links.clear();
+    for (const link of links) link.incoming?.destroy("this member has a new ID");
+    for (const dialer of this.#dialers.values()) dialer.reconnect("this member has a new ID");
   }
 
   setPeers(peers: readonly Peer[]): void {
@@ -193,7 +201,16 @@ export class TcpTransport implements Transport {
     if (this.#closed) cancel();
   }
 
-  /** Closes all connections. The handler gets no more events, and probes in progress fail. */
+  meet(url: string, card: Card, done: (meeting: Meeting) => void): void {
+    const cancel = meet(this.#dialContext, url, meetingHello(this.#identity, card), (meeting) => {
+      this.#probes.delete(cancel);
+      done(meeting);
+    });
+    this.#probes.add(cancel);
+    if (this.#closed) cancel();
+  }
+
+  /** Closes all connections. The handler gets no more events, and probes and meetings in progress fail. */
   close(done: () => void): void {
     this.#closed = true;
     clearInterval(this.#heart);
