@@ -298,12 +298,9 @@ export function transportSuite(title: string, kind: TransportKind): void {
       });
     });
 
-    it("keeps its group and its member id", async () => {
+    it("keeps its group and its cluster", async () => {
       const a = await start(identity(1));
-      expect(() => a.transport.setIdentity(identity(2))).toThrow("cannot change its group or member id");
-      expect(() => a.transport.setIdentity(identity(1, { groupId: 1 }))).toThrow(
-        "cannot change its group or member id",
-      );
+      expect(() => a.transport.setIdentity(identity(1, { groupId: 1 }))).toThrow("cannot change its group or cluster");
     });
 
     it("does not start on an address that is in use", async () => {

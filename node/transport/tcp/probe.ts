@@ -57,8 +57,7 @@ export function meet(context: DialContext, url: string, hello: Hello, done: (mee
     finished = true;
     done(meeting);
   };
-  const skip = (reason: string): void =>
-    process.nextTick(settle, { type: "unreachable", reason });
+  const skip = (reason: string): void => process.nextTick(settle, { type: "unreachable", reason });
   const { credentials } = context;
   let cancelDial: (() => void) | undefined;
   if (!/^(https|unixs):/.test(url)) skip("replicas meet only over TLS");

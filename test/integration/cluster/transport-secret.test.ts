@@ -102,9 +102,10 @@ const connectTo = ({ url }: Replica, options: ConnectionOptions) =>
   connectTls({ host: "127.0.0.1", port: Number(new URL(url).port), ...options });
 
 it("a secret has fixed keys, ignores surrounding white space, and must not be empty", async () => {
-  expect(OLD.keys[0]!.id).toMatchInlineSnapshot();
+  expect(OLD.keys[0]!.id).toMatchInlineSnapshot(`"0f347c0ac01a2fb0"`);
   expect(await deriveClusterSecret(["new\n", " old"])).toEqual(BOTH);
-  for (const empty of ["", " \n", [], ["new", ""]]) await expect(deriveClusterSecret(empty)).rejects.toThrow("is empty");
+  for (const empty of ["", " \n", [], ["new", ""]])
+    await expect(deriveClusterSecret(empty)).rejects.toThrow("is empty");
   await expect(deriveClusterSecret(["a", "b", "c"])).rejects.toThrow("There are 3 cluster secrets");
   expect(secretWarning(["0123456789abcdef", "short"])).toContain("fewer than 16 characters");
   expect(secretWarning("0123456789abcdef")).toBeUndefined();
@@ -159,7 +160,9 @@ it("a client completes no handshake without the key: with a certificate, TLS 1.2
   trusted.destroy();
   const anonymous = { maxVersion: "TLSv1.2", ciphers: "ALL:aNULL:@SECLEVEL=0" } as const;
   for (const options of [{}, material, anonymous, { session }])
-    await expect(once(connectTo(a, { ...options, rejectUnauthorized: false }), "secureConnect")).rejects.toThrow("alert");
+    await expect(once(connectTo(a, { ...options, rejectUnauthorized: false }), "secureConnect")).rejects.toThrow(
+      "alert",
+    );
 });
 
 it("a flood of rejections from many addresses logs a bounded number of lines", async () => {
@@ -174,7 +177,10 @@ it("a flood of rejections from many addresses logs a bounded number of lines", a
 
 it("a certificate must be that of the replica on the card", async () => {
   const [a, b] = [await start(1, certificates("m3")), await start(2, certificates("m1"))];
-  expect(await meet(a, b.url)).toEqual({ type: "untrusted", reason: 'calls itself "m2", but has the certificate of "m3"' });
+  expect(await meet(a, b.url)).toEqual({
+    type: "untrusted",
+    reason: 'calls itself "m2", but has the certificate of "m3"',
+  });
 });
 
 it("a plain-text listener is untrusted, and a closed port or a plain URL is unreachable", async () => {
@@ -187,7 +193,10 @@ it("a plain-text listener is untrusted, and a closed port or a plain URL is unre
   const http = await listen(createServer((socket) => socket.resume().end("HTTP/1.1 400 Bad Request\r\n\r\n")));
   expect(await meet(a, http)).toMatchObject({ type: "untrusted" });
   expect(await meet(a, plain.url)).toEqual({ type: "unreachable", reason: "replicas meet only over TLS" });
-  expect(await meet(a, gone.url)).toMatchObject({ type: "unreachable", reason: expect.stringContaining("ECONNREFUSED") });
+  expect(await meet(a, gone.url)).toMatchObject({
+    type: "unreachable",
+    reason: expect.stringContaining("ECONNREFUSED"),
+  });
   expect(await meet(a, "https://")).toMatchObject({ type: "unreachable" });
   expect(plain.cards).toEqual([]);
 });
