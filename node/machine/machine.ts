@@ -7,16 +7,7 @@ import { InvariantError, invariant, unreachable } from "../../common/assert.ts";
 import { atOnce, Budget, type Sliced } from "./budget.ts";
 import { ChangeHistory } from "./changes.ts";
 import { isReadOnly, versionOf } from "./command-kind.ts";
-import type {
-  Command,
-  Departure,
-  DepartureReason,
-  Member,
-  Outcome,
-  RejectionReason,
-  Reply,
-  ReadOperation,
-} from "./commands.ts";
+import type { Command, Member, Outcome, RejectionReason, Reply, ReadOperation } from "./commands.ts";
 import { completed, DeferredReads } from "./deferred-reads.ts";
 import { type EndedRow, endedRows, expireRows } from "./expire-rows.ts";
 import { ALL_CLEAN, FrozenStore, hasLargePages, laterEpochs, NOTHING_CLEAN } from "./pages/frozen.ts";
@@ -39,7 +30,7 @@ import type {
   ReadTask,
 } from "./machine-types.ts";
 import { administer } from "./admin-commands.ts";
-import { type Alarm, type AwaitedMember, Members } from "./tables/members.ts";
+import { type Alarm, type AwaitedMember, type ClusterState, type MemberChange, Members } from "./tables/members.ts";
 import { readReason, readTask } from "./read-task.ts";
 import { meterOfWrite, type ReplyMeter } from "./reply-meter.ts";
 import { Rows } from "./scan.ts";
@@ -162,14 +153,9 @@ export class Machine {
   }
 
   /** Applies a configuration entry, which Raft has already validated. */
-  applyMembership(
-    index: number,
-    change: { readonly type: "addLearner" | "promote" | "remove"; readonly member: string },
-    added: Member | undefined,
-    reason?: DepartureReason,
-  ): void {
+  applyMembership(index: number, change: MemberChange, added: Member | undefined): void {
     this.applyEmpty(index);
-    this.#members.change(change.type, change.member, added, reason);
+    this.#members.change(change, added);
     if (change.type === "remove") this.#store.access.delete("loginKeys", change.member);
   }
 
@@ -187,10 +173,10 @@ export class Machine {
   }
 
   get retiredIds(): readonly string[] {
-    return this.#members.state.removed;
+    return this.#members.retiredIds;
   }
 
-  get departures(): readonly Departure[] {
+  get departures(): ClusterState["departures"] {
     return this.#members.state.departures;
   }
 

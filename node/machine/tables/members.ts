@@ -3,7 +3,7 @@ import { type BootstrapCommand, type Departure, type DepartureReason, isUnclaime
 /** Maximum number of removed member ids that are remembered. */
 export const REMOVED_MEMBERS_MAX = 10_000;
 /** Maximum number of departures that are remembered. An older one is forgotten together with its id. */
-const DEPARTURES_MAX = 1_000;
+export const DEPARTURES_MAX = 1_000;
 
 export interface AwaitedMember {
   readonly name: string;
@@ -13,6 +13,13 @@ export interface AwaitedMember {
 export interface Alarm {
   readonly member: string;
   readonly alarm: "noSpace";
+}
+
+export interface MemberChange {
+  readonly type: "addLearner" | "promote" | "remove";
+  readonly member: string;
+  /** Set for a removal that no administrator requested. */
+  readonly reason?: DepartureReason | undefined;
 }
 
 /** The machine's cluster metadata. */
@@ -50,6 +57,12 @@ export class Members {
     return this.#state.clusterId !== "";
   }
 
+  /** The removed ids without the departures, which would crowd out the clusters that this one was restored from. */
+  get retiredIds(): readonly string[] {
+    const departed = new Set(this.#state.departures.map(({ id }) => id));
+    return this.#state.removed.filter((id) => !departed.has(id));
+  }
+
   isRemoved(id: string): boolean {
     return this.#removed.has(id);
   }
@@ -79,12 +92,7 @@ export class Members {
   }
 
   /** Applies a committed configuration change. Idempotent. */
-  change(
-    type: "addLearner" | "promote" | "remove",
-    id: string,
-    added: Member | undefined,
-    reason?: DepartureReason,
-  ): void {
+  change({ type, member: id, reason }: MemberChange, added: Member | undefined): void {
     switch (type) {
       case "addLearner": {
         const known = this.#state.members.find((member) => member.id === id);

@@ -1,6 +1,11 @@
 import type { AccessObject } from "../../machine/access/objects.ts";
 import type { BootstrapCommand, Member } from "../../machine/commands.ts";
 import { Machine } from "../../machine/machine.ts";
+import type { CoreOptions } from "../../raft/config.ts";
+import type { LogIdentity, LogStore } from "../../storage/log-store.ts";
+import type { Environment } from "../environment.ts";
+import type { CheckpointSlot, CheckpointSlots } from "../replica/checkpoint-slots.ts";
+import { writeFullCheckpoint } from "../replica/checkpoint-writing.ts";
 import type { MemberOptions } from "./member-options.ts";
 
 /** Log index of a new cluster's first checkpoint, regardless of its state. */
@@ -25,4 +30,44 @@ export function firstMachine(
     { type: "found", founder, ...cluster, initial: { version, access } },
   );
   return machine;
+}
+
+interface FounderDisk {
+  readonly slots: CheckpointSlots;
+  readonly log: LogStore;
+  readonly environment: Environment;
+  readonly isClosed: () => boolean;
+}
+
+/** The founder's checkpoint, and the state in which its Raft core starts. */
+interface FirstState {
+  readonly slot: CheckpointSlot;
+  readonly recovered: CoreOptions["recovered"];
+}
+
+/** Writes a checkpoint, and then the one record that makes the founder a member: its identity, term and checkpoint. */
+export function writeFirstState(
+  disk: FounderDisk,
+  identity: LogIdentity,
+  machine: Machine,
+  done: (error: Error | undefined, first?: FirstState) => void,
+): void {
+  const configuration = { voters: [identity.memberId], learners: [] };
+  const snapshot = { index: BOOTSTRAP_INDEX, term: 1, configuration };
+  const hardState = { term: snapshot.term, vote: identity.memberId, commit: snapshot.index };
+  const frozen = machine.freeze({ onlyDirty: false });
+  writeFullCheckpoint(disk, frozen, snapshot, disk.isClosed, (error, slot) => {
+    frozen.close();
+    if (slot === undefined) {
+      done(error);
+      return;
+    }
+    machine.checkpointed(frozen);
+    disk.log.raiseFormat(machine.logFormat);
+    const checkpoint = { meta: snapshot, directory: slot.directory };
+    disk.log.append({ identity, hardState, checkpoint, resetLog: true }, (failure) => {
+      const recovered = { hardState, snapshot, entries: [], applied: snapshot.index, configuration };
+      done(failure, failure === undefined ? { slot, recovered } : undefined);
+    });
+  });
 }

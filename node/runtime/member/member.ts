@@ -5,7 +5,7 @@ import { Machine } from "../../machine/machine.ts";
 import type { NodeHandle } from "../../observability/events.ts";
 import { CORE_DEFAULTS, type CoreOptions } from "../../raft/config.ts";
 import { RaftCore } from "../../raft/core.ts";
-import { type MemberId, NONE, type SnapshotMeta } from "../../raft/types.ts";
+import { type MemberId, NONE } from "../../raft/types.ts";
 import type { LogIdentity, LogStore, OpenedLog } from "../../storage/log-store.ts";
 import type { Transport, TransportHandler, TransportIdentity } from "../../transport/transport.ts";
 import { Joining } from "../joining/joining.ts";
@@ -13,10 +13,9 @@ import { lostCluster } from "../joining/problems.ts";
 import { type Attendant, startAttendants } from "./attendants.ts";
 import { abandonDamagedLog } from "./damaged-log.ts";
 import { currentId, idsOf, type Note } from "./notes.ts";
-import { type CheckpointSlot, CheckpointSlots } from "../replica/checkpoint-slots.ts";
-import { writeFullCheckpoint } from "../replica/checkpoint-writing.ts";
+import { CheckpointSlots } from "../replica/checkpoint-slots.ts";
 import { membersConfiguration } from "../replica/members-configuration.ts";
-import { firstMachine, BOOTSTRAP_INDEX, type NewCluster } from "./first-machine.ts";
+import { firstMachine, type NewCluster, writeFirstState } from "./first-machine.ts";
 import { BootstrapWait } from "./bootstrap.ts";
 import { bootstrapList, type MemberOptions } from "./member-options.ts";
 import { findTwin, ignoredList, probedMembers } from "./startup-checks.ts";
@@ -166,42 +165,37 @@ export class Member {
     return new ConcordError("CONCORD_ALREADY_FOUNDED", message);
   }
 
-  /** Like `found`, but with a prepared state that has the cluster ID and `founder` as its only member. */
-  bootstrapWith(machine: Machine, finished: (error: Error | undefined) => void): void {
+  /** Like `bootstrap`, but with a prepared state that has the cluster ID and `founder` as its only member. */
+  bootstrapWith(machine: Machine, done: (error: Error | undefined) => void): void {
     const rejected = this.cannotBootstrap;
     if (rejected !== undefined) {
-      finished(rejected);
+      done(rejected);
       return;
     }
     const { environment, logger } = this.#options;
-    const { clusterId } = machine;
+    const { clusterId, founding, revision } = machine;
+    const identity = { ...this.#identity, clusterId };
     this.#adopting = clusterId;
-    // A failure before the record is durable has created no cluster, so bootstrap may be retried.
-    const done = (error: Error | undefined): void => {
-      if (error !== undefined && this.clusterId === "") this.#adopting = "";
-      finished(error);
-    };
-    const configuration = { voters: [this.memberId], learners: [] };
-    const snapshot: SnapshotMeta = { index: BOOTSTRAP_INDEX, term: 1, configuration };
-    const isClosed = (): boolean => this.#closed;
-    const frozen = machine.freeze({ onlyDirty: false });
-    writeFullCheckpoint({ slots: this.slots, environment }, frozen, snapshot, isClosed, (error, slot) => {
-      frozen.close();
-      if (slot === undefined) {
+    const disk = { slots: this.slots, log: this.#requireLog(), environment, isClosed: () => this.#closed };
+    writeFirstState(disk, identity, machine, (error, first) => {
+      // A failure before the record is durable has created no cluster, so bootstrap may be retried.
+      this.#adopting = "";
+      if (first === undefined) {
         done(error);
         return;
       }
-      machine.checkpointed(frozen);
-      this.#commitBootstrap(clusterId, slot, snapshot, machine, (commitError) => {
-        const { founding, revision } = machine;
-        if (commitError === undefined)
-          logger.info(revision > 1 ? "Bootstrapped the cluster" : "Bootstrapped a new, empty cluster", {
-            event: "bootstrap.finished",
-            clusterId,
-            size: founding.size,
-            revision,
-          });
-        done(commitError);
+      this.#identity = identity;
+      this.slots.switchTo(first.slot, () => {
+        // The record is durable: the next start resumes from it.
+        if (this.#closed) {
+          done(new ConcordError("CONCORD_STOPPED"));
+          return;
+        }
+        this.#startReplica(first.recovered, machine, false);
+        this.transport.setIdentity(this.#transportIdentity());
+        const message = revision > 1 ? "Bootstrapped the cluster" : "Bootstrapped a new, empty cluster";
+        logger.info(message, { event: "bootstrap.finished", clusterId, size: founding.size, revision });
+        done(undefined);
       });
     });
   }
@@ -255,45 +249,6 @@ export class Member {
     this.#identity = { ...this.#identity, memberId: this.#options.environment.randomId() };
     this.#log = this.#options.createLog(this.#identity);
     this.#startTransport(done);
-  }
-
-  /** Writes the record that makes the founder a member: its identity, first term and checkpoint, atomically. */
-  #commitBootstrap(
-    clusterId: string,
-    slot: CheckpointSlot,
-    snapshot: SnapshotMeta,
-    machine: Machine,
-    done: (error: Error | undefined) => void,
-  ): void {
-    const log = this.#requireLog();
-    const identity = { ...this.#identity, clusterId };
-    const hardState = { term: snapshot.term, vote: this.memberId, commit: snapshot.index };
-    log.raiseFormat(machine.logFormat);
-    log.append(
-      { identity, hardState, checkpoint: { meta: snapshot, directory: slot.directory }, resetLog: true },
-      (error) => {
-        if (error !== undefined) {
-          done(error);
-          return;
-        }
-        this.#identity = identity;
-        this.#adopting = "";
-        this.slots.switchTo(slot, () => {
-          // The record is durable: the next start resumes from it.
-          if (this.#closed) {
-            done(new ConcordError("CONCORD_STOPPED"));
-            return;
-          }
-          this.#startReplica(
-            { hardState, snapshot, entries: [], applied: snapshot.index, configuration: snapshot.configuration },
-            machine,
-            false,
-          );
-          this.transport.setIdentity(this.#transportIdentity());
-          done(undefined);
-        });
-      },
-    );
   }
 
   /** Called on first contact from a cluster that has this member in its configuration. */
@@ -376,7 +331,7 @@ export class Member {
 
   #startReplica(recovered: CoreOptions["recovered"], machine: Machine, machineMissing: boolean): void {
     const { environment, logger, core } = this.#options;
-    const replica = new Replica({
+    const replica: Replica = new Replica({
       environment,
       logger,
       transport: this.transport,
@@ -396,7 +351,7 @@ export class Member {
       }),
       onFatal: (error) => this.#fail(error),
       onRemoved: () => this.expel(),
-      rejoins: this.joining !== undefined,
+      mayReturn: () => this.joining !== undefined && replica.machine.departures.some(({ id }) => id === this.memberId),
       locate: (peers) => this.joining?.locate(peers) ?? peers,
       onVersionRaised: () => this.transport.setIdentity(this.#transportIdentity()),
       logEntriesKept: this.#options.logEntriesKept,

@@ -87,12 +87,10 @@ export class ApplyQueue {
   #applyOne(entry: Entry, units: number): boolean {
     const machine = this.#machine();
     if (entry.type === "configuration") {
-      machine.applyMembership(
-        entry.index,
-        entry.change,
-        entry.change.type === "addLearner" ? decodeAddition(entry.data, entry.change.member) : undefined,
-        entry.change.type === "remove" ? decodeDeparture(entry.data) : undefined,
-      );
+      const { change, data } = entry;
+      const reason = change.type === "remove" ? decodeDeparture(data) : undefined;
+      const added = change.type === "addLearner" ? decodeAddition(data, change.member) : undefined;
+      machine.applyMembership(entry.index, { ...change, reason }, added);
       this.#handler.configurationApplied(entry);
       this.#handler.applied(entry, undefined);
       return true;

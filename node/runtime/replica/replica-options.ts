@@ -24,8 +24,8 @@ export interface ReplicaOptions {
   readonly onFatal: (error: Error) => void;
   /** Called when the member has been removed from its cluster. */
   readonly onRemoved: () => void;
-  /** Whether the replica keeps running if the cluster itself has removed it, rather than an administrator. */
-  readonly rejoins: boolean;
+  /** Whether the replica keeps running after its removal, to join again under a new ID. */
+  readonly mayReturn: () => boolean;
   /** Corrects the addresses that the member list has for the other members. */
   readonly locate: (peers: readonly Peer[]) => readonly Peer[];
   /** Called when startup, an entry or a snapshot brings a machine version that older releases do not support. */

@@ -417,8 +417,7 @@ export class Replica {
     // Respond before a removed member loses its connection, since it may have sent the request.
     this.membership.applied(index, term);
     this.setPeers();
-    if (!this.#machine.isRemoved(this.memberId)) return;
-    if (this.#options.rejoins && this.#machine.departures.some(({ id }) => id === this.memberId)) return;
+    if (!this.#machine.isRemoved(this.memberId) || this.#options.mayReturn()) return;
     // Only the departing leader knows of the commit, so it must send its last messages.
     for (const { to, message } of this.#core.ready().messages) this.send(to, message);
     this.#options.onRemoved();
