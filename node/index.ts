@@ -10,9 +10,9 @@ import { Failure } from "./api/embed/failure.ts";
 import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
 import { takeOverLeases } from "./api/embed/run-leases.ts";
 import { bootstrapList } from "./bootstrap-list.ts";
-import type { Listeners } from "./listeners.ts";
 import { ByteArena } from "./machine/tables/byte-arena.ts";
 import { Services } from "./service/services.ts";
+import { Serving } from "./serving.ts";
 
 export { type BackupOptions, Store } from "./api/embed/store.ts";
 export type { SavedBackup } from "./contract/saved-backup.ts";
@@ -66,7 +66,7 @@ export class Concord extends Store {
     assembled: Assembled,
     { name, idempotency, limits, quotaBytes, pooledBuffers, advertisePeerUrls }: CheckedOptions,
     { failed, failure }: Failure,
-    listeners: Listeners | undefined,
+    listeners: Serving,
     nextLeaseId: (() => bigint) | undefined,
   ) {
     const maxRequestBytes = limits.valueBytesMax;
@@ -81,12 +81,12 @@ export class Concord extends Store {
       arena: new ByteArena(pooledBuffers ? POOL_BYTES : 0),
       close: async () => {
         await assembled.node.handOver();
-        await listeners?.close();
+        await listeners.close();
         await assembled.close();
       },
     });
     this.failed = failed;
-    this.clientUrls = listeners?.urls ?? [];
+    this.clientUrls = listeners.urls;
     this.#purge = assembled.purge;
   }
 
@@ -121,8 +121,9 @@ export class Concord extends Store {
     const given = checkedShape(options);
     const checked = checkOptions(given, await bootstrapList(given));
     const ending = new Failure();
-    const { listenClientUrls = [], auth = "off", logger = LOGGER_OFF } = given;
+    const { listenClientUrls = [], logger = LOGGER_OFF } = given;
     const assembled = await openMember({ ...checked, logger, onFatal: ending.fail });
+    const listeners = new Serving({ assembled, given, checked, startedAtMs: Date.now() });
     const waiting = new AbortController();
     try {
       await Promise.race([
@@ -131,15 +132,12 @@ export class Concord extends Store {
       ]);
       const isPrivate = given.cluster === undefined && listenClientUrls.length === 0;
       const nextLeaseId = isPrivate ? await takeOverLeases(assembled.node) : undefined;
-      if (listenClientUrls.length === 0 && auth === "off")
-        return new Concord(assembled, checked, ending, undefined, nextLeaseId);
-      // The servers are most of the package, so they are loaded only when needed.
-      const { openListeners } = await import("./listeners.ts");
-      const listeners = await openListeners(assembled, { ...checked, listenClientUrls, auth, logger });
+      await listeners.open();
       return new Concord(assembled, checked, ending, listeners, nextLeaseId);
     } catch (error) {
       // After a failure, the wait would keep the process alive until its timeout.
       waiting.abort();
+      await listeners.close();
       await assembled.close();
       throw error;
     }

@@ -2,25 +2,18 @@
 import { chmod } from "node:fs/promises";
 import { join } from "node:path";
 import { ApiServer, type ApiServerConfiguration } from "./api/api-server.ts";
-import type { CheckedOptions } from "./api/embed/options.ts";
-import type { Assembled } from "./assembly.ts";
+import { type Opened, processOf } from "./api/embed/monitoring.ts";
+import { type CheckedOptions, LOGGER_OFF } from "./api/embed/options.ts";
 import { FileSink, fileSizes } from "./audit/file-sink.ts";
 import { AuditLog } from "./audit/log.ts";
 import type { Configuration } from "./config/configuration.ts";
 import { configurationFrom } from "./config/load.ts";
 import { BadValue, clientUrl, isOfThisMachine, listenAddress } from "./config/values.ts";
 import { ConcordError } from "../common/errors.ts";
-import type { Logger } from "../common/observability/log.ts";
 import { VERSION } from "../common/package.ts";
 import { RootToken } from "./root-token.ts";
 import { AUDIT_NAME } from "./storage/data-directory.ts";
 import { capacityAt } from "./storage/volume.ts";
-
-export interface ListenerOptions extends CheckedOptions {
-  readonly listenClientUrls: readonly string[];
-  readonly auth: "on" | "off";
-  readonly logger: Logger;
-}
 
 export interface Listeners {
   readonly urls: readonly string[];
@@ -32,9 +25,11 @@ export interface Listeners {
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for an address that cannot be used
  */
-export async function openListeners({ node, peerStatistics }: Assembled, options: ListenerOptions): Promise<Listeners> {
-  const { name, dataDir, logger } = options;
-  const settings = configurationOf(options);
+export async function openListeners(opened: Opened): Promise<Listeners> {
+  const { node, peerStatistics } = opened.assembled;
+  const { name, dataDir } = opened.checked;
+  const { listenClientUrls = [], auth, logger = LOGGER_OFF } = opened.given;
+  const settings = configurationOf(opened.checked, listenClientUrls);
   const rootToken = dataDir === undefined ? undefined : new RootToken(dataDir, logger);
   const sink = dataDir && new FileSink(join(dataDir, AUDIT_NAME), fileSizes(capacityAt(dataDir).totalBytes));
   const log = sink ? new AuditLog(name, sink, logger) : undefined;
@@ -45,6 +40,7 @@ export async function openListeners({ node, peerStatistics }: Assembled, options
     tls: undefined,
     version: VERSION,
     peers: peerStatistics,
+    process: processOf(opened),
   });
   const close = async (): Promise<void> => {
     rootToken?.close();
@@ -52,7 +48,7 @@ export async function openListeners({ node, peerStatistics }: Assembled, options
     await log?.close();
   };
   try {
-    if (options.auth === "on") await rootToken?.enableAuth(server.services);
+    if (auth === "on") await rootToken?.enableAuth(server.services);
     const { clientUrls } = await server.open();
     for (const { path } of clientUrls.map(listenAddress)) if (path !== undefined) await chmod(path, 0o600);
     await rootToken?.open(server.services, clientUrls[0] ?? "");
@@ -65,11 +61,12 @@ export async function openListeners({ node, peerStatistics }: Assembled, options
 
 /** Settings without a corresponding option use the defaults of `concord node`. */
 function configurationOf(
-  options: ListenerOptions,
+  options: CheckedOptions,
+  urls: readonly string[],
 ): ApiServerConfiguration & Pick<Configuration, "audit" | "auditKeys"> {
   const { name, quotaBytes, electionTimeoutMs, idempotency, limits } = options;
   const defaults = configurationFrom({ maxRequestBytes: String(limits.valueBytesMax) }, {});
-  const listenClientUrls = options.listenClientUrls.map(localUrl);
+  const listenClientUrls = urls.map(localUrl);
   const given = { name, idempotency, quotaBackendBytes: quotaBytes, electionTimeout: electionTimeoutMs };
   return { ...defaults, ...given, listenClientUrls, advertiseClientUrls: listenClientUrls };
 }
