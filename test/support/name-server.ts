@@ -2,17 +2,20 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 
 const A = 1;
+const AAAA = 28;
 const SRV = 33;
 
 /** The records of a name server. They may change while it runs. */
 export interface Zone {
-  /** IPv4 addresses. An empty string means that the name exists but has no address. */
+  /** Addresses separated by spaces, with all eight groups of IPv6. An empty string is a name without an address. */
   readonly addresses?: Readonly<Record<string, string>>;
   readonly services?: Readonly<Record<string, readonly { readonly host: string; readonly port: number }[]>>;
+  /** Names that get SERVFAIL. */
+  readonly failing?: readonly string[];
 }
 
 /**
- * A DNS server on loopback. It serves A and SRV records, no records for other types, and NXDOMAIN for unknown names.
+ * A DNS server, by default on loopback. It serves A, AAAA and SRV records, and NXDOMAIN for unknown names.
  */
 export class NameServer {
   readonly #socket: Socket;
@@ -28,16 +31,17 @@ export class NameServer {
     });
   }
 
-  static async start(zone: Zone): Promise<NameServer> {
+  static async start(zone: Zone, port = 0, host = "127.0.0.1"): Promise<NameServer> {
     const socket = createSocket("udp4");
     const server = new NameServer(socket, zone);
-    socket.bind(0, "127.0.0.1");
+    socket.bind(port, host);
     await once(socket, "listening");
     return server;
   }
 
   get address(): string {
-    return `127.0.0.1:${this.#socket.address().port}`;
+    const { address, port } = this.#socket.address();
+    return `${address}:${port}`;
   }
 
   async close(): Promise<void> {
@@ -45,7 +49,10 @@ export class NameServer {
   }
 }
 
-function responseTo(query: Buffer, { addresses = {}, services = {} }: Zone): { name: string; answer: Buffer } {
+function responseTo(
+  query: Buffer,
+  { addresses = {}, services = {}, failing = [] }: Zone,
+): { name: string; answer: Buffer } {
   const labels: string[] = [];
   let at = 12;
   for (let length = query[at]!; length > 0; length = query[at]!) {
@@ -57,12 +64,16 @@ function responseTo(query: Buffer, { addresses = {}, services = {} }: Zone): { n
   const address = addresses[name];
   const targets = services[name];
   const records: Buffer[] = [];
-  if (type === A && address !== undefined && address !== "")
-    records.push(record(A, Buffer.from(address.split(".").map(Number))));
+  for (const each of address?.split(" ") ?? []) {
+    if (type === A && each.includes(".")) records.push(record(A, Buffer.from(each.split(".").map(Number))));
+    const groups = each.split(":").map((group) => group.padStart(4, "0"));
+    if (type === AAAA && groups.length === 8) records.push(record(AAAA, Buffer.from(groups.join(""), "hex")));
+  }
   if (type === SRV) for (const { host, port } of targets ?? []) records.push(record(SRV, srvData(host, port)));
   const header = Buffer.alloc(12);
   query.copy(header, 0, 0, 2);
-  header.writeUInt16BE(address === undefined && targets === undefined ? 0x8183 : 0x8180, 2);
+  const flags = address === undefined && targets === undefined ? 0x8183 : 0x8180;
+  header.writeUInt16BE(failing.includes(name) ? 0x8182 : flags, 2);
   header.writeUInt16BE(1, 4);
   header.writeUInt16BE(records.length, 6);
   return { name, answer: Buffer.concat([header, query.subarray(12, at + 5), ...records]) };

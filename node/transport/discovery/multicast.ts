@@ -48,7 +48,7 @@ export class MulticastGroup {
   async search(): Promise<readonly string[]> {
     if (this.#socket === undefined) {
       this.#open();
-      for (let asked = 0; asked < QUESTIONS && this.#socket !== undefined; asked += 1) {
+      for (let asked = 0; asked < QUESTIONS; asked += 1) {
         this.#announce(true);
         await delay(QUESTION_INTERVAL_MS);
       }

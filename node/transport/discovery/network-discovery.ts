@@ -83,10 +83,8 @@ export class NetworkDiscovery implements Discovery {
     const results = await Promise.all(this.#entries.map((entry) => this.#searchEntry(entry)));
     const urls = [...new Set(results.flatMap((each) => each.urls))];
     const problems = results.flatMap((each) => each.problems);
-    if (this.#ownUrls.length === 0 && !this.#closed) {
-      const own = await this.#findOwnUrls([...urls, ...known]);
-      if (this.#ownUrls.length === 0) this.#ownUrls = own;
-    }
+    const own = this.#ownUrls.length > 0 || this.#closed ? [] : await this.#findOwnUrls([...urls, ...known]);
+    if (this.#ownUrls.length === 0) this.#ownUrls = own;
     // A problem prevents founding. Anyone can send a datagram, so multicast reports one only if founding is impossible.
     if (urls.length + known.length === 0 && this.#options.size > 1)
       for (const group of this.#groups.values()) problems.push(group.explainSilence());
@@ -123,15 +121,16 @@ export class NetworkDiscovery implements Discovery {
     if (specific.length > 0 || wildcard === undefined) return specific.map(formatPeerUrl);
     const resolved = await Promise.all([...new Set(peerUrls)].map((url) => this.#addressesOf(url)));
     const targets = resolved.flat().filter((target) => wildcard.host === "::" || isIPv4(target));
-    const address = (await addressTowards(targets)) ?? (await this.#addressInGroup());
+    // The route to a group breaks the tie between replicas on one host, which hear each other on every interface.
+    const groups = [...this.#groups.keys()].map(({ host }) => host);
+    const address = await (targets.length > 0 ? addressTowards([...targets, ...groups]) : this.#addressAlone(groups));
     if (address === undefined) return [];
     const mayImprove = resolved.some((addresses) => addresses.length === 0) && this.#searches < PATIENT_SEARCHES;
     return isLoopback(address) && mayImprove ? [] : [urlAt(wildcard, address)];
   }
 
   /** With several interfaces, a replica that needs others waits to hear which network they are on. */
-  async #addressInGroup(): Promise<string | undefined> {
-    const groups = [...this.#groups.keys()].map(({ host }) => host);
+  async #addressAlone(groups: readonly string[]): Promise<string | undefined> {
     if (groups.length === 0) return undefined;
     const addresses = interfaceAddresses();
     if (addresses.length === 1) return addresses[0];

@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { networkInterfaces } from "node:os";
 import { connect as connectTls, type ConnectionOptions, createServer as createTlsServer } from "node:tls";
 import { afterEach, expect, it, vi } from "vitest";
 import { createSelfSigned } from "../../../common/certificates/pki.ts";
@@ -127,6 +128,14 @@ it.each([
   await connected(b, a);
   expect([...a.rejections, ...b.rejections]).toEqual([]);
 });
+
+it.runIf(networkInterfaces()["lo"]?.some(({ address }) => address === "::1"))(
+  "the secret also applies to the second address of a name",
+  async () => {
+    const [a, b] = [await start(1, BOTH), await start(2, OLD, "https://[::1]:0")];
+    expect(await meet(a, b.url.replace("[::1]", "localhost"))).toMatchObject({ type: "met" });
+  },
+);
 
 it("a wrong secret is named on both sides, and logged once", async () => {
   const [a, b] = [await start(1, BOTH), await start(2, OTHER)];
