@@ -120,8 +120,9 @@ export class TestClock implements Environment {
     const { machine } = replica;
     const apply = (command: Command): Promise<unknown> =>
       new Promise((resolve) => replica.propose(command, Infinity, resolve));
-    // Requests from before the move are applied at the earlier time.
+    // Requests from before the move are applied at the earlier time, and their callers begin to keep new leases alive.
     await apply({ type: "advanceTime" });
+    await new Promise<void>((resolve) => this.defer(resolve));
     const expiry = new Expiry(replica);
     for (
       let left = -1;

@@ -118,6 +118,19 @@ for (const [name, command, canEmbed] of RUNTIMES)
       return isTooOld ? "asks for 24" : "ok";
     });
 
+const JEST_HEADS = {
+  "import.test.mjs": 'import { jest } from "@jest/globals"; const load = () => import("concord-kv");',
+  "require.test.cjs": 'const load = () => require("concord-kv");',
+};
+row("Jest, fake timers", ["embedded store"], async () => {
+  const tests = readFileSync(new URL("runtimes/fake-timers.js", import.meta.url), "utf8");
+  const files = Object.entries(JEST_HEADS).map(([name, head]) => [name, `${head}\n${tests}`] as const);
+  const folder = project({ "package.json": "{}", ...Object.fromEntries(files) });
+  const jest = [node(24), "--experimental-vm-modules", tool("jest"), "--runInBand", "--testTimeout=60000"];
+  expect(await run(folder, jest)).toContain("12 passed, 12 total");
+  return "ok, with one flag";
+});
+
 /** A bundle of the clients runs on Node.js 20 without any package. One of the store needs its package's files. */
 async function runBundle(subject: Subject, folder: string, file: string): Promise<void> {
   const isEmbedded = subject === "embedded store";

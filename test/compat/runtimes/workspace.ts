@@ -89,7 +89,7 @@ export async function prepareWorkspace(): Promise<void> {
   const install = ["npm", "install", "--no-audit", "--no-fund"];
   mkdirSync(WORKSPACE, { recursive: true });
   copyFileSync(new URL("package.json", import.meta.url), join(WORKSPACE, "package.json"));
-  if (!existsSync(node(20))) await run(WORKSPACE, install);
+  if (![node(20), tool("jest")].every(existsSync)) await run(WORKSPACE, install);
   // The other parts of the build are current, because `fresh-program.ts` has run.
   for (const script of ["build:types", "build:client"]) await run(packagePath("."), ["npm", "run", script]);
   await run(WORKSPACE, ["npm", "pack", "--ignore-scripts", packagePath("."), packagePath("dist/concord-client")]);

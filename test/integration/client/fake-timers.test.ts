@@ -100,6 +100,14 @@ test("what began under real timers follows the fake ones, and time goes on after
   await expect(store.lock("kept")).rejects.toMatchObject({ code: "CONCORD_LOCK_HELD" });
 });
 
+test("a lock that is being acquired during an advance keeps its lease", async () => {
+  const store = await STARTS["before open"]();
+  await store.put("a", "1", { ttlMs: 1000 });
+  const locking = store.lock("late");
+  vi.advanceTimersByTime(DAY_MS);
+  expect(await (await locking).lease.timeToLive()).toBeDefined();
+});
+
 test("a request sees the end of more leases and keys than one log entry can expire", async () => {
   const store = await STARTS["before open"]();
   const write = async (_: unknown, at: number): Promise<unknown> =>
