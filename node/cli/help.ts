@@ -5,6 +5,7 @@ export const COMMAND_TOPICS: readonly (readonly [title: string, commands: readon
   ["Keys", ["get", "list", "put", "edit", "merge", "add", "touch", "del", "txn", "watch", "index"]],
   ["History", ["history", "diff", "revert", "compact"]],
   ["Leases, locks and elections", ["lease", "lock", "locks", "elect"]],
+  ["Work queues", ["queue"]],
   ["Import, export and backups", ["import", "export", "snapshot", "migrate"]],
   ["The cluster", ["status", "console", "members", "alarm", "hash", "raise-version"]],
   ["Access control", ["login", "logout", "whoami", "user", "role", "token", "tenant", "issuer", "auth", "audit"]],

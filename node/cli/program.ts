@@ -53,6 +53,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["lock"], load: async () => (await import("./commands/lock.ts")).registerLock },
   { names: ["locks"], load: async () => (await import("./commands/locks.ts")).registerLocks },
   { names: ["elect"], load: async () => (await import("./commands/elect.ts")).registerElect },
+  { names: ["queue"], load: async () => (await import("./commands/queue.ts")).registerQueue },
   { names: ["login", "logout", "whoami"], load: async () => (await import("./commands/login.ts")).registerLogin },
   { names: ["status"], load: async () => (await import("./commands/status.ts")).registerStatus },
   { names: ["console"], load: async () => (await import("./commands/console.ts")).registerConsole },

@@ -9,6 +9,7 @@ const PATHS = {
   keys: "M2 2h6v3H2zM4 5v7.5h4M4 8.5h4M8 7h6v3H8zM8 11.5h6v2.5H8z",
   changes: "M2 3.5h12M2 8h7M2 12.5h10",
   lock: "M3.5 7h9v7h-9zM5.5 7V4.5a2.5 2.5 0 0 1 5 0V7",
+  queue: "M1.5 5h3v6h-3zM7 5h3v6H7zM12.5 5.5 15 8l-2.5 2.5",
   filter: "M1.5 3h13l-5 5.5V14l-3-2V8.5z",
   index: "M3 2h10v12H3zM6 5.5h4M6 8h4M6 10.5h2",
   watch: `M1 8q7-9 14 0q-7 9-14 0${ring(8, 8, 1.7)}`,

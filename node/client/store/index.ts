@@ -26,7 +26,16 @@ export type {
   JsonWatchOptions,
   MergePatch,
 } from "./json-view.ts";
-export type { AddOptions, FailedJob, Queue } from "./queue.ts";
+export type { AddOptions, FailedJob, Queue, RetryOptions } from "./queue.ts";
+export {
+  findQueues,
+  type FoundQueues,
+  type JobCounts,
+  type JobPage,
+  type JobsOptions,
+  type JobState,
+  type ListedJob,
+} from "./queue-inspection.ts";
 export type { Job, JobHandler, WorkOptions } from "./queue-worker.ts";
 export type { SchemaIssue, SchemaOption, StandardSchema, TypeBoxValidator } from "./schema.ts";
 export type { CountOptions, GetOptions, ListOptions, Page, PageOptions, QueryOptions } from "./reads.ts";

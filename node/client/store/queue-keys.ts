@@ -1,4 +1,5 @@
 import { textOf, unexpected } from "./checks.ts";
+import type { Selection } from "./operations.ts";
 
 /** Workers watch only this part of a queue, so a job's value goes only to the worker that claims it. */
 export const STATE = "state/";
@@ -9,7 +10,10 @@ export const JOBS = "jobs/";
  * that delays the job. Both expire by the cluster's clock, so the workers' clocks do not matter.
  */
 export const CLAIMS = "claims/";
-const VALUES = "values/";
+/** The values of a claim. */
+export const RUNNING = "running";
+export const DELAYED = "delayed";
+export const VALUES = "values/";
 export const FAILED = "failed/";
 
 export interface JobKeys {
@@ -27,4 +31,9 @@ export function jobKeys(prefix: string, id: string): JobKeys {
     value: prefix + VALUES + id,
     failed: prefix + FAILED + id,
   };
+}
+
+/** Selects the keys of one of these folders whose id sorts after `id`. "0" is the character after the slash. */
+export function keysAfter(folder: string, id: string): Selection {
+  return { from: `${folder}${id}\0`, to: `${folder.slice(0, -1)}0` };
 }

@@ -6,7 +6,7 @@ import { type Names, optionsOf, signalOf, unexpected, checkedInteger } from "./c
 import type { Lease } from "./lease.ts";
 import type { LiveMap } from "./live-map.ts";
 import { op, when } from "./operations.ts";
-import { type JobKeys, jobKeys, STATE } from "./queue-keys.ts";
+import { DELAYED, type JobKeys, jobKeys, RUNNING, STATE } from "./queue-keys.ts";
 import { type ReadyJob, ReadyJobs } from "./ready-jobs.ts";
 import { Row } from "./row.ts";
 import type { JsonCodec } from "./schema.ts";
@@ -191,7 +191,7 @@ export class QueueWorker<T> {
     const { succeeded, revision, replies } = await ifUnclaimed([
       op.get({ key: keys.value }),
       op.put(keys.job, String(attempt)),
-      op.put(keys.claim, "running", { lease: lease.id }),
+      op.put(keys.claim, RUNNING, { lease: lease.id }),
     ]);
     const [row] = replies[0]?.type === "range" ? replies[0].rows : [];
     return succeeded ? { id, keys, attempt, revision, value: row && new Row(row) } : undefined;
@@ -243,7 +243,7 @@ export class QueueWorker<T> {
     if (attempt >= maxAttempts) return giveUp(keys, attempt, error);
     if (retryDelayMs === 0) return [op.delete(keys.claim)];
     const ttlMs = backoffMs(attempt - 1, retryDelayMs, Math.max(retryDelayMs, RETRY_DELAY_MS_MAX));
-    return [op.put(keys.claim, "delayed", { ttlMs })];
+    return [op.put(keys.claim, DELAYED, { ttlMs })];
   }
 
   /** This condition fences a stale worker: once its claim has expired, none of its writes to the job succeed. */

@@ -1,10 +1,19 @@
 import type { Operation } from "../../contract/operations.ts";
-import type { RequestOptions } from "./backend.ts";
+import { REQUEST_OPTIONS, type RequestOptions } from "./backend.ts";
 import { type Names, optionsOf, textOf, unexpected, checkedInteger } from "./checks.ts";
 import { op, when } from "./operations.ts";
-import { FAILED, type JobKeys, jobKeys, JOBS, STATE } from "./queue-keys.ts";
+import {
+  countJobs,
+  type JobCounts,
+  type JobPage,
+  type JobsOptions,
+  type JobState,
+  listJobs,
+} from "./queue-inspection.ts";
+import { DELAYED, FAILED, type JobKeys, jobKeys, JOBS, keysAfter, STATE } from "./queue-keys.ts";
 import { type Failure, type JobHandler, QueueWorker, type WorkOptions } from "./queue-worker.ts";
 import { JsonCodec, type SchemaOption } from "./schema.ts";
+import type { ReadMode, WriteOptions } from "./settings.ts";
 import type { KeyValueStore } from "./store.ts";
 
 export interface AddOptions extends RequestOptions {
@@ -19,6 +28,12 @@ export interface FailedJob extends Failure {
   readonly id: string;
 }
 
+export interface RetryOptions extends WriteOptions {
+  /** Retries only the failure that `jobs` listed with this `revision`, and not a later one of the same job. */
+  readonly ifRevision?: number | undefined;
+}
+
+const BATCH_JOBS = 100;
 const ADD_OPTIONS: Names<AddOptions> = { id: true, delayMs: true, signal: true, timeoutMs: true };
 
 /** A work queue that loses no job when a worker crashes. See `KeyValueStore.queue`. */
@@ -68,6 +83,16 @@ export class Queue<T, Input = T> {
     return this.#store.count({ prefix: this.prefix + STATE + JOBS }, options);
   }
 
+  /** Counts the jobs in each state, at one revision. */
+  async counts(options?: ReadMode): Promise<JobCounts> {
+    return countJobs(this.#store, this.prefix, options);
+  }
+
+  /** Reads a page of the jobs in one state. It needs only the permission to read. */
+  async jobs(state: JobState, options?: JobsOptions): Promise<JobPage> {
+    return listJobs(this.#store, this.prefix, state, options);
+  }
+
   /** Lists the jobs that have used all their attempts. They stay until you retry or delete them. */
   async failed(options?: RequestOptions & { readonly limit?: number }): Promise<FailedJob[]> {
     const entries = await this.#store.json<Failure>(this.prefix + FAILED).list(options);
@@ -79,10 +104,34 @@ export class Queue<T, Input = T> {
    *
    * @returns false if no failed job has this id.
    */
-  async retry(id: string, options?: RequestOptions): Promise<boolean> {
-    const { failed, job } = jobKeys(this.prefix, id);
-    const then = [op.delete(failed), op.put(job, "0")];
-    return (await this.#store.txn({ if: [when.exists(failed)], then }, options)).succeeded;
+  async retry(id: string, options?: RetryOptions): Promise<boolean> {
+    const [keys, { ifRevision, ...request }] = [jobKeys(this.prefix, id), { ...options }];
+    const unchanged = ifRevision === undefined ? [] : [when.modRevision(keys.failed, ifRevision)];
+    const conditions = [when.exists(keys.failed), when.exists(keys.value), ...unchanged];
+    return (await this.#store.txn({ if: conditions, then: requeue(keys) }, request)).succeeded;
+  }
+
+  /**
+   * Retries the jobs that had failed when it was called, and returns their number. Concurrent calls retry each failure
+   * once. It writes in batches, so after an error some jobs may have been retried.
+   */
+  async retryFailed(options?: RequestOptions): Promise<number> {
+    return this.#changeFailed(requeue, optionsOf("retryFailed", options, REQUEST_OPTIONS));
+  }
+
+  /** Like `retryFailed`, but deletes the jobs. */
+  async deleteFailed(options?: RequestOptions): Promise<number> {
+    return this.#changeFailed(removal, optionsOf("deleteFailed", options, REQUEST_OPTIONS));
+  }
+
+  /**
+   * Ends the delay of a job.
+   *
+   * @returns false if no delayed job has this id.
+   */
+  async promote(id: string, options?: WriteOptions): Promise<boolean> {
+    const { claim } = jobKeys(this.prefix, id);
+    return (await this.#store.txn({ if: [when.value(claim, DELAYED)], then: [op.delete(claim)] }, options)).succeeded;
   }
 
   /**
@@ -90,15 +139,47 @@ export class Queue<T, Input = T> {
    *
    * @returns false if there is none.
    */
-  async delete(id: string, options?: RequestOptions): Promise<boolean> {
-    const { job, claim, value, failed } = jobKeys(this.prefix, id);
-    const then = [job, claim, value, failed].map((key) => op.delete(key));
-    return (await this.#store.txn({ if: [when.exists(value)], then }, options)).succeeded;
+  async delete(id: string, options?: WriteOptions): Promise<boolean> {
+    const { replies } = await this.#store.txn({ then: removal(jobKeys(this.prefix, id)) }, options);
+    return replies.some((reply) => reply.type === "delete" && reply.deleted > 0);
+  }
+
+  async #changeFailed(change: (keys: JobKeys) => Operation[], request: RequestOptions): Promise<number> {
+    const folder = this.prefix + FAILED;
+    let [changed, after, startedAt] = [0, "", Infinity];
+    for (let more = true; more;) {
+      const page = await this.#store.pageText(keysAfter(folder, after), {
+        ...request,
+        keysOnly: true,
+        limit: BATCH_JOBS,
+      });
+      startedAt = Math.min(startedAt, page.revision);
+      const then: Operation[] = [];
+      for (const { key, modRevision } of page.rows) {
+        after = key.slice(folder.length);
+        const keys = jobKeys(this.prefix, after);
+        // The test of the value protects a folder "failed/" that is not part of a queue.
+        const compares = [when.modRevision(key, modRevision), when.exists(keys.value)];
+        if (modRevision <= startedAt) then.push({ type: "txn", compares, success: change(keys), failure: [] });
+      }
+      const { replies } = then.length === 0 ? { replies: [] } : await this.#store.txn({ then }, request);
+      changed += replies.filter((reply) => reply.type === "txn" && reply.succeeded).length;
+      more = page.more;
+    }
+    return changed;
   }
 
   async #operations(keys: JobKeys, value: Input, delayMs = 0): Promise<Operation[]> {
-    const delay = checkedInteger("delayMs", delayMs) === 0 ? [] : [op.put(keys.claim, "delayed", { ttlMs: delayMs })];
+    const delay = checkedInteger("delayMs", delayMs) === 0 ? [] : [op.put(keys.claim, DELAYED, { ttlMs: delayMs })];
     const { text } = await this.#codec.encode(keys.value, value);
     return [op.put(keys.value, text, { contentType: "application/json" }), op.put(keys.job, "0"), ...delay];
   }
+}
+
+function requeue({ failed, job }: JobKeys): Operation[] {
+  return [op.delete(failed), op.put(job, "0")];
+}
+
+function removal({ job, claim, value, failed }: JobKeys): Operation[] {
+  return [job, claim, value, failed].map((key) => op.delete(key));
 }

@@ -25,6 +25,8 @@ export const PAGES: readonly PageEntry[] = [
     load: () => import("../pages/changes/page.tsx") },
   { id: "locks", name: "Locks and leases", icon: "lock", group: "Data", short: "Locks", needs: "queues",
     load: () => import("../pages/locks/page.tsx") },
+  { id: "queues", name: "Work queues", icon: "queue", group: "Data", needs: "queries",
+    load: () => import("../pages/queues/page.tsx") },
   { id: "queries", name: "Queries", icon: "filter", group: "Data", needs: "queries",
     load: () => import("../pages/queries/page.tsx") },
   { id: "indexes", name: "Indexes", icon: "index", group: "Data", needs: "queries",

@@ -68,24 +68,3 @@ export function LeaseKeys({ keys, count }: { keys: readonly KeyName[]; count: nu
     </ul>
   );
 }
-
-/** Cursors only lead forward. Users go back with the browser's back button. */
-export function Pager(props: { first: string | undefined; next: string | undefined; children: string }): VNode {
-  return (
-    <footer class="row wrap">
-      <span class="muted small">{props.children}</span>
-      <span class="row end">
-        {props.first !== undefined && (
-          <a class="button" href={props.first}>
-            First page
-          </a>
-        )}
-        {props.next !== undefined && (
-          <a class="button" href={props.next}>
-            Next page
-          </a>
-        )}
-      </span>
-    </footer>
-  );
-}

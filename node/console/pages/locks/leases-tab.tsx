@@ -4,12 +4,12 @@ import { useLoad } from "../../../../common/console/requests/load.ts";
 import { may } from "../../cluster/may.ts";
 import { Command } from "../../../../common/console/parts/command.tsx";
 import { Empty } from "../../../../common/console/parts/layout.tsx";
-import { type Column, Table } from "../../../../common/console/parts/table.tsx";
+import { type Column, Pager, Table } from "../../../../common/console/parts/table.tsx";
 import { linkWith, parameter } from "../../../../common/console/route.ts";
 import { Loading } from "../../../../common/console/loading.tsx";
 import { formatCount, formatInteger } from "../../../../common/console/text/numbers.ts";
 import { duration } from "../../../../common/console/text/times.ts";
-import { LeaseKeys, LeaseLink, LeaseStatusLabel, Pager, Renewal } from "./lease-parts.tsx";
+import { LeaseKeys, LeaseLink, LeaseStatusLabel, Renewal } from "./lease-parts.tsx";
 import { type LeaseDetails, loadLease, loadLeases, POLL_MS } from "./queues.ts";
 import { type OnRevoke, RevokeButton } from "./revoke.tsx";
 

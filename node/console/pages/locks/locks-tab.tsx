@@ -10,7 +10,7 @@ import { Command } from "../../../../common/console/parts/command.tsx";
 import { Icon } from "../../../../common/console/parts/icon.tsx";
 import { Empty } from "../../../../common/console/parts/layout.tsx";
 import { Note } from "../../../../common/console/parts/state.tsx";
-import { type Column, Table } from "../../../../common/console/parts/table.tsx";
+import { type Column, Pager, Table } from "../../../../common/console/parts/table.tsx";
 import { linkWith, parameter, parameterBytes } from "../../../../common/console/route.ts";
 import { Loading, NotAllowed } from "../../../../common/console/loading.tsx";
 import { Ago } from "../../../../common/console/time.tsx";
@@ -25,7 +25,7 @@ import {
 } from "../../../../common/console/text/bytes.ts";
 import { formatCount, formatInteger } from "../../../../common/console/text/numbers.ts";
 import { shellWord } from "../../../../common/text/shell.ts";
-import { LeaseStatusLabel, Pager } from "./lease-parts.tsx";
+import { LeaseStatusLabel } from "./lease-parts.tsx";
 import { OpenQueue, useQueue } from "./open-queue.tsx";
 import { bytesOf, keysOf, loadQueues, POLL_MS, type Position, type Queue } from "./queues.ts";
 import { whoIs } from "./reasons.ts";
