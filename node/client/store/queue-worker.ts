@@ -34,6 +34,9 @@ export interface Job<T> {
 
 export type JobHandler<T> = (job: Job<T>) => unknown;
 
+/** Grants the lease on which a worker claims its jobs. */
+export type GrantLease = (ttlSeconds: number) => Promise<Lease>;
+
 export interface WorkOptions {
   /** Number of jobs that this call runs at the same time. @default 1 */
   readonly concurrency?: number | undefined;
@@ -82,6 +85,7 @@ const ERROR_LENGTH_MAX = 1000;
 /** One call of `Queue.work`. */
 export class QueueWorker<T> {
   readonly #store: KeyValueStore;
+  readonly #grant: GrantLease;
   readonly #prefix: string;
   readonly #codec: JsonCodec<T>;
   readonly #handler: JobHandler<T>;
@@ -94,6 +98,7 @@ export class QueueWorker<T> {
 
   constructor(
     store: KeyValueStore,
+    grant: GrantLease,
     prefix: string,
     codec: JsonCodec<T>,
     handler: JobHandler<T>,
@@ -101,6 +106,7 @@ export class QueueWorker<T> {
   ) {
     if (typeof handler !== "function") throw unexpected("The first argument of work", handler, "a function");
     this.#store = store;
+    this.#grant = grant;
     this.#prefix = prefix;
     this.#codec = codec;
     this.#handler = handler;
@@ -143,7 +149,7 @@ export class QueueWorker<T> {
   async #runSlot(ready: ReadyJobs): Promise<void> {
     while (!this.#stopping.aborted) {
       try {
-        await this.#runOnLease(ready, await this.#unlessStopped(this.#store.lease(this.#settings.ttlSeconds)));
+        await this.#runOnLease(ready, await this.#unlessStopped(this.#grant(this.#settings.ttlSeconds)));
       } catch (error) {
         if (ConcordError.is(error) && error.code === "CONCORD_CANCELLED") return;
         if (!isTransient(error)) throw error;

@@ -11,7 +11,7 @@ import {
   listJobs,
 } from "./queue-inspection.ts";
 import { DELAYED, FAILED, type JobKeys, jobKeys, JOBS, keysAfter, STATE } from "./queue-keys.ts";
-import { type Failure, type JobHandler, QueueWorker, type WorkOptions } from "./queue-worker.ts";
+import { type Failure, type GrantLease, type JobHandler, QueueWorker, type WorkOptions } from "./queue-worker.ts";
 import { JsonCodec, type SchemaOption } from "./schema.ts";
 import type { ReadMode, WriteOptions } from "./settings.ts";
 import type { KeyValueStore } from "./store.ts";
@@ -41,13 +41,15 @@ export class Queue<T, Input = T> {
   /** All keys of the queue begin with this. It ends with a slash. */
   readonly prefix: string;
   readonly #store: KeyValueStore;
+  readonly #grant: GrantLease;
   readonly #codec: JsonCodec<T>;
 
   /** @internal */
-  constructor(store: KeyValueStore, prefix: string, options: SchemaOption<T> | undefined) {
+  constructor(store: KeyValueStore, prefix: string, options: SchemaOption<T> | undefined, grant: GrantLease) {
     if (textOf("prefix", prefix) === "") throw unexpected("prefix", prefix, 'a prefix such as "emails/"');
     this.prefix = prefix.endsWith("/") ? prefix : `${prefix}/`;
     this.#store = store;
+    this.#grant = grant;
     this.#codec = new JsonCodec("queue", options);
   }
 
@@ -75,7 +77,7 @@ export class Queue<T, Input = T> {
    * @throws ConcordError for a failure that retrying cannot fix, such as `CONCORD_PERMISSION_DENIED`.
    */
   async work(handler: JobHandler<T>, options?: WorkOptions): Promise<void> {
-    await new QueueWorker(this.#store, this.prefix, this.#codec, handler, options).run();
+    await new QueueWorker(this.#store, this.#grant, this.prefix, this.#codec, handler, options).run();
   }
 
   /** Counts the jobs that are waiting, delayed or running. */

@@ -1,0 +1,89 @@
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { Concord, type OpenOptions } from "../../../node/index.ts";
+import { runCommand } from "../../support/command.ts";
+import { freePort } from "../../support/free-port.ts";
+
+type Options = Pick<OpenOptions, "auth" | "cluster" | "listenClientUrls">;
+
+const root = mkdtempSync(join(tmpdir(), "concord-previous-run-"));
+afterAll(() => rmSync(root, { recursive: true }));
+
+const LISTENING: Options = { listenClientUrls: ["http://127.0.0.1:0"] };
+const ALL_HELD = ["jobs/state/claims", "leader", "lock", "own", "own-lock"];
+
+async function open(dataDir: string, options: Options = {}): Promise<Concord> {
+  const store = await Concord.open({ dataDir, ...options });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+/** Opens a store that holds one of everything, and returns it with its directory. */
+async function holding(options: Options = {}): Promise<[Concord, string]> {
+  const dataDir = mkdtempSync(join(root, "data-"));
+  const store = await open(dataDir, options);
+  const lease = await store.lease(600);
+  await store.put("own/key", "1", { lease: lease.id });
+  await store.lock("own-lock", { lease });
+  await store.lock("lock", { ttlSeconds: 600 });
+  await store.campaign("leader", "me", { ttlSeconds: 600 });
+  const queue = store.queue("jobs/");
+  await queue.add(1);
+  await new Promise((running) => void queue.work(() => new Promise(running), { ttlSeconds: 600 }));
+  return [store, dataDir];
+}
+
+/** Returns a directory as a kill would leave it. The lock file is skipped, because reading it would release the lock. */
+async function killed(options?: Options): Promise<string> {
+  const [, dataDir] = await holding(options);
+  const copy = `${dataDir}-killed`;
+  cpSync(dataDir, copy, { recursive: true, filter: (path) => path !== join(dataDir, "lock") });
+  return copy;
+}
+
+async function heldIn(store: Concord): Promise<string[]> {
+  const { rows } = await store.page({ prefix: "" });
+  return rows
+    .filter(({ lease }) => lease !== undefined)
+    .map((row) => row.key.replace(/\/[^/]*$/, ""))
+    .sort();
+}
+
+test.each(["off", "on"] as const)(
+  "with auth %s, a store releases what the library held in its last run",
+  async (auth) => {
+    const store = await open(await killed({ auth }), { auth });
+    expect(await heldIn(store)).toEqual(["own", "own-lock"]);
+    expect(await store.leases()).toHaveLength(1);
+    const stop = new AbortController();
+    const attempts: number[] = [];
+    await store.queue("jobs/").work(({ attempt }) => stop.abort(attempts.push(attempt)), { signal: stop.signal });
+    expect(attempts).toEqual([2]);
+  },
+);
+
+test("everything stays if this run or the last one has listeners", async () => {
+  expect(await heldIn(await open(await killed(LISTENING)))).toEqual(ALL_HELD);
+  expect(await heldIn(await open(await killed(), LISTENING))).toEqual(ALL_HELD);
+});
+
+test("everything stays if the last run was a member of a cluster", async () => {
+  const members = [{ name: "default", peerUrls: [`http://127.0.0.1:${await freePort()}`] }];
+  expect(await heldIn(await open(await killed({ cluster: { members } })))).toEqual(ALL_HELD);
+});
+
+test("everything stays in a restored backup, because the original may still run", async () => {
+  const [store, dataDir] = await holding();
+  await store.backup(`${dataDir}.backup`);
+  await runCommand(["snapshot", "restore", `${dataDir}.backup`, `--data-dir=${dataDir}-restored`]);
+  expect(await heldIn(await open(`${dataDir}-restored`))).toEqual(ALL_HELD);
+});
+
+test("a lock skips an ID that the program has taken", async () => {
+  const store = await open(join(root, "taken"));
+  const { id } = (await store.lock("first")).lease;
+  await store.lease(600, { id: id + 1n });
+  expect((await store.lock("second")).lease.id).not.toBe(id + 1n);
+});
