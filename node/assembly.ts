@@ -3,6 +3,8 @@ import { readdirSync, mkdirSync } from "node:fs";
 import { ConcordError } from "../common/errors.ts";
 import type { Peers } from "./contract/peer-question.ts";
 import type { AutoCompaction } from "./config/configuration.ts";
+import type { JoinSettings } from "./config/joining.ts";
+import { Leaving } from "./leaving.ts";
 import { decompressValue } from "./codec/value.ts";
 import { CHANNELS } from "./observability/channels.ts";
 import type { NodeHandle } from "./observability/events.ts";
@@ -16,17 +18,21 @@ import { ValueCompression } from "./runtime/value-compression.ts";
 import { GROUP_ID, TICK_MS } from "./runtime/constants.ts";
 import { systemEnvironment } from "./runtime/system-environment.ts";
 import { TestClock } from "./runtime/test-clock.ts";
+import { deriveClusterSecret, secretWarning } from "./security/cluster-secret.ts";
 import type { CheckpointFactory } from "./storage/checkpoint-store.ts";
 import { openDataDirectory } from "./storage/data-directory.ts";
 import { MemoryCheckpoints } from "./storage/memory/checkpoint-store.ts";
 import { MemoryLogStore } from "./storage/memory/log-store.ts";
 import { LevelCheckpoints } from "./storage/level/checkpoints.ts";
+import { keepName } from "./storage/replica-name.ts";
 import { NodeDisk } from "./storage/node-disk.ts";
 import type { Disk } from "./storage/disk.ts";
 import { logSizes, capacityAt } from "./storage/volume.ts";
 import { createLog, openLog } from "./storage/wal/open.ts";
+import type { PeerCredentials, PeerSecret } from "./transport/credentials.ts";
+import { NetworkDiscovery } from "./transport/discovery/network-discovery.ts";
 import { PeerQuestions } from "./transport/questions.ts";
-import { TcpTransport, type TcpTransportOptions } from "./transport/tcp/transport.ts";
+import { TcpTransport } from "./transport/tcp/transport.ts";
 import type { PeerStatistics } from "./transport/tcp/statistics.ts";
 
 /**
@@ -38,10 +44,14 @@ export interface AssemblyOptions {
   /** If undefined, the member keeps its data in memory, for tests and scratch stores. */
   readonly dataDir: string | undefined;
   readonly listenPeerUrls: readonly string[];
+  /** With `join`, the member finds its own address if this is empty. */
   readonly advertisePeerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly initialCluster: readonly BootstrapPeer[];
   readonly initialClusterState: "new" | "existing";
+  readonly join?: JoinSettings | undefined;
+  /** The cluster's secret, or two during a change. They are never logged or displayed. */
+  readonly secrets?: readonly string[] | undefined;
   readonly firstUsers?: MemberOptions["firstUsers"];
   readonly token: string;
   readonly clusterUid: string;
@@ -54,7 +64,7 @@ export interface AssemblyOptions {
   /** Values longer than this many bytes are compressed. With 0, only writes that request it are. */
   readonly compressValuesOver: number;
   readonly autoCompaction: AutoCompaction;
-  readonly peerTls: TcpTransportOptions["tls"];
+  readonly peerTls: PeerCredentials | undefined;
   readonly logger: RuntimeLogger;
   readonly onFatal: (error: Error) => void;
 }
@@ -67,6 +77,7 @@ export interface Assembled {
   /** Returns traffic statistics for each of the other members. */
   readonly peerStatistics: () => readonly PeerStatistics[];
   readonly peers: Peers;
+  readonly leaving: Leaving;
   /** Only a standalone store in memory follows fake timers. */
   readonly clock: TestClock | undefined;
   /** Stops the member and releases its data directory. */
@@ -79,8 +90,10 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   const { dataDir, listenPeerUrls } = options;
   const clock = dataDir === undefined && listenPeerUrls.length === 0 ? new TestClock(() => member.replica) : undefined;
   const environment = clock ?? systemEnvironment;
-  const storage = dataDir === undefined ? memoryStorage(environment) : await diskStorage(dataDir, options, handle);
   let transport: TcpTransport | undefined;
+  const secret = await secretOf(options);
+  const joining = joinOptionsOf(options, secret, () => transport?.urls ?? []);
+  const storage = dataDir === undefined ? memoryStorage(environment) : await diskStorage(dataDir, options, handle);
   const peers = new PeerQuestions((to, payload) => transport?.sendAside(to, payload) ?? "dropped");
   const member: Member = new Member({
     environment,
@@ -91,9 +104,12 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     setAside: storage.setAside,
     notes: storage.notes,
     checkpoints: storage.checkpoints,
-    transport: (identity) => (transport = transportOf(options, identity, handle, peers)),
+    transport: (identity) => (transport = transportOf(options, secret, identity, handle, peers)),
     name: options.name,
-    peerUrls: options.advertisePeerUrls,
+    get peerUrls() {
+      return joining?.discovery.ownUrls ?? options.advertisePeerUrls;
+    },
+    join: joining,
     clientUrls: options.clientUrls,
     token: options.token,
     clusterUid: options.clusterUid,
@@ -116,8 +132,12 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     },
     logEntriesKept: options.logEntriesKept,
     replica: storage.replica ?? {},
-    onFatal: options.onFatal,
+    onFatal: (error) => {
+      if (!(leaving.isRemovalRequested && member.state === "removed")) options.onFatal(error);
+    },
   });
+  const node = new ConcordNode(member, new ValueCompression(options));
+  const leaving: Leaving = new Leaving(member, node);
   const close = async (): Promise<void> => {
     clock?.stop();
     await new Promise<void>((resolve) => {
@@ -141,7 +161,8 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   return {
     member,
     clock,
-    node: new ConcordNode(member, new ValueCompression(options)),
+    node,
+    leaving,
     purge: (done) => {
       if (member.replica === undefined) done(new ConcordError("CONCORD_STOPPED"));
       else member.replica.checkpointer.purger.purge(done);
@@ -152,13 +173,33 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   };
 }
 
+async function secretOf({ secrets, logger }: AssemblyOptions): Promise<PeerSecret | undefined> {
+  if (secrets === undefined) return undefined;
+  const reason = secretWarning(secrets);
+  if (reason !== undefined) logger.warn("Configuration warning", { event: "configuration.warning", reason });
+  return deriveClusterSecret(secrets);
+}
+
+function joinOptionsOf(
+  { join: settings, token, advertisePeerUrls: advertiseUrls, logger }: AssemblyOptions,
+  secret: PeerSecret | undefined,
+  listenUrls: () => readonly string[],
+): MemberOptions["join"] {
+  if (settings === undefined) return undefined;
+  const { sources, size } = settings;
+  const discovery = new NetworkDiscovery({ join: sources, size, token, secret, advertiseUrls, listenUrls, logger });
+  return { ...settings, discovery };
+}
+
 /** A standalone member has no peer URLs, so its transport opens no socket. */
 function transportOf(
   options: AssemblyOptions,
+  secret: PeerSecret | undefined,
   identity: Parameters<MemberOptions["transport"]>[0],
   node: NodeHandle,
   peers: PeerQuestions,
 ): TcpTransport {
+  const tls = options.peerTls ?? secret;
   return new TcpTransport({
     listenUrls: options.listenPeerUrls,
     identity,
@@ -167,7 +208,7 @@ function transportOf(
     onRoundTrip: (memberId, durationMs) => {
       if (CHANNELS.peer.hasSubscribers) CHANNELS.peer.publish({ node, memberId, durationMs });
     },
-    ...(options.peerTls === undefined ? {} : { tls: options.peerTls }),
+    ...(tls === undefined ? {} : { tls }),
   });
 }
 
@@ -178,7 +219,7 @@ interface Storage extends Pick<MemberOptions, "openLog" | "createLog" | "setAsid
 
 async function diskStorage(
   dataDir: string,
-  { logger }: Pick<AssemblyOptions, "logger">,
+  { logger, name, join: joins }: AssemblyOptions,
   node: NodeHandle,
 ): Promise<Storage> {
   const directory = await openDataDirectory(dataDir);
@@ -190,7 +231,10 @@ async function diskStorage(
   const { checkpointLogBytes, ...sizes } = logSizes(capacityAt(directory.path));
   const walOptions = { groupId: GROUP_ID, ...sizes, onWriting: (bytes: number) => syncing(node, bytes) };
   return {
-    openLog: () => openLog(disk, logDirectory, walOptions),
+    openLog: () => {
+      if (joins !== undefined) keepName(disk, directory.path, name);
+      return openLog(disk, logDirectory, walOptions);
+    },
     createLog: (identity) => createLog(disk, logDirectory, identity, walOptions),
     setAside: () => setAside(disk, directory.path, systemEnvironment),
     notes: noteFiles(disk, directory.path),

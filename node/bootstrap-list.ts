@@ -1,18 +1,23 @@
-import { existsSync, readdirSync } from "node:fs";
 import { hostname } from "node:os";
 import {
+  type AnyOpenOptions,
   type ClusterOptions,
   type BootstrapList,
   type FoundingMember,
-  type OpenOptions,
   READY_TIMEOUT_MS,
 } from "./api/embed/options.ts";
 import { ConcordError } from "../common/errors.ts";
+import { hasData } from "./storage/data-directory.ts";
+import { replicaName } from "./storage/replica-name.ts";
 import { findService, firstLabel } from "./transport/tcp/service-search.ts";
 
 /** Returns the initial members of an embedded cluster. Time spent on DNS discovery counts against `readyTimeoutMs`. */
-export async function bootstrapList(options: OpenOptions): Promise<BootstrapList> {
+export async function bootstrapList(options: AnyOpenOptions): Promise<BootstrapList> {
   const { cluster, dataDir, readyTimeoutMs = READY_TIMEOUT_MS } = options;
+  if (cluster !== undefined && cluster.members === undefined) {
+    const { name = replicaName(options.memory === true ? undefined : dataDir) } = options;
+    return { name, members: [], readyTimeoutMs };
+  }
   if (cluster === undefined || isList(cluster.members)) {
     const { name = "default" } = options;
     return { name, members: (cluster?.members as readonly FoundingMember[] | undefined) ?? [], readyTimeoutMs };
@@ -24,7 +29,7 @@ export async function bootstrapList(options: OpenOptions): Promise<BootstrapList
     throw new ConcordError("CONCORD_CONFIGURATION_INVALID", message);
   }
   // Only members that bootstrap the cluster need the complete list.
-  const minimumSize = cluster.state === "existing" || hasData(dataDir) ? 1 : size;
+  const minimumSize = cluster.state === "existing" || (dataDir !== undefined && hasData(dataDir)) ? 1 : size;
   const began = performance.now();
   const targets = await findService({ service, size: minimumSize, name, servers, timeoutMs: readyTimeoutMs });
   const scheme = cluster.tls === undefined ? "http" : "https";
@@ -37,8 +42,4 @@ export async function bootstrapList(options: OpenOptions): Promise<BootstrapList
 
 function isList(members: ClusterOptions["members"]): members is readonly FoundingMember[] {
   return !("service" in members);
-}
-
-function hasData(dataDir: string | undefined): boolean {
-  return dataDir !== undefined && existsSync(dataDir) && readdirSync(dataDir).length > 0;
 }

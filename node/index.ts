@@ -3,14 +3,25 @@
  *
  * @packageDocumentation
  */
+import type { ConcordError } from "../common/errors.ts";
 import { Store } from "./api/embed/store.ts";
 import { type Assembled, openMember } from "./assembly.ts";
 import { checkedShape } from "./api/embed/check-options.ts";
 import { Failure } from "./api/embed/failure.ts";
-import { checkOptions, type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./api/embed/options.ts";
+import type { JoinOptions } from "./api/embed/join-options.ts";
+import {
+  checkOptions,
+  type CheckedOptions,
+  type ClusterOptions,
+  LOGGER_OFF,
+  type OpenOptions,
+} from "./api/embed/options.ts";
 import { takeOverLeases } from "./api/embed/run-leases.ts";
 import { bootstrapList } from "./bootstrap-list.ts";
+import { lenientOptions } from "./client/store/lenient.ts";
+import { BRIEF_DEPART_MS, DEPART_MS } from "./leaving.ts";
 import { ByteArena } from "./machine/tables/byte-arena.ts";
+import { Opening } from "./opening.ts";
 import { Services } from "./service/services.ts";
 import { Serving } from "./serving.ts";
 
@@ -18,6 +29,7 @@ export { type BackupOptions, Store } from "./api/embed/store.ts";
 export type { SavedBackup } from "./contract/saved-backup.ts";
 export * from "./client/store/index.ts";
 export type { ClusterOptions, FoundingMember, MemberDiscovery, OpenOptions } from "./api/embed/options.ts";
+export type { JoinOptions } from "./api/embed/join-options.ts";
 export { CHANNELS, type EventChannel } from "./observability/channels.ts";
 export type {
   AlarmChanged,
@@ -51,6 +63,30 @@ export { ConcordError, ERROR_TABLE, type ErrorCode } from "../common/errors.ts";
 
 const POOL_BYTES = 64 * 1024;
 
+/** Options of {@link Concord.close}. */
+export interface CloseOptions {
+  /** Removes this member from its cluster for good, even if no spare can take its vote. @default false */
+  readonly leave?: boolean | undefined;
+}
+
+/** The parts of a member that is open. */
+interface Running {
+  readonly assembled: Assembled;
+  readonly listeners: Serving;
+  readonly opening: Opening;
+}
+
+/** Releases everything. Returns the reason why a member that was to leave for good could not. */
+async function shutDown(running: Running, leave: boolean, departMs: number): Promise<ConcordError | undefined> {
+  const { assembled, listeners, opening } = running;
+  opening.stop();
+  await assembled.leaving.finishRequests();
+  await listeners.close();
+  const failure = await assembled.leaving.depart(leave, departMs);
+  await assembled.close();
+  return failure;
+}
+
 /** A key-value store that runs inside your process. Create one with {@link Concord.open}. */
 export class Concord extends Store {
   /**
@@ -60,34 +96,66 @@ export class Concord extends Store {
   readonly failed: Promise<Error>;
   /** The URLs that this member serves for `listenClientUrls`, with the assigned port in place of port 0. */
   readonly clientUrls: readonly string[];
-  readonly #purge: Assembled["purge"];
+  readonly #running: Running;
+  #leaves = false;
+  #closing: Promise<ConcordError | undefined> | undefined;
 
   private constructor(
-    assembled: Assembled,
-    { name, idempotency, limits, quotaBytes, pooledBuffers, advertisePeerUrls }: CheckedOptions,
+    running: Running,
+    {
+      name,
+      idempotency,
+      limits,
+      quotaBytes,
+      pooledBuffers,
+      join,
+      advertisePeerUrls,
+      openWithoutQuorum,
+    }: CheckedOptions,
     { failed, failure }: Failure,
-    listeners: Serving,
     nextLeaseId: (() => bigint) | undefined,
   ) {
+    const { assembled, listeners, opening } = running;
     const maxRequestBytes = limits.valueBytesMax;
     super(assembled.node, {
       services: new Services(assembled.node, { name, clusterUid: "", idempotency, maxRequestBytes }),
       limits: { quotaBytes, idempotencyBytesMax: idempotency.budgetBytes },
       peers: assembled.peerStatistics,
-      isStandalone: advertisePeerUrls.length === 0,
+      isStandalone: join === undefined && advertisePeerUrls.length === 0,
+      ...{ servesStale: openWithoutQuorum ? () => opening.isStale : undefined },
       failure,
       clock: assembled.clock,
       nextLeaseId,
       arena: new ByteArena(pooledBuffers ? POOL_BYTES : 0),
-      close: async () => {
-        await assembled.node.handOver();
-        await listeners.close();
-        await assembled.close();
-      },
+      close: async () => void (await (this.#closing ??= shutDown(running, this.#leaves, DEPART_MS))),
     });
     this.failed = failed;
     this.clientUrls = listeners.urls;
-    this.#purge = assembled.purge;
+    this.#running = running;
+  }
+
+  /**
+   * Whether `get` and live maps may lack recent writes, because this member has no leader, or was opened without a quorum
+   * and has not caught up yet.
+   */
+  get isStale(): boolean {
+    return this.#running.opening.isStale;
+  }
+
+  /**
+   * Releases the locks and resigns the elections that this store holds on automatically granted leases, finishes
+   * requests in flight, transfers leadership, and unlocks the data directory. With `cluster.join`, it also waits for up
+   * to 10 seconds while a spare takes this member's vote.
+   *
+   * @throws ConcordError if `leave` is set and the cluster did not confirm the removal. The store is closed anyway.
+   */
+  override async close(options?: CloseOptions): Promise<void> {
+    const { leave = false } = lenientOptions("close", options, { leave: true });
+    this.#leaves ||= leave === true;
+    this.#running.assembled.member.joining?.drain();
+    await super.close();
+    const failure = await this.#closing;
+    if (leave && failure !== undefined) throw failure;
   }
 
   /**
@@ -97,7 +165,8 @@ export class Concord extends Store {
    * @throws ConcordError `CONCORD_STORAGE_FAILED` if the disk has no space for a second checkpoint
    */
   purge(): Promise<void> {
-    return new Promise((resolve, reject) => this.#purge((error) => (error === undefined ? resolve() : reject(error))));
+    const { purge } = this.#running.assembled;
+    return new Promise((resolve, reject) => purge((error) => (error === undefined ? resolve() : reject(error))));
   }
 
   /**
@@ -117,28 +186,25 @@ export class Concord extends Store {
    * console.log(store.getText("greeting")); // hello
    * ```
    */
-  static async open(options: OpenOptions): Promise<Concord> {
+  static async open(options: OpenOptions<ClusterOptions | JoinOptions>): Promise<Concord> {
     const given = checkedShape(options);
     const checked = checkOptions(given, await bootstrapList(given));
     const ending = new Failure();
     const { listenClientUrls = [], logger = LOGGER_OFF } = given;
     const assembled = await openMember({ ...checked, logger, onFatal: ending.fail });
     const listeners = new Serving({ assembled, given, checked, startedAtMs: Date.now() });
-    const waiting = new AbortController();
+    const running = { assembled, listeners, opening: new Opening(assembled) };
     try {
       await Promise.race([
-        assembled.node.ready({ timeoutMs: checked.readyTimeoutMs, signal: waiting.signal }),
+        running.opening.wait(checked.readyTimeoutMs, checked.openWithoutQuorum),
         ending.failed.then(() => ending.failure.throwIfAborted()),
       ]);
       const isPrivate = given.cluster === undefined && listenClientUrls.length === 0;
       const nextLeaseId = isPrivate ? await takeOverLeases(assembled.node) : undefined;
       await listeners.open();
-      return new Concord(assembled, checked, ending, listeners, nextLeaseId);
+      return new Concord(running, checked, ending, nextLeaseId);
     } catch (error) {
-      // After a failure, the wait would keep the process alive until its timeout.
-      waiting.abort();
-      await listeners.close();
-      await assembled.close();
+      await shutDown(running, false, BRIEF_DEPART_MS);
       throw error;
     }
   }

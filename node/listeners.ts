@@ -48,7 +48,8 @@ export async function openListeners(opened: Opened): Promise<Listeners> {
     await log?.close();
   };
   try {
-    if (auth === "on") await rootToken?.enableAuth(server.services);
+    // Enabling it takes a quorum, which a member may have opened without.
+    if (auth === "on" && server.services.authorizer.mode !== "on") await rootToken?.enableAuth(server.services);
     const { clientUrls } = await server.open();
     for (const { path } of clientUrls.map(listenAddress)) if (path !== undefined) await chmod(path, 0o600);
     await rootToken?.open(server.services, clientUrls[0] ?? "");

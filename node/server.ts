@@ -11,8 +11,10 @@ import { BULK_ITEMS_MAX } from "./contract/rest-limits.ts";
 import { consoleUrl, localEndpoint } from "./config/addresses.ts";
 import { authWarnings } from "./config/auth-defaults.ts";
 import type { Configuration } from "./config/configuration.ts";
+import { readSecrets } from "./config/joining.ts";
 import type { ConfigurationSource } from "./config/source.ts";
 import type { TlsSettings } from "./config/tls-settings.ts";
+import { BRIEF_DEPART_MS, DEPART_MS } from "./leaving.ts";
 import type { MachineLimits } from "./machine/machine.ts";
 import type { NodeHandle } from "./observability/events.ts";
 import { LastErrorLogger } from "./observability/last-error.ts";
@@ -39,6 +41,7 @@ export class NodeServer {
   #endSlowLog: () => void = () => undefined;
   #authOpened: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
+  #hasDeparted = false;
   #fail: (error: Error) => void = () => undefined;
   /** Resolves with the cause if this member has to stop. */
   readonly failed: Promise<Error>;
@@ -71,6 +74,8 @@ export class NodeServer {
         clientUrls: configuration.advertiseClientUrls,
         initialCluster: configuration.initialMembers,
         initialClusterState: configuration.initialClusterState,
+        join: configuration.joining,
+        secrets: configuration.clusterSecretFile === "" ? undefined : readSecrets(configuration.clusterSecretFile),
         firstUsers: configuration.bootstrapAuth === "on" ? () => this.#rootToken.firstUsers() : undefined,
         token: configuration.initialClusterToken,
         clusterUid: configuration.clusterUid,
@@ -150,13 +155,17 @@ export class NodeServer {
 
   /**
    * Prepares for a shutdown that clients do not notice. It transfers leadership, keeps serving until load balancers
-   * have removed the member, and then redirects its clients. Call `stop` afterward, or earlier to interrupt it.
+   * have removed the member, and then redirects its clients. With `--join`, it then gives its vote to a spare. Call
+   * `stop` afterward, or earlier to interrupt it.
    */
   async drain(): Promise<void> {
     const { delayMs, graceMs } = this.#source.configuration.shutdown;
+    const deadline = performance.now() + delayMs + graceMs;
     this.#server?.leave();
-    await Promise.all([this.#assembled?.node.resign(), setTimeout(delayMs, undefined, { ref: false })]);
+    await Promise.all([this.#assembled?.leaving.announce(), setTimeout(delayMs, undefined, { ref: false })]);
     if (this.#stopping === undefined) await this.#server?.drain(graceMs);
+    const leftMs = Math.min(DEPART_MS, deadline - performance.now());
+    if (this.#stopping === undefined && leftMs > BRIEF_DEPART_MS) await this.#depart(leftMs);
   }
 
   /** Transfers leadership, completes in-flight requests and releases all resources, within 5 seconds. */
@@ -167,14 +176,27 @@ export class NodeServer {
 
   async #stop(): Promise<void> {
     this.#rootToken.close();
-    await this.#assembled?.node.handOver();
+    await this.#assembled?.leaving.finishRequests();
     await this.#server?.close();
+    if (!this.#hasDeparted) await this.#depart(BRIEF_DEPART_MS);
     await this.#assembled?.close();
     // The audit log closes last, because only now is the outcome of every request known.
     await this.#audit?.close();
     this.#endSlowLog();
     await this.#tracing?.close();
     for (const source of [this.#source, ...this.#sources]) source.close();
+  }
+
+  async #depart(timeoutMs: number): Promise<void> {
+    // A member that cannot start has not been shut down, and must be able to return.
+    const forGood = this.#source.configuration.leaveOnShutdown && this.#authOpened !== undefined;
+    const failure = await this.#assembled?.leaving.depart(forGood, timeoutMs);
+    if (failure !== undefined && !this.#hasDeparted)
+      this.#logger.warn("This member could not leave its cluster", {
+        event: "member.leave_failed",
+        reason: failure.message,
+      });
+    this.#hasDeparted = true;
   }
 
   /** Only a member that has caught up knows whether auth is on, because the flags apply only at bootstrap. */

@@ -16,6 +16,7 @@ type AuthSettings = Pick<
   | "clientCertAuth"
   | "clientCertOptional"
   | "peerClientCertAuth"
+  | "clusterSecretFile"
 >;
 
 /**
@@ -64,7 +65,7 @@ function exposures(settings: AuthSettings, isOn: boolean): string[] {
       (url) =>
         `Others on the network can read the tokens and passwords that are sent to ${url}. Use https, with --cert-file and --key-file`,
     ),
-    ...unguarded(settings.listenPeerUrls, settings.peerClientCertAuth).map(
+    ...unguarded(settings.listenPeerUrls, settings.peerClientCertAuth || settings.clusterSecretFile !== "").map(
       (url) =>
         `Anyone who can reach ${url} can act as a member, and members have all permissions. Use https, with --peer-trusted-ca-file`,
     ),

@@ -10,6 +10,7 @@ import {
   sameAddresses,
 } from "./addresses.ts";
 import { bootstrapAuth } from "./auth-defaults.ts";
+import { hasOnlySecret, type JoinSettings, joinSettings, withJoinDefaults } from "./joining.ts";
 import { flagName, KEY_BYTES_MAX, type Settings, type SettingName } from "./schema.ts";
 import { type TlsSettings, tlsSettings } from "./tls-settings.ts";
 import { listenAddress } from "./values.ts";
@@ -47,8 +48,10 @@ export interface Configuration extends Readonly<
 > {
   /** The settings that are not left to their defaults. */
   readonly given: Readonly<Partial<Record<SettingName, GivenSetting>>>;
-  /** The initial cluster; empty in `wait` mode. */
+  /** The initial cluster; empty in `wait` mode and with `--join`. */
   readonly initialMembers: readonly InitialMember[];
+  /** Undefined without `--join`. */
+  readonly joining: JoinSettings | undefined;
   /** The auth mode of a cluster that this member bootstraps. */
   readonly bootstrapAuth: "on" | "off";
   readonly clientTls: TlsSettings | undefined;
@@ -101,6 +104,7 @@ interface DeriveContext {
   readonly diskBytes: (path: string) => number;
   /** Returns an address of this machine that others can reach. */
   readonly ownAddress: () => string | undefined;
+  readonly chosenName: string | undefined;
   readonly configFile: ConfigurationFile | undefined;
 }
 
@@ -111,7 +115,7 @@ interface DeriveContext {
  */
 export function derive(settings: Settings, context: DeriveContext): Configuration {
   try {
-    return deriveAll(settings, context);
+    return deriveAll(withJoinDefaults(settings, context.given), context);
   } catch (error) {
     throw ConcordError.is(error) ? withOrigins(error, context.given) : error;
   }
@@ -143,8 +147,10 @@ function deriveAll(settings: Settings, context: DeriveContext): Configuration {
     ...kept
   } = settings;
   const dataDir = settings.dataDir === "" ? `${settings.name}.concord` : settings.dataDir;
+  const joining = joinSettings(settings, given);
+  const name = given.has("name") ? settings.name : (context.chosenName ?? settings.name);
   const clientTls = tlsSettings(settings, "client", dataDir);
-  const peerTls = tlsSettings(settings, "peer", dataDir);
+  const peerTls = hasOnlySecret(settings) ? undefined : tlsSettings(settings, "peer", dataDir);
   if (settings.electionTimeout < settings.heartbeatInterval * HEARTBEATS_PER_ELECTION_MIN) {
     throw invalidConfiguration(
       `--election-timeout is ${settings.electionTimeout} ms, expected at least ${HEARTBEATS_PER_ELECTION_MIN} times --heartbeat-interval (${settings.heartbeatInterval} ms)`,
@@ -162,9 +168,14 @@ function deriveAll(settings: Settings, context: DeriveContext): Configuration {
   }
   const resolved = {
     ...kept,
+    name,
     dataDir,
-    advertiseClientUrls: advertisedToClients(settings, context.hostname),
-    initialAdvertisePeerUrls: advertisedToPeers(settings, context.ownAddress, warnings),
+    // The host names of replicas that come and go, such as the pods of a Deployment, are not in DNS.
+    advertiseClientUrls: advertisedToClients(settings, (joining && context.ownAddress()) ?? context.hostname),
+    initialAdvertisePeerUrls:
+      joining === undefined
+        ? advertisedToPeers(settings, context.ownAddress, warnings)
+        : settings.initialAdvertisePeerUrls,
     snapshotCount: settings.snapshotCount > 0 ? settings.snapshotCount : SNAPSHOT_COUNT_DEFAULT,
     maxKeyBytes: settings.maxKeyBytes > 0 ? settings.maxKeyBytes : Math.min(settings.maxRequestBytes, KEY_BYTES_MAX),
     maxSessionFrameBytes: sessionFrameBytes(settings),
@@ -180,7 +191,8 @@ function deriveAll(settings: Settings, context: DeriveContext): Configuration {
     given: Object.fromEntries(
       [...given].map(([name, label]) => [name, { from: sourceOf(label), value: settings[name] }]),
     ),
-    initialMembers: initialMembers(resolved, given),
+    initialMembers: joining === undefined ? initialMembers(resolved, given) : [],
+    joining,
     bootstrapAuth: bootstrapAuth(
       { ...resolved, advertiseClientUrls: settings.advertiseClientUrls },
       context.usesEtcdNames || startedLikeEtcd(given),
@@ -192,7 +204,7 @@ function deriveAll(settings: Settings, context: DeriveContext): Configuration {
     slowRequestMs: slowRequest(warningUnaryRequestDuration),
     shutdown: shutdown(shutdownDelayDuration, shutdownTimeout),
     otlpEndpoint: tracesTo(settings.otlpEndpoint, given.get("otlpEndpoint")),
-    distributedTracingInstanceId: settings.distributedTracingInstanceId || settings.name,
+    distributedTracingInstanceId: settings.distributedTracingInstanceId || name,
     configFile,
     warnings,
     idempotency: {

@@ -1,4 +1,5 @@
 import { ConcordError } from "../../common/errors.ts";
+import { JOINING } from "./joining-settings.ts";
 import { variableName, type SettingName } from "./schema.ts";
 import { readBoolean } from "./values.ts";
 
@@ -144,8 +145,8 @@ const OTHER_VARIABLES = /^ETCD_(UNSUPPORTED_ARCH|CONFIG_FILE|(.*_)?(SERVICE_HOST
 
 /** Returns etcd's variable names for a setting: `dataDir` -> `ETCD_DATA_DIR`, and its `ETCD_EXPERIMENTAL_` form. */
 export function etcdVariableNames(name: SettingName): readonly string[] {
-  // etcd has no such setting, and scripts use ETCD_AUTH for their own purposes, such as a password.
-  if (name === "auth") return [];
+  // etcd has no such settings, and scripts use names such as ETCD_AUTH and ETCD_SIZE for their own purposes.
+  if (name === "auth" || name in JOINING) return [];
   return variablesOf(variableName(name).replace(/^CONCORD_/, ""));
 }
 

@@ -23,7 +23,7 @@ import { SERVICE_VARIABLES } from "./service-variables.ts";
 import { suggestion } from "../../common/text/suggestion.ts";
 import { BadValue, clampedValue, parseSetting } from "./values.ts";
 
-/** The loader's system dependencies, which tests replace. */
+/** The loader's inputs from the system, which tests replace. */
 export interface LoadOptions {
   readonly readFile?: ReadFile;
   /** Bytes of memory that this process may use: the cgroup limit, or the machine's total. */
@@ -32,6 +32,8 @@ export interface LoadOptions {
   readonly diskBytes?: (path: string) => number;
   /** Returns an address of this machine that others can reach, if it has one. */
   readonly ownAddress?: () => string | undefined;
+  /** The name that a replica with `--join` has chosen. It applies unless `--name` is given. */
+  readonly chosenName?: string | undefined;
 }
 
 /**
@@ -126,6 +128,7 @@ function readConfiguration(
     memoryBytes: options.memoryBytes ?? availableMemory(),
     diskBytes: options.diskBytes ?? fileSystemBytes,
     ownAddress: options.ownAddress ?? ownAddress,
+    chosenName: options.chosenName,
     configFile: file && { path: file.path, hash: file.hash, settings: [...file.settings.keys()] },
   });
 }

@@ -2,13 +2,19 @@
 // variables (`CONCORD_DATA_DIR`), the file keys (`data-dir`), defaults, validation, `--help` and the reference page.
 // Flags keep etcd's names where etcd has them. Precedence: flag > environment > file > default.
 import { Type, type Static } from "typebox";
+import { JOINING } from "./joining-settings.ts";
 import { choice, file, integerSetting, names, text, tlsVersion, urls, yesNo } from "./setting-types.ts";
 
 /** Hard limit on key length, regardless of the settings. */
 export const KEY_BYTES_MAX = 16 * 1024 * 1024;
 
 const MEMBER = {
-  name: text("Name of this member, unique in the cluster", "default", "name", "^[^=,\\s]{1,253}$"),
+  name: text(
+    "Name of this member, unique in the cluster. With --join, it chooses one itself",
+    "default",
+    "name",
+    "^[^=,\\s]{1,253}$",
+  ),
   dataDir: text("Directory of this member's data. Default: <name>.concord in the working directory", "", "path"),
   startMode: choice(
     "static: bootstrap or join the cluster in --initial-cluster. wait: stay idle until a cluster is bootstrapped on this member or adds it",
@@ -321,6 +327,7 @@ const TRACING = {
 /** Groups in the order of `--help`. */
 export const SETTING_GROUPS = [
   { title: "Member", properties: MEMBER },
+  { title: "Joining", properties: JOINING },
   { title: "Addresses", properties: ADDRESSES },
   { title: "Security", properties: SECURITY },
   { title: "Console", properties: CONSOLE },
@@ -335,6 +342,7 @@ export const SETTING_GROUPS = [
 export const SettingsSchema = Type.Object(
   {
     ...MEMBER,
+    ...JOINING,
     ...ADDRESSES,
     ...SECURITY,
     ...CONSOLE,
@@ -375,6 +383,7 @@ const RELOADABLE = [
   "watchProgressNotifyInterval",
   "shutdownDelayDuration",
   "shutdownTimeout",
+  "leaveOnShutdown",
   "enableConsole",
   "consoleLabel",
   "consoleLinks",

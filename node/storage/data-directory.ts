@@ -1,11 +1,13 @@
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { chmod, stat } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join, resolve } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { ConcordError } from "../../common/errors.ts";
+import type { LogIdentity, OpenedLog } from "./log-store.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { ROOT_TOKEN_NAME, ROOT_TOKEN_REQUESTED_NAME, RootTokenFile } from "./root-token-file.ts";
+import { openLog } from "./wal/open.ts";
 
 /** A data directory that this instance alone uses until `close`. */
 export interface DataDirectory {
@@ -27,6 +29,10 @@ export interface RestoredDirectory extends DataDirectory {
 const LOG_NAME = "log";
 /** The audit log. It is not part of the state and survives repairs and restores. */
 export const AUDIT_NAME = "audit";
+/** The name that a replica with `join` runs under. */
+export const NAME_NOTE = "name";
+/** The small files of a replica, which it writes even while it waits for a cluster. A restore removes them. */
+const NOTES: readonly string[] = [NAME_NOTE, "seen-cluster", "member-id"];
 const LOCK_NAME = "lock";
 const HOLDER_NAME = "lock-holder";
 /** Marker file that exists from before a restore's first write until all of its data is durable. */
@@ -70,6 +76,29 @@ export async function openDataDirectory(path: string): Promise<DataDirectory> {
   throw new ConcordError("CONCORD_RESTORE_UNFINISHED", message, { details: { path: opened.path } });
 }
 
+/** Whether a member has ever run in the directory, or was restored into it. */
+export function hasData(path: string): boolean {
+  return existsSync(path) && readdirSync(path).some((name) => !IGNORED_ENTRIES.has(name) && !NOTES.includes(name));
+}
+
+/** Returns the identity in the directory's log, if that is readable. It changes nothing. */
+export function loggedIdentity(path: string): LogIdentity | undefined {
+  const opened = readLog(path);
+  if (opened.type === "empty") return undefined;
+  return opened.type === "opened" ? opened.recovered.identity : opened.damage.identity;
+}
+
+/** The log of a member that never belonged to a cluster holds nothing but its ID. */
+function hasOnlyWaited(path: string): boolean {
+  const opened = readLog(path);
+  return opened.type === "opened" && opened.recovered.identity.clusterId === "";
+}
+
+function readLog(path: string): OpenedLog {
+  const log = join(path, LOG_NAME);
+  return existsSync(log) ? openLog(new NodeDisk(), log) : { type: "empty" };
+}
+
 /** Starting an empty store next to etcd's data would look like total data loss. */
 function rejectDataOfEtcd(directory: string): void {
   const hasEtcdData = ["wal", "snap"].some((name) => existsSync(join(directory, "member", name)));
@@ -80,7 +109,7 @@ function rejectDataOfEtcd(directory: string): void {
 
 /**
  * Locks a data directory for a restore, and marks it so that no member starts in it. It must be empty, or hold a
- * restore that did not finish: that is removed.
+ * restore that did not finish or the files of a member that only waited for a cluster: those are removed.
  *
  * @throws ConcordError CONCORD_USAGE when it holds something else
  * @throws ConcordError CONCORD_DATA_DIR_LOCKED, CONCORD_STORAGE_FAILED
@@ -89,13 +118,15 @@ export async function openRestoredDirectory(path: string): Promise<RestoredDirec
   const disk = new NodeDisk();
   const directory = resolve(path);
   const marker = join(directory, RESTORING_NAME);
-  /** Lists the files left by an interrupted restore. */
+  /** Lists the files left by an interrupted restore or by a replica that only waited. */
   const leftovers = (): string[] => {
     const found = disk.list(directory).filter((name) => !IGNORED_ENTRIES.has(name));
-    if (found.length === 0 || disk.exists(marker)) return found;
+    const [data, ...more] = found.filter((name) => !NOTES.includes(name));
+    if (data === undefined || disk.exists(marker)) return found;
+    if (data === LOG_NAME && more.length === 0 && hasOnlyWaited(directory)) return found;
     throw new ConcordError(
       "CONCORD_USAGE",
-      `The directory "${directory}" is not empty: it contains ${found[0] ?? ""}. Use an empty directory`,
+      `The directory "${directory}" is not empty: it contains ${data}. Use an empty directory`,
     );
   };
   let opened: DataDirectory | undefined;

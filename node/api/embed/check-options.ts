@@ -1,17 +1,22 @@
-import { ConcordError } from "../../../common/errors.ts";
+import { isDeepStrictEqual } from "node:util";
+import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
 import { type Names, oneOf, textOf, unexpected, checkedInteger } from "../../client/store/checks.ts";
 import { warnOfOthers } from "../../client/store/lenient.ts";
+import { REPLACE_AFTER_MIN_MS, SIZE_MAX } from "../../config/joining-settings.ts";
 import { LIMIT_CEILINGS } from "../../machine/limits.ts";
-import { lenientOpenOptions } from "./lenient-options.ts";
-import type { ClusterOptions, FoundingMember, MemberDiscovery, OpenOptions } from "./options.ts";
+import type { JoinOptions } from "./join-options.ts";
+import { isJoining, lenientOpenOptions } from "./lenient-options.ts";
+import type { AnyOpenOptions, ClusterOptions, FoundingMember, MemberDiscovery, OpenOptions } from "./options.ts";
 
 const DISCOVERY: Names<MemberDiscovery> = { service: true, size: true, servers: true };
 const MEMBER: Names<FoundingMember> = { name: true, peerUrls: true };
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 const FORM = 'Expected either dataDir or memory: true, as in Concord.open({ dataDir: "./data" })';
 
+type Checks<T> = Readonly<Partial<Record<keyof T, (name: string, value: never) => unknown>>>;
+
 /** Validators by option name. The remaining options are validated together with the defaults. */
-const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: never) => unknown>>> = {
+const CHECKS: Checks<OpenOptions> = {
   name: textOf,
   cluster: checkCluster,
   listenClientUrls: texts,
@@ -27,12 +32,34 @@ const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: n
     if (checkedInteger(name, value, 1) > valueBytesMax) throw unexpected(name, value, `at most ${valueBytesMax}`);
   },
   compressValuesOver: (name, value: number) => checkedInteger(name, value),
-  pooledBuffers: (name, value: unknown) => {
-    if (typeof value !== "boolean") throw unexpected(name, value, "true or false");
-  },
+  pooledBuffers: flag,
+  openWithoutQuorum: flag,
+  listenPeerUrls: texts,
   heartbeatMs: milliseconds,
   electionTimeoutMs: milliseconds,
   readyTimeoutMs: milliseconds,
+};
+
+const JOIN_CHECKS: Checks<JoinOptions> = {
+  size: voters,
+  previousSize: voters,
+  secret: (name, value: unknown) => {
+    // The message does not show the value.
+    if (![value].flat().every((each) => each === undefined || typeof each === "string"))
+      throw invalidConfiguration(`${name} must be a string, or an array of two strings`);
+  },
+  tls: (name, value: unknown) => objectFrom(name, value, "an object with the certificates"),
+  name: textOf,
+  listenPeerUrls: texts,
+  advertisePeerUrls: texts,
+  found: flag,
+  replaceAfterMs: (name, value: number) => checkedInteger(name, value, REPLACE_AFTER_MIN_MS),
+  token: textOf,
+  members: (name) => {
+    throw invalidConfiguration(
+      `cluster.join cannot be combined with ${name}. Remove ${name}; a member with data stays in its cluster`,
+    );
+  },
 };
 
 /**
@@ -40,7 +67,7 @@ const CHECKS: Readonly<Partial<Record<keyof OpenOptions, (name: string, value: n
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` that names the option and what was expected.
  */
-export function checkedShape(options: OpenOptions): OpenOptions {
+export function checkedShape(options: AnyOpenOptions): AnyOpenOptions {
   try {
     const given = lenientOpenOptions(
       objectFrom("The argument of Concord.open", options, '{ dataDir: "./data" } or { memory: true }'),
@@ -51,17 +78,40 @@ export function checkedShape(options: OpenOptions): OpenOptions {
       throw new ConcordError("CONCORD_CONFIGURATION_INVALID", FORM);
     for (const [name, check] of Object.entries(CHECKS))
       if (given[name] !== undefined) check(name, given[name] as never);
-    return given as unknown as OpenOptions;
+    return merged(given as unknown as AnyOpenOptions);
   } catch (error) {
     if (!ConcordError.is(error)) throw error;
     throw new ConcordError("CONCORD_CONFIGURATION_INVALID", error.message);
   }
 }
 
+/** With `join`, two options may be inside or beside `cluster`. This gives each of them one place. */
+function merged(options: AnyOpenOptions): AnyOpenOptions {
+  const { cluster } = options;
+  if (cluster === undefined || cluster.members !== undefined) return options;
+  for (const option of ["name", "listenPeerUrls"] as const) {
+    const [outer, inner] = [options[option], cluster[option]];
+    if (outer !== undefined && inner !== undefined && !isDeepStrictEqual(outer, inner))
+      throw invalidConfiguration(`${option} and cluster.${option} differ. Remove one of them`);
+  }
+  const [name, listenPeerUrls = []] = [options.name ?? cluster.name, options.listenPeerUrls ?? cluster.listenPeerUrls];
+  return { ...options, ...(name !== undefined && { name }), cluster: { ...cluster, listenPeerUrls } };
+}
+
+function checkJoin(name: string, cluster: Readonly<Record<string, unknown>>): void {
+  const { join } = cluster;
+  if (!Array.isArray(join) || join.length === 0)
+    throw unexpected(`${name}.join`, join, 'an array with at least one source, such as ["dns://app-headless:2380"]');
+  texts(`${name}.join`, join);
+  for (const [option, check] of Object.entries(JOIN_CHECKS))
+    if (cluster[option] !== undefined) check(`${name}.${option}`, cluster[option] as never);
+}
+
 function checkCluster(name: string, value: unknown): void {
   const form = '{ members: [{ name: "a", peerUrls: ["http://host:2380"] }] }';
-  const cluster = objectFrom(name, value, form) as unknown as ClusterOptions;
-  const { members, listenPeerUrls, state, token } = cluster;
+  const cluster = objectFrom(name, value, `${form} or { join, secret }`);
+  if (isJoining(cluster)) return checkJoin(name, cluster);
+  const { members, listenPeerUrls, state, token } = cluster as unknown as ClusterOptions;
   if (listenPeerUrls !== undefined) texts(`${name}.listenPeerUrls`, listenPeerUrls);
   if (state !== undefined) oneOf(`${name}.state`, state, ["new", "existing"]);
   if (token !== undefined) textOf(`${name}.token`, token);
@@ -86,6 +136,15 @@ function checkCluster(name: string, value: unknown): void {
 function texts(name: string, value: unknown): void {
   if (!Array.isArray(value)) throw unexpected(name, value, "an array of strings");
   for (const [index, each] of value.entries()) textOf(`${name}[${index}]`, each as string);
+}
+
+function flag(name: string, value: unknown): void {
+  if (typeof value !== "boolean") throw unexpected(name, value, "true or false");
+}
+
+function voters(name: string, value: number): void {
+  if (!(Number.isInteger(value) && value >= 1 && value <= SIZE_MAX))
+    throw unexpected(name, value, `the number of members that vote, from 1 to ${SIZE_MAX}`);
 }
 
 function milliseconds(name: string, value: unknown): void {

@@ -11,6 +11,7 @@ import {
 } from "../../client/store/lenient.ts";
 import { warnOnce } from "../../client/store/warnings.ts";
 import type { AutoCompaction } from "../../config/configuration.ts";
+import type { JoinOptions } from "./join-options.ts";
 import { type ClusterOptions, LOGGER_OFF, type OpenOptions } from "./options.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -20,6 +21,8 @@ const OPTIONS: Names<OpenOptions> = {
   memory: true,
   name: true,
   cluster: true,
+  listenPeerUrls: true,
+  openWithoutQuorum: true,
   listenClientUrls: true,
   auth: true,
   logger: true,
@@ -33,9 +36,26 @@ const OPTIONS: Names<OpenOptions> = {
   readyTimeoutMs: true,
 };
 const CLUSTER: Names<ClusterOptions> = { members: true, listenPeerUrls: true, state: true, token: true, tls: true };
+const JOIN: Names<JoinOptions> = {
+  join: true,
+  size: true,
+  secret: true,
+  tls: true,
+  name: true,
+  listenPeerUrls: true,
+  advertisePeerUrls: true,
+  found: true,
+  previousSize: true,
+  replaceAfterMs: true,
+  token: true,
+  members: true,
+};
 
 const isFields = (value: unknown): value is Fields =>
   typeof value === "object" && value !== null && !Array.isArray(value);
+/** A cluster with a secret and no members is meant to join, even if `join` comes from a variable that is not set. */
+export const isJoining = (cluster: Fields): boolean =>
+  cluster["join"] !== undefined || (cluster["members"] === undefined && ("join" in cluster || "secret" in cluster));
 const unchanged: Converter = (_, value) => value;
 /** Configuration files have null for a setting without a value. */
 const optional =
@@ -51,7 +71,8 @@ const CLUSTER_CONVERTERS: Converters = {
 
 const CONVERTERS: Converters = {
   name: optional(textual),
-  cluster: (name, value) => (isFields(value) ? lenientOptions(name, value, CLUSTER, CLUSTER_CONVERTERS) : value),
+  cluster: (name, value) =>
+    isFields(value) ? lenientOptions(name, value, isJoining(value) ? JOIN : CLUSTER, CLUSTER_CONVERTERS) : value,
   listenClientUrls: optional(unchanged),
   auth: optional(unchanged),
   logger: optional(completeLogger),
@@ -68,7 +89,11 @@ const CONVERTERS: Converters = {
 };
 
 export function lenientOpenOptions(options: Fields): Fields {
-  return lenientOptions("Concord.open", options, OPTIONS, CONVERTERS);
+  const given: Fields = lenientOptions("Concord.open", options, OPTIONS, CONVERTERS);
+  const { cluster } = given;
+  if (given["listenPeerUrls"] === undefined || (isFields(cluster) && isJoining(cluster))) return given;
+  warnOnce('Concord.open accepts "listenPeerUrls" only with cluster.join, so it was ignored. Move it into cluster');
+  return { ...given, listenPeerUrls: undefined };
 }
 
 /** Fills in missing log levels with no-ops. */

@@ -2,12 +2,12 @@
 import type { Assembled } from "../../assembly.ts";
 import { VERSION } from "../../../common/package.ts";
 import { ClusterMonitor, type MemberProcess } from "../cluster/monitor.ts";
-import { type CheckedOptions, LOGGER_OFF, type OpenOptions } from "./options.ts";
+import { type CheckedOptions, LOGGER_OFF, type AnyOpenOptions } from "./options.ts";
 import { settingsOf } from "./settings.ts";
 
 export interface Opened {
   readonly assembled: Assembled;
-  readonly given: OpenOptions;
+  readonly given: AnyOpenOptions;
   readonly checked: CheckedOptions;
   /** Unix time at which the member was opened. */
   readonly startedAtMs: number;

@@ -3,6 +3,7 @@ import { invalidConfiguration } from "../../../common/errors.ts";
 import type { AutoCompaction } from "../../config/configuration.ts";
 import { listenAddress } from "../../config/values.ts";
 import type { IdempotencyLimits } from "../../service/idempotency.ts";
+import { joinMembership, type JoinOptions, type Membership } from "./join-options.ts";
 
 export type EmbedLogger = AssemblyOptions["logger"];
 
@@ -29,7 +30,7 @@ export interface MemberDiscovery {
   readonly servers?: readonly string[];
 }
 
-/** The cluster that this member bootstraps or joins. Omit it for a standalone store. */
+/** A cluster with a fixed list of members, which keep their names, addresses and disks. */
 export interface ClusterOptions {
   /** All initial members, including this one, or how to discover them. */
   readonly members: readonly FoundingMember[] | MemberDiscovery;
@@ -43,10 +44,24 @@ export interface ClusterOptions {
   readonly tls?: AssemblyOptions["peerTls"];
 }
 
-interface CommonOptions {
-  /** Unique in the cluster. @default "default", or this host's name where members are found by DNS */
+interface CommonOptions<Cluster> {
+  /**
+   * Unique in the cluster.
+   *
+   * @default "default"; this host's name where `members` are found by DNS; a name of the replica's choice with `join`
+   */
   readonly name?: string;
-  readonly cluster?: ClusterOptions;
+  /** The cluster of this member. Omit it for a standalone store. */
+  readonly cluster?: Cluster;
+  /** With `cluster.join`, the same as `cluster.listenPeerUrls`. */
+  readonly listenPeerUrls?: readonly string[];
+  /**
+   * Lets `open` resolve without a quorum, after two seconds, if this member has the cluster's data on its disk. `get`
+   * and live maps then serve that data, and `isStale` is true until the quorum returns.
+   *
+   * @default false
+   */
+  readonly openWithoutQuorum?: boolean;
   /**
    * Where this member also serves the command line and other clients, such as `unix:///run/app/concord.sock` or
    * `http://127.0.0.1:2379`. There is no TLS, so only addresses of this machine are accepted.
@@ -86,11 +101,16 @@ interface CommonOptions {
   readonly readyTimeoutMs?: number;
 }
 
-/** On disk, or in memory for tests and scratch stores; exactly one of the two. */
-export type OpenOptions = CommonOptions &
+/**
+ * On disk, or in memory for tests and scratch stores; exactly one of the two. The options of a replica with
+ * `cluster.join` are `OpenOptions<JoinOptions>`.
+ */
+export type OpenOptions<Cluster extends ClusterOptions | JoinOptions = ClusterOptions> = CommonOptions<Cluster> &
   ({ readonly dataDir: string; readonly memory?: false } | { readonly memory: true; readonly dataDir?: undefined });
 
-/** The initial members, configured or discovered; empty for a standalone store. */
+export type AnyOpenOptions = OpenOptions<ClusterOptions | JoinOptions>;
+
+/** The initial members, configured or discovered; empty for a standalone store and with `join`. */
 export interface BootstrapList {
   /** This member's name. */
   readonly name: string;
@@ -116,6 +136,7 @@ export interface CheckedOptions extends Omit<AssemblyOptions, "logger" | "onFata
   readonly readyTimeoutMs: number;
   readonly idempotency: IdempotencyLimits;
   readonly pooledBuffers: boolean;
+  readonly openWithoutQuorum: boolean;
 }
 
 /**
@@ -123,9 +144,9 @@ export interface CheckedOptions extends Omit<AssemblyOptions, "logger" | "onFata
  *
  * @throws ConcordError `CONCORD_CONFIGURATION_INVALID` for inconsistent options.
  */
-export function checkOptions(options: OpenOptions, list: BootstrapList): CheckedOptions {
+export function checkOptions(options: AnyOpenOptions, list: BootstrapList): CheckedOptions {
   const { cluster, memory, dataDir } = options;
-  const { name, members, readyTimeoutMs } = list;
+  const { name, readyTimeoutMs } = list;
   if (name === "") throw invalidConfiguration("name must not be empty");
   if (options.auth === "on" && memory === true)
     throw invalidConfiguration('auth is "on", which requires a dataDir to store the root token');
@@ -135,23 +156,13 @@ export function checkOptions(options: OpenOptions, list: BootstrapList): Checked
     throw invalidConfiguration(
       `heartbeatMs is ${heartbeatMs} and electionTimeoutMs is ${electionTimeoutMs}; heartbeatMs must be at least 10, and electionTimeoutMs at least three times heartbeatMs`,
     );
-  const peerUrls = members.find((member) => member.name === name)?.peerUrls ?? [];
-  if (cluster !== undefined && peerUrls.length === 0)
-    throw invalidConfiguration(`cluster.members must include this member, "${name}", with its peer URLs`);
-  const listenPeerUrls = cluster?.listenPeerUrls ?? peerUrls;
-  for (const url of [...listenPeerUrls, ...members.flatMap((member) => member.peerUrls)]) {
-    if (listenAddress(url).secure && cluster?.tls === undefined)
-      throw invalidConfiguration(`${url} uses https, which requires cluster.tls`);
-  }
+  const isJoining = cluster !== undefined && cluster.members === undefined;
   const quotaBytes = options.quotaBytes ?? QUOTA_BYTES;
   return {
     name,
     dataDir: memory === true ? undefined : dataDir,
-    listenPeerUrls,
-    advertisePeerUrls: peerUrls,
+    ...(isJoining ? joinMembership(cluster) : fixedMembership(cluster, list)),
     clientUrls: [],
-    initialCluster: cluster === undefined ? [{ name, peerUrls: [] }] : members,
-    initialClusterState: cluster?.state ?? "new",
     token: cluster?.token ?? "concord-cluster",
     clusterUid: "",
     heartbeatMs,
@@ -164,6 +175,24 @@ export function checkOptions(options: OpenOptions, list: BootstrapList): Checked
     autoCompaction: options.autoCompaction ?? { mode: "periodic", retentionMs: HISTORY_MS },
     peerTls: cluster?.tls,
     pooledBuffers: options.pooledBuffers ?? false,
+    openWithoutQuorum: cluster !== undefined && options.openWithoutQuorum === true,
     readyTimeoutMs,
+  };
+}
+
+function fixedMembership(cluster: ClusterOptions | undefined, { name, members }: BootstrapList): Membership {
+  const peerUrls = members.find((member) => member.name === name)?.peerUrls ?? [];
+  if (cluster !== undefined && peerUrls.length === 0)
+    throw invalidConfiguration(`cluster.members must include this member, "${name}", with its peer URLs`);
+  const listenPeerUrls = cluster?.listenPeerUrls ?? peerUrls;
+  for (const url of [...listenPeerUrls, ...members.flatMap((member) => member.peerUrls)]) {
+    if (listenAddress(url).secure && cluster?.tls === undefined)
+      throw invalidConfiguration(`${url} uses https, which requires cluster.tls`);
+  }
+  return {
+    listenPeerUrls,
+    advertisePeerUrls: peerUrls,
+    initialCluster: cluster === undefined ? [{ name, peerUrls: [] }] : members,
+    initialClusterState: cluster?.state ?? "new",
   };
 }

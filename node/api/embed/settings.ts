@@ -2,13 +2,13 @@
 import type { SettingValue } from "../../contract/cluster/settings.ts";
 import type { SettingDescription, SettingsView } from "../cluster/settings.ts";
 import { hashOf } from "../cluster/settings.ts";
-import { type CheckedOptions, type OpenOptions, READY_TIMEOUT_MS } from "./options.ts";
+import { type CheckedOptions, type AnyOpenOptions, READY_TIMEOUT_MS } from "./options.ts";
 
 /** `own`: each member has its own value. `secret`: the value never leaves this process. */
 type Kind = "text" | "bytes" | "ms" | "own" | "secret";
 type Row = readonly [name: string, kind: Kind, description: string, value: SettingValue["value"]];
 
-function storeRows(given: OpenOptions, checked: CheckedOptions): readonly Row[] {
+function storeRows(given: AnyOpenOptions, checked: CheckedOptions): readonly Row[] {
   const { name, dataDir = "", quotaBytes, limits, compressValuesOver, pooledBuffers, autoCompaction } = checked;
   return [
     ["name", "own", "The member's name", name],
@@ -25,7 +25,7 @@ function storeRows(given: OpenOptions, checked: CheckedOptions): readonly Row[] 
   ];
 }
 
-function clusterRows({ cluster }: OpenOptions, checked: CheckedOptions): readonly Row[] {
+function clusterRows({ cluster }: AnyOpenOptions, checked: CheckedOptions): readonly Row[] {
   if (cluster === undefined) return [];
   const members = checked.initialCluster.map(({ name, peerUrls }) => `${name}=${peerUrls.join(",")}`);
   return [
@@ -40,7 +40,7 @@ function clusterRows({ cluster }: OpenOptions, checked: CheckedOptions): readonl
 }
 
 /** Only the options that are listed here are shown, so a new secret cannot leak. */
-export function settingsOf(given: OpenOptions, checked: CheckedOptions): SettingsView {
+export function settingsOf(given: AnyOpenOptions, checked: CheckedOptions): SettingsView {
   const groups = { Store: storeRows(given, checked), Cluster: clusterRows(given, checked) };
   const rows = Object.values(groups).flat();
   const isGiven = (name: string): boolean =>

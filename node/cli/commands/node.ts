@@ -59,11 +59,20 @@ export function registerNode(make: MakeNode): Registration {
     );
     command.option("--check-config", "check the configuration and exit; print nothing if it is valid");
     addConfigurationOptions(command).action(async (flags: Record<string, unknown>) => {
-      const source = new ConfigurationSource(() => configurationFrom(flags, env));
+      const given = configurationFrom(flags, env);
       if (flags["checkConfig"] === true) return;
+      const chosenName = await chosenNameOf(given);
+      const source = new ConfigurationSource(() => configurationFrom(flags, env, { chosenName }));
       setStatus(await runNode(source, make, env));
     });
   };
+}
+
+/** Every line of the log has the member's name, so a replica chooses it before it starts. */
+async function chosenNameOf({ joining, given, dataDir }: Configuration): Promise<string | undefined> {
+  if (joining === undefined || given.name !== undefined) return undefined;
+  const { replicaName } = await import("../../storage/replica-name.ts");
+  return replicaName(dataDir);
 }
 
 /** Uses the format of `etcd --version`, because scripts parse its first line. */

@@ -77,7 +77,7 @@ export const NODE: readonly Module[] = [
   {
     folder: "node/config/",
     purpose: "One schema: flags, `CONCORD_*` variables and files become a `Configuration`.",
-    imports: ["node/contract/", "common/observability/"],
+    imports: ["node/contract/", "common/observability/", "node/transport/discovery/entries.ts"],
     packages: ["node:", "commander", "js-yaml", "typebox"],
   },
   {

@@ -1,0 +1,38 @@
+import { file, integerSetting, names, yesNo } from "./setting-types.ts";
+
+/** The most voters that `size` allows. */
+export const SIZE_MAX = 9;
+/** A shorter silence can be a pause for garbage collection. */
+export const REPLACE_AFTER_MIN_MS = 1_000;
+
+/** The settings of a replica that finds its cluster by itself: a group of the schema in `schema.ts`. */
+export const JOINING = {
+  join: names(
+    "Where to find the other replicas: host:port, dns://name:port, srv://name or multicast://. The cluster then forms, grows and repairs itself",
+    128,
+    "source,...",
+  ),
+  size: integerSetting("Number of members that vote. Further replicas are spares", {
+    minimum: 1,
+    maximum: SIZE_MAX,
+    default: 3,
+    placeholder: "voters",
+  }),
+  clusterSecretFile: file(
+    "File with the secret that authenticates replicas and encrypts their traffic. To change it, put a second secret on another line",
+  ),
+  previousSize: integerSetting("While you change --size: the size of the replicas that still run. 0: no change", {
+    minimum: 0,
+    maximum: SIZE_MAX,
+    default: 0,
+    placeholder: "voters",
+  }),
+  found: yesNo("Found a cluster if none is found. Set --found=false once the cluster exists", true),
+  replaceAfter: integerSetting("Time for which a member may be silent before it is replaced or removed", {
+    minimum: REPLACE_AFTER_MIN_MS,
+    maximum: 86_400_000,
+    default: 10_000,
+    placeholder: "ms",
+  }),
+  leaveOnShutdown: yesNo("Leave the cluster for good at a shutdown, even if no spare can take this member's vote"),
+};
