@@ -77,6 +77,7 @@ export interface StoreParts {
   readonly clock: (StoreClock & { catchUp(): Promise<void> | undefined }) | undefined;
   /** See `StoreBackend.nextLeaseId`. */
   readonly nextLeaseId: (() => bigint) | undefined;
+  readonly servesStale?: StoreBackend["servesStale"];
   readonly close: () => Promise<void>;
 }
 
@@ -237,6 +238,7 @@ class LocalBackend implements StoreBackend {
   readonly failure: AbortSignal;
   readonly clock: StoreParts["clock"];
   readonly nextLeaseId: StoreParts["nextLeaseId"];
+  readonly servesStale: StoreParts["servesStale"];
   readonly #arena: ByteArena;
   readonly #services: Services;
   readonly #retries: WriteRetries | undefined;
@@ -244,13 +246,14 @@ class LocalBackend implements StoreBackend {
   readonly #close: () => Promise<void>;
 
   constructor(
-    { services, arena, isStandalone, failure, clock, nextLeaseId, close }: StoreParts,
+    { services, arena, isStandalone, failure, clock, nextLeaseId, servesStale, close }: StoreParts,
     events: RequestEvents,
   ) {
     this.#retries = isStandalone ? undefined : new WriteRetries();
     this.failure = failure;
     this.clock = clock;
     this.nextLeaseId = nextLeaseId;
+    this.servesStale = servesStale;
     this.#arena = arena;
     this.#services = services;
     this.#events = events;

@@ -73,6 +73,8 @@ export interface StoreBackend {
   readonly clock?: StoreClock | undefined;
   /** Returns an ID for an automatic lease, by which the store's next run recognizes and revokes it. */
   readonly nextLeaseId?: (() => bigint) | undefined;
+  /** Whether a live map should load the member's own data now, because it was opened to serve without a quorum. */
+  readonly servesStale?: (() => boolean) | undefined;
   /** @throws ConcordError */
   dispatch(request: SessionRequest, options: BackendOptions): Promise<BackendResponse>;
   /** The watch starts before this returns, or at least before any later request. */

@@ -48,11 +48,14 @@ export class LiveSource {
   }
 
   async load(): Promise<void> {
-    let page = await this.#read({ limit: FIRST_PAGE_ROWS });
+    const isStale = this.#backend.servesStale?.() === true;
+    const mode: PageOptions = isStale ? { consistency: "eventual" } : {};
+    if (isStale) this.#report({ hasQuorum: false });
+    let page = await this.#read({ ...mode, limit: FIRST_PAGE_ROWS });
     const { revision } = page;
     const rows = [...page.rows];
     while (page.cursor !== undefined) {
-      page = await this.#read({ limit: PAGE_ROWS, cursor: page.cursor });
+      page = await this.#read({ ...mode, limit: PAGE_ROWS, cursor: page.cursor });
       rows.push(...page.rows);
     }
     await this.#sink.replace(revision, rows);
