@@ -2,6 +2,8 @@ import { assess } from "../contract/health/assess.ts";
 import type { Health, MemberHealth } from "../contract/health/health.ts";
 import type { NodeInfo } from "../runtime/node-api.ts";
 
+const DEPARTURES_MAX = 10;
+
 /**
  * Assesses the cluster's health from this member's own view.
  *
@@ -30,7 +32,8 @@ export function healthOf(info: NodeInfo, process: Partial<MemberHealth>, behindM
   const members = known.some(({ id }) => id === memberId)
     ? known
     : [...known, { ...statelessMember(memberId, memberName), ...ownInfo(info, process) }];
-  return assess({ members, revision, awaited: [...awaited], flags: flagsOf(members, memberId), now: Date.now() });
+  const joining = { size: info.joining?.size, departures: info.departures.slice(-DEPARTURES_MAX) };
+  return assess({ members, revision, awaited, ...joining, flags: flagsOf(members, memberId), now: Date.now() });
 }
 
 /** Returns the command-line flags that address this member. */
@@ -54,6 +57,12 @@ const statelessMember = (id: string, name: string): MemberHealth => ({
 });
 
 function ownInfo(info: NodeInfo, process: Partial<MemberHealth>): Partial<MemberHealth> {
-  const { state, databaseBytes, quotaBytes, autoCompaction } = info;
-  return { state, databaseBytes, historyBytes: historyBytesOf(info), quotaBytes, autoCompaction, ...process };
+  const { state, databaseBytes, quotaBytes, autoCompaction, joining } = info;
+  const { problems = [], otherClusters = [] } = joining ?? {};
+  // Other clusters have a finding of their own.
+  const others = problems.filter((text) => !otherClusters.some((id) => text.includes(id)));
+  return {
+    ...{ state, databaseBytes, historyBytes: historyBytesOf(info), quotaBytes, autoCompaction, ...process },
+    ...(joining && { problems: others, otherClusters: [...otherClusters] }),
+  };
 }

@@ -10,6 +10,8 @@ export function memberNumbers(info: NodeInfo) {
     isLearner: info.role === "learner",
     voters: info.members.length - learners,
     learners,
+    size: info.joining?.size ?? 0,
+    otherClusters: info.joining?.otherClusters.length ?? 0,
     alarms: info.alarms.length,
     alarmedMembers: info.alarms.map(({ member }) => member),
   };

@@ -4,7 +4,7 @@ import { oneLine, quotedText } from "../contract/text.ts";
 import type { AdminClient } from "./admin-client.ts";
 import type { CallOptions } from "./http-connection.ts";
 
-export type MemberList = Pick<MemberStatus, "members" | "leaderId">;
+export type MemberList = Pick<MemberStatus, "members" | "leaderId" | "health">;
 interface NamedMembers {
   readonly members: readonly { readonly id: string; readonly name: string }[];
 }
@@ -55,6 +55,6 @@ export async function membersOf(admin: AdminClient, options?: CallOptions): Prom
       active: answers,
       caughtUp: false,
     }));
-    return { members, leaderId: health.members.find(({ role }) => role === "leader")?.id ?? "" };
+    return { members, health, leaderId: health.members.find(({ role }) => role === "leader")?.id ?? "" };
   }
 }

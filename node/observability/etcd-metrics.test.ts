@@ -161,3 +161,16 @@ test("counts expired leases on the leader, and snapshot transfers by peer", asyn
   const compacted = lines.find((line) => line.startsWith("etcd_debugging_mvcc_db_compaction_last "));
   expect(Number(compacted?.split(" ")[1])).toBeGreaterThan(1.7e9);
 });
+
+test("counts a thousand departures, but keeps no series for each of those members", async () => {
+  const lines = await linesAfter((node) => {
+    for (let index = 0; index < 1000; index += 1) {
+      const memberId = (0x1000 + index).toString(16).padStart(16, "0");
+      const removal = { change: "remove", name: "r", reason: "silent", voters: 3, learners: 0 } as const;
+      CHANNELS.snapshot.publish({ node, step: "sent", memberId, index });
+      CHANNELS.membership.publish({ node, index, memberId, ...removal });
+    }
+  });
+  expect(lines).toContain('concord_cluster_changes_total{change="remove",reason="silent"} 1000');
+  expect(lines.filter((line) => line.startsWith("etcd_network_snapshot_send_success{"))).toHaveLength(1);
+});

@@ -3,7 +3,7 @@ import { CHANNELS } from "./channels.ts";
 import type { NodeHandle } from "./events.ts";
 import { listen } from "./listen.ts";
 import type { NodeSnapshot } from "./metrics.ts";
-import type { PeerSnapshot } from "./peer-metrics.ts";
+import { forgetFormerPeers, type PeerSnapshot } from "./peer-metrics.ts";
 import { addSeries, type Labels, type SeriesDescription } from "../../common/observability/series.ts";
 import { addTallies, Tally } from "./tally.ts";
 import { addTransferMetrics } from "./transfer-metrics.ts";
@@ -210,7 +210,7 @@ export function addEtcdMetrics(
     timeCompactions(registers, node),
     ...timeDisk(registers, node),
     timePeers(registers, node, peers),
-    addTransferMetrics(registers, node, etcdId),
+    addTransferMetrics(registers, node, etcdId, peers),
   ];
   return () => {
     for (const end of ends) end();
@@ -311,12 +311,12 @@ function timePeers(registers: Registry[], node: NodeHandle, peers: () => readonl
       labelNames: ["To"],
     },
     () => {
-      const present = new Set(peers().map(({ memberId }) => memberId));
-      for (const memberId of roundTrips.keys()) if (!present.has(memberId)) roundTrips.delete(memberId);
+      forgetFormerPeers(roundTrips, peers());
       return [...roundTrips].map(([id, tally]) => [{ To: etcdId(id) }, tally]);
     },
   );
   return listen(CHANNELS.peer, node, ({ memberId, durationMs }) => {
+    if (!roundTrips.has(memberId)) forgetFormerPeers(roundTrips, peers());
     const known = roundTrips.get(memberId) ?? new Tally(NETWORK_BUCKETS);
     roundTrips.set(memberId, known);
     known.add(durationMs);

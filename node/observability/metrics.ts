@@ -50,6 +50,9 @@ export interface NodeSnapshot {
   readonly audit?: AuditSnapshot | undefined;
   readonly voters: number;
   readonly learners: number;
+  /** Both are 0 unless the member finds its cluster by itself. */
+  readonly size: number;
+  readonly otherClusters: number;
   readonly alarms: number;
   readonly alarmedMembers: readonly string[];
   readonly watches: number;
@@ -115,7 +118,13 @@ const GAUGES: readonly [name: string, help: string, value: (now: NodeSnapshot) =
     (now) => now.idempotencyBytesMax,
   ],
   ["concord_cluster_voters", "Number of voting members", (now) => now.voters],
-  ["concord_cluster_learners", "Number of learners", (now) => now.learners],
+  ["concord_cluster_learners", "Number of learners; with join, these are the spares", (now) => now.learners],
+  ["concord_cluster_size", "Configured number of voters with join; 0 otherwise", (now) => now.size],
+  [
+    "concord_cluster_others",
+    "Other clusters with the same secret that this member met lately",
+    (now) => now.otherClusters,
+  ],
   [
     "concord_cluster_machine_version",
     "Version of the commands and formats that the cluster uses",
@@ -191,12 +200,13 @@ export class NodeMetrics {
     addAuditMetrics(registers, () => now().audit);
     addQueryMetrics(registers, () => now().activity.queries);
     const endRejections = countRejections(registers, node);
+    const endChanges = countMembershipChanges(registers, node);
     this.#loopDelay = monitorEventLoopDelay({ resolution: LOOP_DELAY_RESOLUTION_MS });
     this.#loopDelay.enable();
     this.#addLoopDelay(registers);
     addProcessMetrics(registers);
     addPeerMetrics(registers, peers);
-    this.#ends = [endRequests, endRejections, addEtcdMetrics(registers, node, now, peers)];
+    this.#ends = [endRequests, endRejections, endChanges, addEtcdMetrics(registers, node, now, peers)];
   }
 
   /** Describes all metrics in the order of `text`, for the reference documentation. */
@@ -272,4 +282,15 @@ function countRejections(registers: Registry[], node: NodeHandle): () => void {
   return listen(CHANNELS.answered, node, ({ reason }) => {
     if (reason !== "") rejections.inc({ reason });
   });
+}
+
+/** @returns A function that stops counting. */
+function countMembershipChanges(registers: Registry[], node: NodeHandle): () => void {
+  const changes = new Counter({
+    name: "concord_cluster_changes_total",
+    help: "Membership changes that this member has applied or replayed: addLearner, promote or remove, with the reason of an automatic removal",
+    labelNames: ["change", "reason"],
+    registers,
+  });
+  return listen(CHANNELS.membership, node, ({ change, reason = "" }) => changes.inc({ change, reason }));
 }

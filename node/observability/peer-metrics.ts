@@ -16,6 +16,11 @@ export interface PeerSnapshot {
   readonly droppedFrames: Readonly<Record<string, number>>;
 }
 
+/** Deletes the entries of members that are no longer peers, since members may come and go without end. */
+export function forgetFormerPeers(byMember: Map<string, unknown>, peers: readonly PeerSnapshot[]): void {
+  for (const id of byMember.keys()) if (!peers.some(({ memberId }) => memberId === id)) byMember.delete(id);
+}
+
 type Row = readonly [name: string, help: string, value: (peer: PeerSnapshot) => number];
 
 const GAUGES: readonly Row[] = [

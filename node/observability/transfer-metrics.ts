@@ -2,6 +2,7 @@ import type { Registry } from "prom-client";
 import { CHANNELS } from "./channels.ts";
 import type { NodeHandle } from "./events.ts";
 import { listen } from "./listen.ts";
+import { forgetFormerPeers, type PeerSnapshot } from "./peer-metrics.ts";
 import { addSeries } from "../../common/observability/series.ts";
 import { addTallies, Tally } from "./tally.ts";
 
@@ -27,6 +28,7 @@ export function addTransferMetrics(
   registers: readonly Registry[],
   node: NodeHandle,
   peerName: (memberId: string) => string,
+  peers: () => readonly PeerSnapshot[],
 ): () => void {
   const sent = new Map<string, Transfers>();
   const received = new Map<string, Transfers>();
@@ -56,6 +58,7 @@ export function addTransferMetrics(
   return listen(CHANNELS.snapshot, node, ({ step, memberId }) => {
     if (step === "taken") return;
     const all = step === "sending" || step === "sent" ? sent : received;
+    if (!all.has(memberId)) forgetFormerPeers(all, peers());
     const transfers = all.get(memberId) ?? { began: undefined, done: 0, failed: 0, durations: new Tally(BUCKETS) };
     all.set(memberId, transfers);
     if (step === "sending" || step === "receiving") {

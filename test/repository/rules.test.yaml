@@ -145,3 +145,18 @@ tests:
             exp_annotations:
               summary: The Concord operator in op is down
               description: Clusters keep serving, but members are not replaced, certificates are not renewed and backups are not scheduled. Check the operator's pod.
+  - name: one member meets a second cluster for ten minutes
+    interval: 1m
+    input_series:
+      - { series: 'concord_cluster_others{namespace="a",concord_cluster="c",pod="1"}', values: 0x9 1x9 0x20 }
+      - { series: 'concord_cluster_others{namespace="a",concord_cluster="c",pod="2"}', values: 0x40 }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: ConcordSecondCluster }
+      - eval_time: 11m
+        alertname: ConcordSecondCluster
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: a, concord_cluster: c }
+            exp_annotations:
+              summary: a/c has met a second cluster with the same secret
+              description: The two share no data. Run concord status against each, and stop the replicas of one of them.
+      - { eval_time: 30m, alertname: ConcordSecondCluster }

@@ -42,6 +42,8 @@ export const SNAPSHOT: NodeSnapshot = {
   auth: { mode: "off", denied: 0, wouldDeny: 0 },
   voters: 3,
   learners: 1,
+  size: 3,
+  otherClusters: 0,
   alarms: 0,
   alarmedMembers: ["00000000000000b2"],
   watches: 2,

@@ -19,6 +19,13 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} is missing {{ $value }} of its voters"
           description: Fault tolerance is reduced. Check the status of the ConcordCluster for the affected members and the cause.
+      # Only clusters that use `join`, and so have no operator, can meet another.
+      - alert: ConcordSecondCluster
+        expr: max by (namespace, concord_cluster) (max_over_time(concord_cluster_others[5m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.concord_cluster }} has met a second cluster with the same secret"
+          description: The two share no data. Run concord status against each, and stop the replicas of one of them.
       - alert: ConcordLeaderChangesOften
         expr: max by (namespace, concord_cluster) (increase(etcd_server_leader_changes_seen_total[15m])) > 4
         for: 5m

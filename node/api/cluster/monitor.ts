@@ -149,11 +149,11 @@ export class ClusterMonitor {
 
   #report(since: string): Report {
     const info = this.#recorder.look();
-    const { members, revision, awaited } = this.health(info);
+    const { members, revision, awaited, size, departures = [] } = this.health(info);
     return {
       clusterId: info.clusterId,
       term: info.term,
-      health: { members, revision, awaited },
+      health: { members, revision, awaited, ...(size !== undefined && { size, departures }) },
       details: this.#details(info),
       ...this.#recorder.recall(since),
     };

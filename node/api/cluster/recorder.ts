@@ -68,7 +68,13 @@ export class Recorder {
     this.#ends = [
       listen(CHANNELS.peer, handle, (ping) => this.contacts.pinged(ping.memberId, ping.durationMs, Date.now())),
       listen(CHANNELS.leader, handle, ({ leaderId, term }) => this.#leaderChanged(leaderId, term)),
-      listen(CHANNELS.membership, handle, ({ change, memberId }) => this.#applied(MEMBERSHIP[change], memberId)),
+      listen(CHANNELS.membership, handle, ({ change, memberId, name, reason }) => {
+        // A member may come and go between two polls, so its name is taken from the event.
+        this.#applied(MEMBERSHIP[change], memberId, {
+          ...(name !== "" && { member: name }),
+          ...(reason && { reason }),
+        });
+      }),
       listen(CHANNELS.alarm, handle, ({ action, memberId }) =>
         this.#applied(action === "set" ? "alarmRaised" : "alarmCleared", memberId),
       ),
@@ -117,6 +123,8 @@ export class Recorder {
     const nowMs = Date.now();
     const info = this.#node.info();
     if (info.state !== this.#seen.state) this.#stateSinceMs = nowMs;
+    // A member that joins again under a new ID first replays the entries that it has missed.
+    if (info.memberId !== this.#seen.memberId) this.#hasCaughtUp = false;
     this.#seen = info;
     this.#hasCaughtUp ||= info.leaderId !== "" && info.appliedIndex >= info.commitIndex;
     for (const { id, answers, atMs } of this.contacts.look(info, nowMs))
@@ -173,8 +181,8 @@ export class Recorder {
       this.#noteLater((nameOf) => ({ type: "leaderChanged", member: nameOf(leaderId), term }));
   }
 
-  #applied(type: ClusterEvent["type"], memberId: string): void {
-    if (this.#hasCaughtUp) this.#noteLater((nameOf) => ({ type, member: nameOf(memberId) }));
+  #applied(type: ClusterEvent["type"], memberId: string, known: Partial<Happening> = {}): void {
+    if (this.#hasCaughtUp) this.#noteLater((nameOf) => ({ type, member: nameOf(memberId), ...known }));
   }
 
   /** Channels publish in the middle of a replica loop iteration, so the state must be read afterwards. */

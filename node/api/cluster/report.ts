@@ -18,12 +18,12 @@ const Silence = Type.Object({
 });
 export type Silence = Readonly<Static<typeof Silence>>;
 
-const { members, revision, awaited } = Health.properties;
+const { members, revision, awaited, size, departures } = Health.properties;
 
 const Report = Type.Object({
   clusterId: Type.String(),
   term: Type.Integer(),
-  health: Type.Object({ members, revision, awaited }),
+  health: Type.Object({ members, revision, awaited, size, departures }),
   stateSinceMs: Type.Integer(),
   noLeaderSinceMs: Type.Optional(Type.Integer()),
   silences: Type.Array(Silence),

@@ -7,6 +7,7 @@ import { commaList } from "../access.ts";
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, atAnyEndpoint, loadAdminClient, type ClientOptions, type CommandIo } from "../context.ts";
 import { print, formatText, table } from "../output.ts";
+import { joiningText } from "./status.ts";
 
 export function registerCluster(program: Command, io: CommandIo): void {
   const members = program.command("members").description("list and change the members of the cluster");
@@ -14,8 +15,10 @@ export function registerCluster(program: Command, io: CommandIo): void {
   addClientOptions(members.command("list", { isDefault: true }), io)
     .description("list the members of the cluster")
     .action(async (options: ClientOptions) => {
-      const { members: all, leaderId } = await atAnyEndpoint(options, loadAdminClient, membersOf);
-      print(io, options.output, { members: all, leaderId }, () => memberTable({ members: all, leaderId }));
+      const list = await atAnyEndpoint(options, loadAdminClient, membersOf);
+      const { members: all, leaderId, health } = list;
+      const json = { members: all, leaderId, size: health?.size, departures: health?.departures };
+      print(io, options.output, json, () => memberTable(list) + (health === undefined ? "" : joiningText(health)));
     });
 
   addClientOptions(members.command("add <name> <peer-urls>"), io)
@@ -55,13 +58,14 @@ async function remove(member: string, options: ClientOptions & ConfirmFlags, io:
   await change(options, io, `${member} was removed`, (admin) => admin.remove(displayedId ?? member));
 }
 
-function removalPlan({ members, leaderId }: MemberList, id: string): Plan {
+function removalPlan(list: MemberList, id: string): Plan {
+  const { members } = list;
   const removed = members.filter((each) => each.id === id);
   const voters = members.filter((each) => each.id !== id && !each.learner).length;
   const tolerated = Math.max(0, Math.floor((voters - 1) / 2));
   return {
     action: `remove a member. The cluster will have ${counted(voters, "voter")} and tolerate ${counted(tolerated, "failure")}`,
-    affected: formatText(memberTable({ members: removed, leaderId }).trimEnd()).split("\n"),
+    affected: formatText(memberTable({ ...list, members: removed }).trimEnd()).split("\n"),
     undo: "This cannot be undone. The member can join again only with an empty data directory: concord members add",
     json: { member: removed[0], voters },
   };
@@ -77,11 +81,12 @@ async function change(
   print(io, options.output, response, () => `OK, ${done}; ${response.members.length} members\n`);
 }
 
-function memberTable({ members, leaderId }: MemberList): string {
+function memberTable({ members, leaderId, health }: MemberList): string {
+  const learner = health?.size === undefined ? "learner" : "spare";
   const rows = members.map((member) => [
     member.id,
     member.name,
-    member.id === leaderId ? "leader" : member.learner ? "learner" : "follower",
+    member.id === leaderId ? "leader" : member.learner ? learner : "follower",
     member.peerUrls.join(","),
     member.clientUrls.join(","),
   ]);

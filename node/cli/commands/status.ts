@@ -4,9 +4,10 @@ import type { MemberStatus } from "../../contract/admin.ts";
 import { ConcordError, type ErrorCode, exitStatus } from "../../../common/errors.ts";
 import { assess } from "../../contract/health/assess.ts";
 import type { Finding, Health, MemberHealth } from "../../contract/health/health.ts";
+import { departureText, sizeText } from "../../contract/health/joining.ts";
 import { mergeViews, type View } from "../../contract/health/merge.ts";
 import { percent, shareText } from "../../contract/health/space.ts";
-import { listText } from "../../contract/text.ts";
+import { listText, oneLine } from "../../contract/text.ts";
 import {
   addClientOptions,
   type ClientOptions,
@@ -62,23 +63,39 @@ export async function clusterHealth(options: ClientOptions): Promise<ClusterRepo
   const urls = new Set(named.map(({ endpoint }) => endpoint));
   const missing = mergeViews(views()).members.filter(({ id }) => !known.has(id));
   others.push(...(await Promise.all(missing.map(async (member) => queryOther(member, urls, options)))));
-  const info = mergeViews(views());
+  const reached = [...named, ...others].find(({ view }) => view !== undefined)?.endpoint;
+  const merged = mergeViews(views());
+  const info = { ...merged, members: await withRelayedReports(merged.members, reached, options) };
   // Members that are known to be down are reported by name rather than by URL.
   const down = new Set(info.members.flatMap(({ answers, clientUrls }) => (answers ? [] : clientUrls)));
   const unreachable = named.flatMap(({ endpoint: url, view, error }) =>
     view !== undefined || down.has(url) ? [] : [{ url, reason: error?.message ?? "" }],
   );
-  const reached = [...named, ...others].find(({ view }) => view !== undefined)?.endpoint;
   const health = assess({ ...info, unreachable, flags: flagsOf(options, reached), now: Date.now() });
   const all = [...named.filter(({ view }) => view !== undefined), ...others];
   return { named, perMember: all.length === 0 ? named : all, health };
 }
 
+/** An embedded member publishes no client URL, but another member can relay its report. */
+async function withRelayedReports(
+  members: readonly MemberHealth[],
+  url: string | undefined,
+  options: ClientOptions,
+): Promise<readonly MemberHealth[]> {
+  const lacksReport = ({ answers, state }: MemberHealth): boolean => answers && state === undefined;
+  if (url === undefined || !members.some(lacksReport)) return members;
+  const { readClusterStatus } = await import("../pages.ts");
+  const relayed =
+    (await readClusterStatus(url, options))?.health.members.filter(({ state }) => state !== undefined) ?? [];
+  return members.map((member) => (lacksReport(member) && relayed.find(({ id }) => id === member.id)) || member);
+}
+
 async function queryOther(
-  { clientUrls }: MemberHealth,
+  { clientUrls, answers }: MemberHealth,
   tried: ReadonlySet<string>,
   options: ClientOptions,
 ): Promise<MemberResult> {
+  if (answers && clientUrls.length === 0) return { endpoint: "" };
   let last: MemberResult = {
     endpoint: clientUrls[0] ?? "",
     error: { code: "CONCORD_UNREACHABLE", message: "It has not published its client URL yet" },
@@ -149,12 +166,27 @@ function flagsOf({ cacert, cert, key }: ClientOptions, endpoint: string | undefi
     .join("");
 }
 
-function healthText({ summary, findings, members }: Health): string {
+function healthText(health: Health): string {
+  const { summary, findings, members } = health;
   const [first, ...rest] = findings;
   const isFirst = first?.message === summary;
   const head = isFirst ? `${summary}\n${nextText(first)}` : `${summary}\n`;
   const others = (isFirst ? rest : findings).map((finding) => `\n${finding.message}\n${nextText(finding)}`);
-  return [head, members.length === 0 ? "" : `\n${memberTable(members)}`, ...others, compactionText(members)].join("");
+  const listed = members.length === 0 ? "" : `\n${memberTable(health)}`;
+  return [head, listed, joiningText(health), ...others, compactionText(members)].join("");
+}
+
+/** Returns the size, the problems and the last departures of a cluster that uses `join`. */
+export function joiningText({ members, size, departures = [] }: Health): string {
+  if (size === undefined) return "";
+  const section = (title: string, lines: readonly string[]): string =>
+    lines.length === 0 ? "" : `\n${[title, ...lines].map(oneLine).join("\n  ")}\n`;
+  const departed = departures.map(({ name, reason }) => departureText(name, reason));
+  return [
+    members.every(({ state }) => state === "waiting") ? "" : `\n${sizeText(members, size)}\n`,
+    ...members.map(({ name, problems = [] }) => section(`${name} reports:`, problems)),
+    section("Recent departures, oldest first:", departed),
+  ].join("");
 }
 
 /** This is not a finding, because programs rely on the closed set of finding codes. */
@@ -170,7 +202,7 @@ function nextText({ next, command }: Finding): string {
   return `  Next: ${next}${command === undefined ? "" : `\n        ${command}`}\n`;
 }
 
-function memberTable(members: readonly MemberHealth[]): string {
+function memberTable({ members, size }: Health): string {
   const rows = members.map((member) => {
     const { name, version = "-", lag, databaseBytes, quotaBytes, alarms, clientUrls } = member;
     const data =
@@ -179,12 +211,13 @@ function memberTable(members: readonly MemberHealth[]): string {
         : `${shareText(databaseBytes, quotaBytes)}, ${percent(databaseBytes, quotaBytes)} %`;
     const alarm = alarms.length === 0 ? "-" : "NOSPACE";
     const behind = lag === undefined || !member.answers ? "-" : String(lag);
-    return [name, roleText(member), version, behind, data, alarm, clientUrls.join(",")];
+    return [name, roleText(member, size), version, behind, data, alarm, clientUrls.join(",")];
   });
   return table([["NAME", "ROLE", "VERSION", "LAG", "DATA", "ALARM", "CLIENT URLS"], ...rows]);
 }
 
-function roleText({ answers, role, state }: MemberHealth): string {
+function roleText({ answers, role, state }: MemberHealth, size: number | undefined): string {
   if (!answers) return "not responding";
-  return state === undefined || state === "running" || state === "founding" ? role : state;
+  if (state !== undefined && state !== "running" && state !== "founding") return state;
+  return role === "learner" && size !== undefined ? "spare" : role;
 }

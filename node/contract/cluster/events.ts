@@ -41,6 +41,10 @@ export const ClusterEvent = Type.Object({
   durationMs: Type.Optional(
     Type.Integer({ description: "Duration, for `backupRead`, `diskRecovered` and `overloadEnded`" }),
   ),
-  reason: Type.Optional(Type.String({ description: "The error, for `configurationRejected`" })),
+  reason: Type.Optional(
+    Type.String({
+      description: "The error, for `configurationRejected`. For `memberRemoved`, the `reason` in `health.departures`",
+    }),
+  ),
 });
 export type ClusterEvent = Readonly<Static<typeof ClusterEvent>>;

@@ -1,7 +1,8 @@
 import { listText } from "../text.ts";
 import type { ClusterInfo, Finding, Health, MemberHealth } from "./health.ts";
+import { repairAdvice, secondCluster } from "./joining.ts";
 import { memberFindings } from "./member-findings.ts";
-import { majorityOf, noLeaderSentence } from "./no-leader.ts";
+import { majorityOf, noLeaderSentence, RECOVERY_ADVICE } from "./no-leader.ts";
 
 /** Findings that make the cluster unavailable. */
 const UNAVAILABLE: readonly Finding["code"][] = ["unreachable", "waiting", "founding", "noLeader"];
@@ -9,7 +10,7 @@ const SEVERITIES: readonly Finding["severity"][] = ["critical", "warning", "info
 
 /** Diagnoses a cluster, and returns its problems with advice, the most urgent first. */
 export function assess(info: ClusterInfo): Health {
-  const { revision, awaited, now, flags } = info;
+  const { revision, awaited, now, flags, size, departures = [] } = info;
   const members = [...info.members].sort((a, b) => (a.name < b.name ? -1 : 1));
   const found = [...clusterFindings({ ...info, members }), ...memberFindings({ ...info, members })].map(
     ({ command, ...finding }) => (command === undefined ? finding : { ...finding, command: `${command}${flags}` }),
@@ -23,7 +24,9 @@ export function assess(info: ClusterInfo): Health {
       : "healthy";
   const count = members.length;
   const summary = wrong[0]?.message ?? `${count} of ${count} ${count === 1 ? "member is" : "members are"} healthy`;
-  return { state, summary, findings, members, time: new Date(now).toISOString(), revision, awaited: [...awaited] };
+  const time = new Date(now).toISOString();
+  const joining = size === undefined ? {} : { size, departures };
+  return { state, summary, findings, members, time, revision, awaited: [...awaited], ...joining };
 }
 
 /** Formats a member's name and URL. */
@@ -37,7 +40,7 @@ const namesOf = (members: readonly MemberHealth[]): string[] => members.map(({ n
 
 /** Returns cluster-wide findings. Only the first cause is reported. */
 function clusterFindings(info: ClusterInfo): readonly Finding[] {
-  const { members, awaited, unreachable = [] } = info;
+  const { members, unreachable = [] } = info;
   const here = members.filter(({ answers }) => answers);
   const missing = members.filter(({ answers }) => !answers);
   if (here.length === 0) {
@@ -58,14 +61,13 @@ function clusterFindings(info: ClusterInfo): readonly Finding[] {
     next: `Remove ${url} from --endpoints, or start the member at that address`,
     members: [],
   }));
-  return [...leadership(members, here, missing, awaited), ...endpoints];
+  return [...leadership(info, here, missing), ...secondCluster(info), ...endpoints];
 }
 
 function leadership(
-  members: readonly MemberHealth[],
+  { members, awaited, size }: ClusterInfo,
   here: readonly MemberHealth[],
   missing: readonly MemberHealth[],
-  awaited: readonly string[],
 ): readonly Finding[] {
   const waiting = here.filter(({ state }) => state === "waiting");
   if (waiting.length === here.length) {
@@ -74,8 +76,11 @@ function leadership(
       {
         severity: "critical",
         code: "waiting",
-        message: `${labels(waiting)} ${which} not joined a cluster yet: bootstrap completes when all members in --initial-cluster are running`,
-        next: "Start the missing members, which the log lists. To join a running cluster instead, run concord members add against it",
+        message: `${labels(waiting)} ${which} not joined a cluster yet${size === undefined ? ": bootstrap completes when all members in --initial-cluster are running" : ""}`,
+        next:
+          size === undefined
+            ? "Start the missing members, which the log lists. To join a running cluster instead, run concord members add against it"
+            : "Resolve the problems that each replica reports; it then joins by itself",
         members: namesOf(waiting),
       },
     ];
@@ -89,24 +94,32 @@ function leadership(
         code: "noLeader",
         message: noLeaderSentence(voters.map((voter) => ({ name: labelOf(voter), answers: voter.answers }))),
         next: isLost
-          ? "Restart the missing members with their data. If the data is lost, see docs/operate/troubleshooting.md#majority-lost"
+          ? RECOVERY_ADVICE
           : "Wait for the election. If it does not finish, check that the members can reach each other's peer URLs",
-        members: namesOf(isLost ? missing : voters),
+        members: namesOf(voters.filter(({ answers }) => !isLost || !answers)),
       },
     ];
   }
-  if (awaited.length > 0) {
+  if (
+    awaited.length > 0 ||
+    (size !== undefined && here.some(({ role, state }) => role === "leader" && state === "founding"))
+  ) {
     return [
       {
         severity: "critical",
         code: "founding",
-        message: `The cluster is bootstrapping and does not accept writes yet: it is waiting for ${listText(awaited)}`,
+        message: `The cluster is bootstrapping and does not accept writes yet: it is waiting for ${listText(awaited) || `${size} replicas`}`,
         next: "Start any of them that are not running; bootstrap then completes automatically",
         members: [...awaited],
       },
     ];
   }
-  return missing.length === 0 ? [] : [missingFinding(members, here, missing, voters)];
+  if (missing.length === 0) return [];
+  const finding = missingFinding(members, here, missing, voters);
+  if (size === undefined) return [finding];
+  // A replica that an administrator has removed would stay out, so that command is poor advice with `join`.
+  const { command: _, ...withoutCommand } = finding;
+  return [{ ...withoutCommand, next: repairAdvice(members) }];
 }
 
 function missingFinding(

@@ -54,10 +54,16 @@ export const MemberHealth = Type.Object({
   clockAheadMs: Type.Optional(
     Type.Integer({ description: "How far its clock is ahead of the others'; negative if it is behind" }),
   ),
+  problems: Type.Optional(
+    Type.Array(Type.String(), { description: "With `join`: sentences on why it is not in a working cluster" }),
+  ),
+  otherClusters: Type.Optional(
+    Type.Array(Type.String(), { description: "With `join`: IDs of other clusters with its secret that it met lately" }),
+  ),
 });
 export type MemberHealth = Readonly<Static<typeof MemberHealth>>;
 
-/** A closed set, for programs. */
+/** A closed set, for programs. Released clients reject a response with any other code. */
 export const FINDING_CODES = [
   "unreachable",
   "waiting",
@@ -87,6 +93,7 @@ export const Finding = Type.Object({
     description: "`critical`: something is broken. `warning`: something may break soon. `info`: nothing is wrong",
   }),
   code: Type.Enum([...FINDING_CODES]),
+  cause: Type.Optional(Type.String({ description: "More specific than `code`. So far only `secondCluster`" })),
   message: Type.String({ description: "One sentence: what is wrong, and with which members" }),
   next: Type.String({ description: "The recommended action" }),
   command: Type.Optional(Type.String({ description: "The concord command to run, ready to copy" })),
@@ -104,6 +111,19 @@ export const Health = Type.Object({
   time: Type.String({ description: "Time of the report by the reporter's clock, RFC 3339" }),
   revision: Type.Integer({ description: "Revision of the store" }),
   awaited: Type.Array(Type.String(), { description: "Initial members that are not voters yet" }),
+  size: Type.Optional(
+    Type.Integer({ description: "With `join`: the configured number of voters. The learners are then spares" }),
+  ),
+  departures: Type.Optional(
+    Type.Array(
+      Type.Object({
+        id: Type.String(),
+        name: Type.String(),
+        reason: Type.String({ description: "`closed`, `left`, `silent`, `restarted` or `surplus`" }),
+      }),
+      { description: "With `join`: the last ten members that the cluster removed by itself, oldest first" },
+    ),
+  ),
 });
 export type Health = Readonly<Static<typeof Health>>;
 
@@ -112,6 +132,8 @@ export interface ClusterInfo {
   readonly revision: number;
   readonly awaited: readonly string[];
   readonly members: readonly MemberHealth[];
+  readonly size?: Health["size"];
+  readonly departures?: Health["departures"];
   /** Unix milliseconds. */
   readonly now: number;
   /** Flags that address the cluster, with a leading space. They are appended to every suggested command. */

@@ -109,8 +109,8 @@ const clock: Rule = ({ name, clockAheadMs = 0 }) =>
         next: "Synchronize its clock with NTP; certificate validation and log timestamps depend on it",
       };
 
-const learner: Rule = ({ name, role, answers, caughtUp, state }, { awaited }) =>
-  role !== "learner" || !answers || state === "waiting" || awaited.includes(name)
+const learner: Rule = ({ name, role, answers, caughtUp, state }, { awaited, size }) =>
+  size !== undefined || role !== "learner" || !answers || state === "waiting" || awaited.includes(name)
     ? undefined
     : {
         severity: "info",

@@ -1,17 +1,19 @@
 import type { ClusterInfo, Health, MemberHealth } from "./health.ts";
 
+type Shared = "members" | "revision" | "awaited" | "size" | "departures";
+
 /** One member's report. */
 export interface View {
   /** The reporting member's id. */
   readonly memberId: string;
   readonly clusterId: string;
-  readonly health: Pick<Health, "members" | "revision" | "awaited">;
+  readonly health: Pick<Health, Shared>;
   /** Offset of its clock from the caller's; positive if it is ahead. */
   readonly clockMs: number;
 }
 
 /** Merges the members' reports. Each is the source for itself, and the leader, if it responds, for the others. */
-export function mergeViews(views: readonly View[]): Pick<ClusterInfo, "members" | "revision" | "awaited"> {
+export function mergeViews(views: readonly View[]): Pick<ClusterInfo, Shared> {
   const isLeaderView = ({ memberId, health }: View): boolean =>
     health.members.some(({ id, role }) => id === memberId && role === "leader");
   const ofCluster = views.filter(({ clusterId }) => clusterId !== "");
@@ -36,7 +38,8 @@ export function mergeViews(views: readonly View[]): Pick<ClusterInfo, "members" 
     );
     return { ...member, answers };
   });
-  return { members, revision: base.health.revision, awaited: base.health.awaited };
+  const { revision, awaited, size, departures } = base.health;
+  return { members, revision, awaited, size, departures };
 }
 
 function newest(views: readonly View[]): View | undefined {

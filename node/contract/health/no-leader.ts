@@ -4,6 +4,9 @@ export interface Voter {
   readonly answers: boolean;
 }
 
+export const RECOVERY_ADVICE =
+  'Restart the missing members with their data. If the data is lost, recover with "concord snapshot restore <data directory>": see docs/operate/troubleshooting.md#majority-lost';
+
 /** Returns the quorum size. */
 export const majorityOf = (voters: number): number => Math.floor(voters / 2) + 1;
 

@@ -86,14 +86,21 @@ export function notices(info: ClusterInfo, found: readonly Finding[]): readonly 
   return all.map((notice) => ({ severity: "info", ...notice }));
 }
 
-function fewVoters({ members, awaited }: ClusterInfo): Notice | undefined {
+function fewVoters({ members, awaited, size = 0 }: ClusterInfo): Notice | undefined {
   const voters = members.filter(({ role }) => role !== "learner");
-  if (voters.length === 0 || voters.length >= VOTERS_MIN || awaited.length > 0) return undefined;
-  if (!voters.every(({ answers, state }) => answers && state !== "waiting")) return undefined;
+  if (voters.length === 0 || voters.length >= Math.max(VOTERS_MIN, size) || awaited.length > 0) return undefined;
+  if (!voters.every(({ answers, state }) => answers && state !== "waiting" && state !== "founding")) return undefined;
+  if (voters.length < size) {
+    return {
+      code: "fewVoters",
+      message: `The cluster has ${voters.length} of its ${size} voters`,
+      next: "Start more replicas; they become voters automatically",
+    };
+  }
   return {
     code: "fewVoters",
     message: `A single failure stops writes: the cluster has ${voters.length === 1 ? "one voter" : "two voters"}`,
-    next: "For production, add members until there are three voters",
+    next: `For production, ${size === 0 ? "add members until there are three voters" : "run three replicas with size 3"}`,
   };
 }
 

@@ -1,4 +1,4 @@
-import { majorityOf, noLeaderSentence, type Voter } from "../../contract/health/no-leader.ts";
+import { majorityOf, noLeaderSentence, RECOVERY_ADVICE, type Voter } from "../../contract/health/no-leader.ts";
 import { NONE } from "../../raft/types.ts";
 import { TICK_MS } from "../constants.ts";
 import type { Replica } from "./replica.ts";
@@ -55,7 +55,7 @@ export class QuorumWatch {
     const isLost = forMs >= ELECTION_MS && seen.filter(({ answers }) => answers).length < majorityOf(seen.length);
     const allowedMs = Math.max(OVERDUE_MIN_MS, OVERDUE_TIMEOUTS * core.electionTimeoutTicks * TICK_MS);
     this.#isOverdue = isLost || forMs >= allowedMs;
-    if (isLost || forMs >= UNDECIDED_MS) this.#report(now, noLeader, seen);
+    if (isLost || forMs >= UNDECIDED_MS) this.#report(now, noLeader, seen, isLost);
     return { noLeader, isLost };
   }
 
@@ -68,7 +68,7 @@ export class QuorumWatch {
     }));
   }
 
-  #report(now: number, noLeader: string, voters: readonly Voter[]): void {
+  #report(now: number, noLeader: string, voters: readonly Voter[], isLost: boolean): void {
     if (this.#pauseMs > 0 && now < this.#reportAt) return;
     this.#pauseMs = this.#pauseMs === 0 ? REMINDER_MS : Math.min(2 * this.#pauseMs, REMINDER_MAX_MS);
     this.#reportAt = now + this.#pauseMs;
@@ -78,6 +78,7 @@ export class QuorumWatch {
       code: "noLeader",
       missing,
       next: "concord status",
+      ...(isLost && { recovery: RECOVERY_ADVICE }),
     });
   }
 

@@ -45,7 +45,7 @@ const lastEvent = ({ history }: ClusterStatus, type: ClusterEvent["type"]): numb
 function starting({ status, all }: Situation): Wording {
   return {
     tone: "warn",
-    title: `Starting: waiting for ${listText(status.awaited.map(visible)) || "a cluster to join"}`,
+    title: `Starting: waiting for ${listText(status.awaited.map(visible)) || (status.clusterId === "" ? "a cluster to join" : "more replicas")}`,
     text: "Writes are accepted once the cluster has formed.",
     sinceMs: earliest(all, ({ stateSinceMs }) => stateSinceMs),
   };
@@ -111,8 +111,8 @@ const WORDINGS: Partial<Record<FindingCode, (situation: Situation) => Wording>> 
     text: "Clients should use the other members.",
     sinceMs: earliest(affected, ({ stateSinceMs }) => stateSinceMs),
   }),
-  fewVoters: ({ all }) => ({
-    title: "A single failure stops writes",
+  fewVoters: ({ all, finding, spare }) => ({
+    title: spare === 0 ? "A single failure stops writes" : visible(finding.message),
     text: `Everything works, with only ${formatCount(all.filter(({ role }) => role !== "learner").length, "voter")}.`,
   }),
   learner: (situation) => ({
@@ -177,8 +177,11 @@ export function advise(status: ClusterStatus, tools: Tools): readonly [Advice, .
     const { tone = severity === "critical" ? "bad" : "warn" } = wording;
     return { ...wording, code, tone, steps: code === "noLeader" && tone === "idle" ? [] : stepsFor(situation, tools) };
   });
+  const ofWhom = voters.length === all.length ? "them" : `its ${voters.length} voters`;
   const margin =
-    spare > 0 ? ` The cluster keeps working if ${spare === 1 ? "one of them fails" : `${spare} of them fail`}.` : "";
+    spare > 0
+      ? ` The cluster keeps working if ${spare === 1 ? `one of ${ofWhom} fails` : `${spare} of ${ofWhom} fail`}.`
+      : "";
   const text = `${all.length === 1 ? "The only member is" : `All ${all.length} members are`} up to date.${margin}`;
   const healthy =
     all.length === 0

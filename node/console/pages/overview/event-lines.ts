@@ -1,4 +1,5 @@
 import type { ClusterEvent } from "../../../contract/cluster/events.ts";
+import { departureText } from "../../../contract/health/joining.ts";
 import { visible } from "../../../../common/console/text/bytes.ts";
 import { size } from "../../../../common/console/text/numbers.ts";
 import { duration } from "../../../../common/console/text/times.ts";
@@ -60,7 +61,7 @@ function textOf(event: ClusterEvent): string {
     leaderLost: `${seenBy} lost its leader`,
     memberAdded: `${member} was added`,
     memberPromoted: `${member} was promoted to a voter`,
-    memberRemoved: `${member} was removed`,
+    memberRemoved: departureText(member, reason),
     alarmRaised: `The storage of ${member} became full`,
     alarmCleared: `${member} has free space again`,
     compacted: `History before revision ${revision} was compacted`,

@@ -1,5 +1,6 @@
 import type { ComponentChildren, VNode } from "preact";
 import type { ClusterStatus } from "../../../contract/cluster/status.ts";
+import { departureText, sizeText } from "../../../contract/health/joining.ts";
 import { about } from "../../cluster/account.ts";
 import { may } from "../../cluster/may.ts";
 import { Panel } from "../../../../common/console/parts/layout.tsx";
@@ -19,11 +20,11 @@ const ROLES = { leader: "Leader", follower: "Follower", learner: "Learner" };
 const milliseconds = (ms: number | undefined): string | undefined =>
   ms === undefined ? undefined : `${formatNumber(ms)} ms`;
 
-function stateOf({ answers, state, role }: Member, isLed: boolean): readonly [Tone, string] {
+function stateOf({ answers, state, role }: Member, isLed: boolean, hasSpares: boolean): readonly [Tone, string] {
   if (!answers) return ["bad", "Not responding"];
   if (state === "waiting" || state === "recovering") return ["idle", "Starting"];
   if (state === "failed" || state === "removed") return ["bad", state === "failed" ? "Failed" : "Removed"];
-  return isLed ? ["good", ROLES[role]] : ["warn", "No leader"];
+  return isLed ? ["good", hasSpares && role === "learner" ? "Spare" : ROLES[role]] : ["warn", "No leader"];
 }
 
 /** An unresponsive member shows its last known values, dimmed. */
@@ -80,7 +81,9 @@ function addresses({ answers, clientUrls, peerUrls }: Member): ComponentChildren
 
 /** @param isStale - whether the status is stale, in which case no member is shown as healthy */
 export function MemberTable({ status, isStale }: { status: ClusterStatus; isStale: boolean }): VNode {
-  const members = membersOf(status);
+  const { size: votersMax, departures = [] } = status.health;
+  const members = membersOf(status).sort((a, b) => Number(a.role === "learner") - Number(b.role === "learner"));
+  const seenBy = `as seen by member ${visible(status.memberName)}`;
   const isLed = members.some(({ role, answers }) => role === "leader" && answers);
   const isOperated = about.value?.kubernetes !== undefined;
   const button = (text: string, action: string, { id, name }: Member): VNode => (
@@ -107,7 +110,7 @@ export function MemberTable({ status, isStale }: { status: ClusterStatus; isStal
     {
       name: "State",
       cell(member) {
-        const [tone, word] = stateOf(member, isLed);
+        const [tone, word] = stateOf(member, isLed, votersMax !== undefined);
         return (
           <State tone={isStale ? "idle" : tone}>
             <span class="overview-role">
@@ -138,7 +141,7 @@ export function MemberTable({ status, isStale }: { status: ClusterStatus; isStal
   const RemoveOrReplace = isOperated ? ReplaceDialog : RemoveDialog;
   const onClose = (): void => setParameters({ transfer: "", remove: "" });
   return (
-    <Panel title="Members" detail={`as seen by member ${visible(status.memberName)}`}>
+    <Panel title="Members" detail={votersMax === undefined ? seenBy : `${sizeText(members, votersMax)} · ${seenBy}`}>
       <div class="overview-members">
         <Table
           label="Members"
@@ -148,6 +151,16 @@ export function MemberTable({ status, isStale }: { status: ClusterStatus; isStal
           details={addresses}
         />
       </div>
+      {departures.length > 0 && (
+        <details class="pad overview-departures">
+          <summary>Recent departures, newest first</summary>
+          <ul>
+            {departures.toReversed().map(({ id, name, reason }) => (
+              <li key={id}>{visible(departureText(name, reason))}</li>
+            ))}
+          </ul>
+        </details>
+      )}
       {nextLeader && <TransferDialog member={nextLeader} status={status} onClose={onClose} />}
       {removed && <RemoveOrReplace member={removed} status={status} onClose={onClose} />}
     </Panel>

@@ -14,7 +14,7 @@ import { Steps, TOOLS } from "./status-banner.tsx";
 /** The steps stay visible when the majority returns, because that happens halfway through them. */
 export function Recover({ status }: { status: ClusterStatus }): VNode {
   const { data } = useLoad((signal) => call<ClusterSettings>("GET", "api/v1/cluster/settings", { signal }), []);
-  const values = data?.settings.find(({ name }) => name === "data-dir")?.values;
+  const values = data?.settings.find(({ name }) => name === "data-dir" || name === "dataDir")?.values;
   const directory = values?.find(({ member }) => member === status.memberName)?.value ?? "DATA-DIR";
   return (
     <>
@@ -75,7 +75,7 @@ function byHand({ memberId, memberName, health }: ClusterStatus, directory: stri
     text: "Use the member with the highest lastLogTerm, then lastLogIndex. If that is another member, open its console.",
     command: concord("status --output=json"),
   };
-  return [
+  const restore = [
     ...(health.members.filter(({ answers }) => answers).length > 1 ? [compare] : []),
     {
       text: `Stop ${visible(memberName)}. On its machine, create a new data directory from the old one, which is not modified:`,
@@ -83,6 +83,16 @@ function byHand({ memberId, memberName, health }: ClusterStatus, directory: stri
         `concord snapshot restore ${shellWord(directory)} --data-dir=${shellWord(fresh)} --name=${shellWord(memberName)} ` +
         `--initial-cluster=${shellWord(`${memberName}=${url}`)} --initial-advertise-peer-urls=${shellWord(url)}`,
     },
+  ];
+  if (health.size !== undefined) {
+    return [
+      ...restore,
+      { text: "Start it with the new directory and its usual settings. It accepts writes again. Check your data." },
+      { text: "Start the other replicas with empty data directories. They join by themselves." },
+    ];
+  }
+  return [
+    ...restore,
     {
       text: "Start it with the new directory and without --initial-cluster. It accepts writes again. Check your data.",
     },

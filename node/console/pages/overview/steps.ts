@@ -69,6 +69,9 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     })),
     { text: `Check what else uses the ${what} of ${names}.`, command: kubectl(() => `get pod ${member}-0 -o wide`) },
   ];
+  const problems = all.flatMap(({ name, problems: texts = [] }) =>
+    texts.map((text): Step => ({ text: `${name}: ${sentence(text)}` })),
+  );
   const starting = [
     either(
       {
@@ -195,5 +198,14 @@ export function stepsFor(situation: Situation, tools: Tools): readonly Step[] {
     ],
     versions: [],
   };
-  return steps[finding.code] ?? [reported];
+  // A cluster with `join` changes its members by itself, so the steps that add or remove one do not apply.
+  const joiningSteps: typeof steps = {
+    waiting: [reported, ...problems],
+    founding: [reported, ...problems],
+    memberMissing: [reported],
+    fewVoters: [reported],
+  };
+  return (
+    (status.health.size === undefined ? undefined : joiningSteps[finding.code]) ?? steps[finding.code] ?? [reported]
+  );
 }
