@@ -25,15 +25,31 @@ function storeRows(given: AnyOpenOptions, checked: CheckedOptions): readonly Row
   ];
 }
 
+function joinRows({ join, advertisePeerUrls }: CheckedOptions): readonly Row[] | undefined {
+  if (join === undefined) return undefined;
+  return [
+    ["cluster.join", "own", "Where the replica looks for the others", [...join.sources]],
+    ["cluster.size", "text", "The number of voters; further replicas are spares", join.size],
+    ["cluster.previousSize", "text", "The size from which the cluster is changing", join.previousSize ?? ""],
+    ["cluster.secret", "secret", "Authenticates the replicas and encrypts their traffic", undefined],
+    ["cluster.found", "text", "Whether the replica may found a new, empty cluster", join.mayFound],
+    ["cluster.replaceAfterMs", "ms", "How long a member may be silent before it is replaced", join.replaceAfterMs],
+    ["cluster.advertisePeerUrls", "own", "Its address, unless it finds that itself", [...advertisePeerUrls]],
+  ];
+}
+
 function clusterRows({ cluster }: AnyOpenOptions, checked: CheckedOptions): readonly Row[] {
   if (cluster === undefined) return [];
   const members = checked.initialCluster.map(({ name, peerUrls }) => `${name}=${peerUrls.join(",")}`);
   return [
-    ["cluster.members", "own", "The initial members", members],
-    ["cluster.state", "own", "Whether to found a cluster or wait to be added", checked.initialClusterState],
+    ...(joinRows(checked) ?? [
+      ["cluster.members", "own", "The initial members", members],
+      ["cluster.state", "own", "Whether to found a cluster or wait to be added", checked.initialClusterState],
+    ]),
     ["cluster.listenPeerUrls", "own", "Where the member listens for the others", [...checked.listenPeerUrls]],
     ["cluster.token", "secret", "Distinguishes clusters that are otherwise configured alike", undefined],
     ["cluster.tls", "text", "Whether the members use certificates", cluster.tls !== undefined],
+    ["openWithoutQuorum", "text", "Lets the store open with its own data alone", checked.openWithoutQuorum],
     ["heartbeatMs", "ms", "Time between heartbeats", checked.heartbeatMs],
     ["electionTimeoutMs", "ms", "Time without a leader before an election", checked.electionTimeoutMs],
   ];
