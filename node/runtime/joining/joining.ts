@@ -60,7 +60,7 @@ export class Joining {
   #removalReportedAt = Infinity;
   #roundAt = Infinity;
   #cancelRound: () => void = () => undefined;
-  #departures: { readonly deadline: number; readonly done: () => void }[] = [];
+  #departures: { readonly deadline: number; readonly done: (isConfirmed: boolean) => void }[] = [];
   /** Whether the cluster has confirmed that this closing replica need not wait. */
   #mayClose = false;
   #stopped = false;
@@ -101,7 +101,7 @@ export class Joining {
     this.#stopped = true;
     this.#cancelRound();
     this.#options.discovery.close();
-    for (const { done } of this.#departures.splice(0)) done();
+    for (const { done } of this.#departures.splice(0)) done(false);
   }
 
   /** Sentences on why this replica is not in a working cluster, and on other clusters that it has met. */
@@ -122,9 +122,9 @@ export class Joining {
   }
 
   /** Calls `done` once this replica has been removed, or waiting for that is futile or has timed out. */
-  depart({ forGood, timeoutMs }: DepartOptions, done: () => void): void {
+  depart({ forGood, timeoutMs }: DepartOptions, done: (isConfirmed: boolean) => void): void {
     if (this.#stopped) {
-      done();
+      done(false);
       return;
     }
     this.#departures.push({ deadline: this.#now() + timeoutMs, done });
@@ -330,10 +330,11 @@ export class Joining {
     const isCutOff = replica === undefined || replica.quorum.isCutOff || present.length < quorumOf(voters.length);
     // A removed member loses its connections at once, and must still hear that the others know of its removal.
     const isFutile = isCutOff && (replica?.machine.isRemoved(own.id) !== true || !this.#isLed);
-    const isOver = this.#mayClose || isFutile || this.#mayGo(own.id, own);
+    const isConfirmed = this.#mayClose || this.#mayGo(own.id, own);
+    const isOver = isConfirmed || isFutile;
     const finished = this.#departures.filter(({ deadline }) => isOver || deadline <= now);
     this.#departures = this.#departures.filter((each) => !finished.includes(each));
-    for (const { done } of finished) done();
+    for (const { done } of finished) done(isConfirmed || replica?.machine.isRemoved(own.id) === true);
   }
 
   #problems(own: Card): Problem[] {
