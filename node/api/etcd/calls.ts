@@ -19,6 +19,7 @@ export type UnaryHandlers = Readonly<Record<string, UnaryHandler>>;
 export class EtcdCalls {
   readonly services: Services;
   readonly timeoutMs: number;
+  #joinsByItself: boolean | undefined;
 
   /** @param options.timeoutMs - applies unless the client's deadline is earlier */
   constructor(services: Services, options: { readonly timeoutMs: number }) {
@@ -90,10 +91,12 @@ export class EtcdCalls {
 
   /**
    * etcd's learners reject requests that need the quorum, and its clients then try a voter. A member that will be
-   * promoted automatically is treated as a voter, and so is one that does not know yet how it was added.
+   * promoted automatically is treated as a voter, and so is one that does not know yet how it was added. So is a
+   * spare, because no client can know which replicas vote.
    */
   rejectLearner(): void {
     if (this.services.header().role !== "learner") return;
+    if ((this.#joinsByItself ??= this.info().joining !== undefined)) return;
     const { members, memberId, awaited } = this.info();
     const own = members.find(({ id }) => id === memberId);
     if (own?.learner === true && own.promoteWhenReady !== true && !awaited.includes(own.name))

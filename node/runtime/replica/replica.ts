@@ -50,6 +50,7 @@ const READIES_PER_ITERATION = 8;
  * 5. once durable, notify the core and send dependent messages, 6. apply committed entries, 7. respond.
  */
 export class Replica {
+  readonly options: ReplicaOptions;
   readonly proposals: Proposals;
   readonly reads: ReadRequests;
   readonly scheduler: ReadScheduler;
@@ -63,7 +64,6 @@ export class Replica {
   readonly version = new MachineVersion(this);
   readonly quorum = new QuorumWatch(this);
   readonly provenance = new Provenance(() => this.environment.wallTime());
-  readonly #options: ReplicaOptions;
   readonly #core: RaftCore;
   readonly #forwarding: Forwarding;
   readonly #applyQueue: ApplyQueue;
@@ -87,7 +87,7 @@ export class Replica {
   #cancelTick: () => void = () => undefined;
 
   constructor(options: ReplicaOptions) {
-    this.#options = options;
+    this.options = options;
     this.#core = options.core;
     this.#machine = options.machine;
     this.events = new ReplicaEvents(options.handle, options.environment);
@@ -118,15 +118,15 @@ export class Replica {
   }
 
   get environment(): Environment {
-    return this.#options.environment;
+    return this.options.environment;
   }
 
   get logger(): RuntimeLogger {
-    return this.#options.logger;
+    return this.options.logger;
   }
 
   get transport(): Transport {
-    return this.#options.transport;
+    return this.options.transport;
   }
 
   get memberId(): MemberId {
@@ -148,10 +148,6 @@ export class Replica {
 
   get stopped(): boolean {
     return this.#stopped;
-  }
-
-  get options(): ReplicaOptions {
-    return this.#options;
   }
 
   /** This member leads, and has applied an entry of its own term: its state is current and its clock runs. */
@@ -281,7 +277,7 @@ export class Replica {
     // A removed member is about to lose its connection, and a held message may carry the commit of its removal.
     this.#outbox.flush();
     this.#peersOf = this.#machine.members();
-    this.transport.setPeers(this.#options.locate(peersOf(this.memberId, this.#peersOf)));
+    this.transport.setPeers(this.options.locate(peersOf(this.memberId, this.#peersOf)));
   }
 
   /** Switches to the machine of an installed snapshot. */
@@ -301,7 +297,7 @@ export class Replica {
   fatal(error: Error): void {
     if (this.#stopped) return;
     this.stop();
-    this.#options.onFatal(error);
+    this.options.onFatal(error);
   }
 
   /** Stops the loop immediately and fails all unresolved requests. */
@@ -374,7 +370,7 @@ export class Replica {
       this.#persists.nothing(ready.number, whenDurable);
     } else {
       const durable = this.#persists.writing(ready.number, whenDurable);
-      this.#options.log.append({ hardState: ready.hardState, entries: ready.entries }, (error) => {
+      this.options.log.append({ hardState: ready.hardState, entries: ready.entries }, (error) => {
         if (error !== undefined) this.fatal(error);
         else durable();
         if (this.#core.hasReady()) this.schedule();
@@ -404,7 +400,7 @@ export class Replica {
   }
 
   #onApplied(entry: Entry, result: AppliedCommand | undefined): void {
-    this.#options.onApplied?.(entry, this.#machine);
+    this.options.onApplied?.(entry, this.#machine);
     if (result !== undefined) this.events.applied(entry, result);
     settleApplied(this, entry, result?.outcome);
     // A member's URLs may have changed.
@@ -417,10 +413,10 @@ export class Replica {
     // Respond before a removed member loses its connection, since it may have sent the request.
     this.membership.applied(index, term);
     this.setPeers();
-    if (!this.#machine.isRemoved(this.memberId) || this.#options.mayReturn()) return;
+    if (!this.#machine.isRemoved(this.memberId) || this.options.mayReturn()) return;
     // Only the departing leader knows of the commit, so it must send its last messages.
     for (const { to, message } of this.#core.ready().messages) this.send(to, message);
-    this.#options.onRemoved();
+    this.options.onRemoved();
   }
 
   #scheduleTick(): void {
