@@ -2,7 +2,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { checkedInteger, type Names, oneOf, optionsOf, textOf, unexpected } from "./checks.ts";
 import type { Selection } from "./operations.ts";
-import { CLAIMS, DELAYED, FAILED, jobKeys, JOBS, keysAfter, RUNNING, STATE, VALUES } from "./queue-keys.ts";
+import { CLAIMS, DELAYED, FAILED, jobKeys, JOBS, keysAfter, STATE, VALUES } from "./queue-keys.ts";
 import type { Failure } from "./queue-worker.ts";
 import { type CutOption, READ_MODE, READ_OPTIONS, type ReadMode } from "./settings.ts";
 import type { KeyValueStore } from "./store.ts";
@@ -68,14 +68,16 @@ const PARALLEL_READS = 20;
 export async function countJobs(store: KeyValueStore, prefix: string, options?: ReadMode): Promise<JobCounts> {
   const mode = optionsOf("counts", options, READ_MODE);
   const claims = { prefix: prefix + STATE + CLAIMS };
-  const { count: claimed, revision } = await store.page(claims, { ...mode, countOnly: true });
-  const at = { ...mode, revision };
-  const [unfinished, failed, running] = await Promise.all([
-    store.count({ prefix: prefix + STATE + JOBS }, at),
-    store.count({ prefix: prefix + FAILED }, at),
-    claimed > CLAIMS_SCANNED_MAX ? undefined : store.count(claims, { ...at, where: { value: RUNNING } }),
+  // The counts do not share a revision, because counting at any but the newest one visits each key.
+  const [claimed, unfinished, failed] = await Promise.all([
+    store.count(claims, mode),
+    store.count({ prefix: prefix + STATE + JOBS }, mode),
+    store.count({ prefix: prefix + FAILED }, mode),
   ]);
-  return { waiting: Math.max(0, unfinished - claimed), delayed: claimed - (running ?? 0), running, failed };
+  const waiting = Math.max(0, unfinished - claimed);
+  if (claimed > CLAIMS_SCANNED_MAX) return { waiting, delayed: claimed, running: undefined, failed };
+  const delayed = claimed === 0 ? 0 : await store.count(claims, { ...mode, where: { value: DELAYED } });
+  return { waiting, delayed, running: Math.max(0, claimed - delayed), failed };
 }
 
 export async function listJobs(
@@ -103,13 +105,13 @@ export async function listJobs(
   const describe = async (row: TextRow, revision: number): Promise<ListedJob> => {
     const [id, at] = [idOf(row), { ...mode, revision }];
     const keys = jobKeys(prefix, id);
-    const [[value], [job]] = await Promise.all([
+    const [[value], counters] = await Promise.all([
       store.listText({ key: keys.value }, { ...at, valueBytesMax }),
       folder.endsWith(CLAIMS) ? store.listText({ key: keys.job }, at) : [row],
     ]);
     return {
       id,
-      attempts: Number(job?.value) || 0,
+      attempts: Number(counters.at(0)?.value) || 0,
       text: value?.value ?? "",
       valueBytes: value?.valueBytes ?? 0,
       revision: row.modRevision,
@@ -150,7 +152,7 @@ function failureOf(text: string): Failure {
 export async function findQueues(store: KeyValueStore, prefix = "", options?: ReadMode): Promise<FoundQueues> {
   const mode = optionsOf("findQueues", options, READ_MODE);
   const found: string[] = [];
-  let isComplete = true;
+  let cutFolders = 0;
   let pending = [{ prefix: textOf("prefix", prefix), width: 1 }];
   for (let budget = FOLDERS_MAX; pending.length > 0 && budget > 0 && found.length < QUEUES_MAX;) {
     // Folders with few siblings go first, so that a folder for each customer does not use up the budget.
@@ -159,7 +161,7 @@ export async function findQueues(store: KeyValueStore, prefix = "", options?: Re
     budget -= group.length;
     const below = await inGroups(group, async (parent) => {
       const { entries, cursor } = await store.folder(parent.prefix, { ...mode, limit: PAGE_ROWS });
-      if (cursor !== undefined) isComplete = false;
+      if (cursor !== undefined) cutFolders += 1;
       const folders = entries.filter((entry) => entry.type === "folder");
       const own = [VALUES, STATE, FAILED].map((name) => folders.find((each) => each.prefix === parent.prefix + name));
       const isQueue = parent.prefix.endsWith("/") && own[0] !== undefined && (own[1] ?? own[2]) !== undefined;
@@ -174,7 +176,7 @@ export async function findQueues(store: KeyValueStore, prefix = "", options?: Re
     const counts = await countJobs(store, each, mode).catch(unlessDenied);
     return counts && JOB_STATES.some((state) => (counts[state] ?? 0) > 0) ? [{ prefix: each, ...counts }] : [];
   });
-  return { queues: counted.flat(), isComplete: isComplete && pending.length === 0 };
+  return { queues: counted.flat(), isComplete: cutFolders === 0 && pending.length === 0 };
 }
 
 /** A caller may see a queue's folders through permissions for only some of its keys. */

@@ -85,7 +85,7 @@ export class Queue<T, Input = T> {
     return this.#store.count({ prefix: this.prefix + STATE + JOBS }, options);
   }
 
-  /** Counts the jobs in each state, at one revision. */
+  /** Counts the jobs in each state. A job that changes its state meanwhile may be missed or counted twice. */
   async counts(options?: ReadMode): Promise<JobCounts> {
     return countJobs(this.#store, this.prefix, options);
   }

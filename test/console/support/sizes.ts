@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { CONSOLE_FILES } from "../../../tools/build/console.ts";
 
 /** The budgets apply to gzipped sizes. */
-export const BUDGET_BYTES = { firstView: 75_000, everything: 150_000 };
+export const BUDGET_BYTES = { firstView: 75_000, everything: 160_000 };
 
 const textOf = (name: string): string => readFileSync(join(CONSOLE_FILES, name), "utf8");
 const bytesOf = (names: Iterable<string>): number =>

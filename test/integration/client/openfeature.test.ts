@@ -1,8 +1,8 @@
 import { OpenFeature, ProviderEvents } from "@openfeature/server-sdk";
-import { afterEach, describe, expect, onTestFinished, test } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ConcordProvider } from "../../../node/adapters/openfeature.ts";
 import { connect } from "../../../node/client/connect.ts";
-import { Concord, type KeyValueStore } from "../../../node/index.ts";
+import { Concord, ConcordError, type KeyValueStore } from "../../../node/index.ts";
 import { startTestServer } from "../../support/test-server.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 
@@ -124,4 +124,16 @@ test("is stale during an outage, serves the last flags, and catches up", async (
   proxy.answersToPass = Infinity;
   proxy.cut();
   await expect.poll(async () => [client.providerStatus, await client.getNumberValue("limit", 0)]).toEqual(["READY", 2]);
+});
+
+test("becomes ready by itself after a start that failed", async () => {
+  const { store } = await embedded();
+  await store.put("flags/limit", "2");
+  vi.spyOn(store, "live").mockRejectedValueOnce(new ConcordError("CONCORD_NO_LEADER"));
+  const starting = OpenFeature.setProviderAndWait("late", new ConcordProvider(store));
+  await expect(starting).rejects.toMatchObject({ code: "CONCORD_NO_LEADER" });
+  const client = OpenFeature.getClient("late");
+  expect([client.providerStatus, await client.getNumberValue("limit", 0)]).toEqual(["ERROR", 0]);
+  await expect.poll(() => client.providerStatus).toBe("READY");
+  expect(await client.getNumberValue("limit", 0)).toBe(2);
 });

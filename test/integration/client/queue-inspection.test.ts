@@ -10,7 +10,7 @@ afterAll(() => store.close());
 
 const numbered = (count: number): string[] => Array.from({ length: count }, (_, n) => String(n).padStart(5, "0"));
 
-async function write(operations: readonly Operation[]): Promise<void> {
+async function write(operations: readonly Operation[]): Promise<null> {
   for (let at = 0; at < operations.length; at += 400) await store.txn({ then: operations.slice(at, at + 400) });
 }
 
@@ -29,9 +29,9 @@ test("each job is counted and listed in exactly one state, also across pages", a
   const queue = store.queue("states/");
   await failJobs(queue, ["f1", "f2"]);
   await queue.add("now", { id: "c" });
-  const [started, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const [started, finished] = [Promise.withResolvers<null>(), Promise.withResolvers<null>()];
   const stop = new AbortController();
-  const handler = () => (started.resolve(), finished.promise);
+  const handler = () => (started.resolve(null), finished.promise);
   const working = queue.work(handler, { signal: stop.signal, ttlSeconds: 600 });
   await started.promise;
   stop.abort();
@@ -48,7 +48,7 @@ test("each job is counted and listed in exactly one state, also across pages", a
   expect(await queue.jobs("failed", { limit: 1, valueBytesMax: 4 })).toMatchObject({ jobs: [failed], cursor: "f1" });
   expect([await queue.promote("c"), await queue.promote("a"), await queue.promote("b")]).toEqual([false, false, true]);
   await expect(queue.jobs("done" as never)).rejects.toThrow(/state.*waiting/);
-  finished.resolve();
+  finished.resolve(null);
   await working;
 });
 
@@ -57,7 +57,10 @@ test("among many delayed jobs, a page and the counts read a bounded number of ke
   const keysOf = (id: string) => [op.put(`many/state/jobs/${id}`, "0"), op.put(`many/state/claims/${id}`, "delayed")];
   await write(numbered(20_001).flatMap(keysOf));
   await queue.add(1, { id: "last" });
+  using count = vi.spyOn(store, "count");
   expect(await queue.counts()).toEqual({ waiting: 1, delayed: 20_001, running: undefined, failed: 0 });
+  // A count with a revision or a filter visits each key.
+  expect(count.mock.calls.map(([, options]) => options)).toEqual([{}, {}, {}]);
   expect(await pagesOf(queue, "waiting", 10)).toEqual([[], [], ["last"]]);
   await store.delete({ prefix: "many/" });
 });

@@ -17,6 +17,7 @@ import { JOB_STATES, type JobState, type ListedJob } from "../../../client/store
 import { jobKeys } from "../../../client/store/queue-keys.ts";
 import type { Queue } from "../../../client/store/queue.ts";
 import { may } from "../../cluster/may.ts";
+import { store } from "../../cluster/session.ts";
 
 const EVERY_MS = 2000;
 const PAGE_JOBS = 25;
@@ -31,15 +32,16 @@ export const STATE_NAMES: Readonly<Record<JobState, string>> = {
 
 export const countText = (count: number | undefined): string => (count === undefined ? "?" : formatInteger(count));
 
-export function Jobs({ queue }: { queue: Queue<unknown> }): VNode {
-  const { prefix } = queue;
+export function Jobs({ name }: { name: string }): VNode {
+  const queue = (): Queue<unknown> => store().queue(name);
+  const { prefix } = queue();
   const state = JOB_STATES.find((each) => each === parameter("state")) ?? "waiting";
   const cursor = parameter("after");
   const [showsValues, showValues] = useState(false);
   const [asked, ask] = useState<Pick<JobsDialogProps, "action" | "id">>();
   const options = { ...LOCAL, cursor, limit: PAGE_JOBS, valueBytesMax: showsValues ? PREVIEW_BYTES : 0 };
-  const counts = useLoad((signal) => queue.counts({ ...LOCAL, signal }), [], EVERY_MS);
-  const page = useLoad((signal) => queue.jobs(state, { ...options, signal }), [state, cursor, showsValues], EVERY_MS);
+  const counts = useLoad((signal) => queue().counts({ ...LOCAL, signal }), [], EVERY_MS);
+  const page = useLoad((signal) => queue().jobs(state, { ...options, signal }), [state, cursor, showsValues], EVERY_MS);
   const saving = useSave();
   const mayDelete = may("delete", { prefix });
   const mayRetry = mayDelete && may("write", { prefix });
@@ -48,8 +50,8 @@ export function Jobs({ queue }: { queue: Queue<unknown> }): VNode {
   const release = async ({ id, revision }: ListedJob): Promise<void> => {
     const outcome = await saving.run((idempotencyKey) =>
       state === "failed"
-        ? queue.retry(id, { ifRevision: revision, idempotencyKey })
-        : queue.promote(id, { idempotencyKey }),
+        ? queue().retry(id, { ifRevision: revision, idempotencyKey })
+        : queue().promote(id, { idempotencyKey }),
     );
     reload();
     if (outcome.state === "saved")
@@ -136,7 +138,7 @@ export function Jobs({ queue }: { queue: Queue<unknown> }): VNode {
 }
 
 interface JobsDialogProps {
-  queue: Queue<unknown>;
+  queue: () => Queue<unknown>;
   action: "Retry" | "Delete";
   /** Without an id, the action applies to all failed jobs. */
   id?: string;
@@ -147,8 +149,8 @@ interface JobsDialogProps {
 function JobsDialog({ queue, action, id, reload, onClose }: JobsDialogProps): VNode {
   const saving = useSave();
   const change = async (idempotencyKey: string): Promise<number> => {
-    if (id !== undefined) return Number(await queue.delete(id, { idempotencyKey }));
-    return action === "Retry" ? queue.retryFailed() : queue.deleteFailed();
+    if (id !== undefined) return Number(await queue().delete(id, { idempotencyKey }));
+    return action === "Retry" ? queue().retryFailed() : queue().deleteFailed();
   };
   const onSubmit = async (): Promise<void> => {
     // Repeating a change of all failed jobs would include those that have failed again since.
@@ -173,7 +175,7 @@ function JobsDialog({ queue, action, id, reload, onClose }: JobsDialogProps): VN
     );
   if (id === undefined)
     return (
-      <ConfirmDialog {...props} done="finished" name={visible(queue.prefix)}>
+      <ConfirmDialog {...props} done="finished" name={visible(queue().prefix)}>
         <p>The failed jobs are deleted with their values.</p>
       </ConfirmDialog>
     );

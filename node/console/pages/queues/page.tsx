@@ -48,7 +48,7 @@ export default function QueuesPage(): VNode {
         </a>
       }
     >
-      <Jobs key={queue} queue={store().queue(queue)} />
+      <Jobs key={queue} name={queue} />
     </Page>
   );
 }
