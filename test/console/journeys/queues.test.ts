@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { failJobs } from "../../support/failed-jobs.ts";
+import { failJobs } from "../../integration/client/failed-jobs.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
 import { sees, useBrowser } from "../support/journey.ts";
 import { signIn } from "../support/tabs.ts";

@@ -1,4 +1,4 @@
-import { failJobs } from "../../support/failed-jobs.ts";
+import { failJobs } from "../../integration/client/failed-jobs.ts";
 import type { Scene } from "./scene.ts";
 
 export const scene: Scene = {

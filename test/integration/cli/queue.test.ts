@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { runCommand } from "../../support/command.ts";
-import { failJobs } from "../../support/failed-jobs.ts";
+import { failJobs } from "../client/failed-jobs.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { Concord, findQueues, type JobState, op, type Operation, type Queue } from "../../../node/index.ts";
-import { failJobs } from "../../support/failed-jobs.ts";
+import { failJobs } from "./failed-jobs.ts";
 
 let store: Concord;
 beforeAll(async () => {

@@ -1,4 +1,4 @@
-import type { Queue } from "../../node/client/index.ts";
+import type { Queue } from "../../../node/client/index.ts";
 
 /** Adds jobs whose value is `{ id }` to a queue without waiting jobs, and lets a worker fail each of them. */
 export async function failJobs(queue: Queue<unknown>, ids: readonly string[], message = "no luck"): Promise<void> {
