@@ -13,7 +13,7 @@ import { systemEnvironment } from "./system-environment.ts";
 interface FakeClock {
   /** The time of `Date`, which `setSystemTime` also moves. */
   readonly now: number;
-  readonly performance: { now(): number };
+  readonly performance: { readonly now: () => number };
   setTimeout(callback: () => void, delayMs: number): unknown;
   clearTimeout(timer: unknown): void;
 }
@@ -37,9 +37,11 @@ export class TestClock implements Environment {
   readonly #pauses = new Set<{ readonly endsAt: number; readonly end: () => void }>();
   #replica: () => Replica | undefined;
   #fake = installedClock();
+  /** Jest makes `performance` unusable at the end of a test file, when a store may still be open. */
+  #elapsed = this.#fake?.performance.now;
   /** The member's time under fake timers, and otherwise its distance from the system's. */
   #ms = 0;
-  #seen = { elapsedMs: this.#fake?.performance.now() ?? 0, dateMs: this.#fake?.now ?? Date.now() };
+  #seen = { elapsedMs: this.#elapsed?.() ?? 0, dateMs: this.#fake?.now ?? Date.now() };
   #catchingUp: Promise<void> | undefined;
   #alarm: unknown;
   #turns = 0;
@@ -113,7 +115,7 @@ export class TestClock implements Environment {
   #isBehind(): boolean {
     const fake = this.#fake;
     if (fake !== installedClock()) return true;
-    return fake !== undefined && (fake.now !== this.#seen.dateMs || fake.performance.now() !== this.#seen.elapsedMs);
+    return fake !== undefined && (fake.now !== this.#seen.dateMs || this.#elapsed?.() !== this.#seen.elapsedMs);
   }
 
   async #catchUp(replica: Replica): Promise<void> {
@@ -144,7 +146,7 @@ export class TestClock implements Environment {
   #move(): void {
     const fake = this.#fake;
     if (fake !== undefined) {
-      const seen = { elapsedMs: fake.performance.now(), dateMs: fake.now };
+      const seen = { elapsedMs: this.#elapsed?.() ?? 0, dateMs: fake.now };
       this.#ms += Math.max(0, seen.elapsedMs - this.#seen.elapsedMs, seen.dateMs - this.#seen.dateMs);
       this.#seen = seen;
     }
@@ -153,6 +155,7 @@ export class TestClock implements Environment {
     this.#alarm = undefined;
     const now = this.now();
     this.#fake = installedClock();
+    this.#elapsed = this.#fake?.performance.now;
     this.#ms = this.#fake === undefined ? now - systemEnvironment.now() : now;
     this.#seen = { elapsedMs: 0, dateMs: fake === undefined ? this.#seen.dateMs : Date.now() };
   }

@@ -118,16 +118,26 @@ for (const [name, command, canEmbed] of RUNTIMES)
       return isTooOld ? "asks for 24" : "ok";
     });
 
-const JEST_HEADS = {
-  "import.test.mjs": 'import { jest } from "@jest/globals"; const load = () => import("concord-kv");',
-  "require.test.cjs": 'const load = () => require("concord-kv");',
-};
 row("Jest, fake timers", ["embedded store"], async () => {
-  const tests = readFileSync(new URL("runtimes/fake-timers.js", import.meta.url), "utf8");
-  const files = Object.entries(JEST_HEADS).map(([name, head]) => [name, `${head}\n${tests}`] as const);
-  const folder = project({ "package.json": "{}", ...Object.fromEntries(files) });
+  const folder = project({
+    "package.json": "{}",
+    "tests.mjs": readFileSync(new URL("runtimes/fake-timers.js", import.meta.url), "utf8"),
+    "import.test.mjs": `import { jest } from "@jest/globals"; import { defineTests } from "./tests.mjs";
+      defineTests(jest, () => import("concord-kv"));`,
+    "require.test.cjs": 'require("./tests.mjs").defineTests(jest, () => require("concord-kv"));',
+  });
   const jest = [node(24), "--experimental-vm-modules", tool("jest"), "--runInBand", "--testTimeout=60000"];
   expect(await run(folder, jest)).toContain("12 passed, 12 total");
+  const leaking = project({
+    "package.json": "{}",
+    "open.test.cjs": `test("leaves its store open", async () => {
+      jest.useFakeTimers();
+      await (await require("concord-kv").Concord.open({ memory: true })).lock("held");
+    });`,
+    // Jest must survive the store's next ticks.
+    "end.cjs": "module.exports = () => new Promise((resolve) => setTimeout(resolve, 200));",
+  });
+  expect(await run(leaking, [...jest, "--forceExit", "--globalTeardown=./end.cjs"])).toContain("1 passed, 1 total");
   return "ok, with one flag";
 });
 

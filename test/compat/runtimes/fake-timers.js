@@ -1,41 +1,44 @@
-// Jest runs these tests against the packed store. `runtimes.test.ts` prepends the definitions of `jest` and `load`.
+// Jest runs these tests against the packed store.
 
 const DAY_MS = 86_400_000;
 const MOVES = {
-  advanceTimersByTime: (ms) => jest.advanceTimersByTime(ms),
-  advanceTimersByTimeAsync: (ms) => jest.advanceTimersByTimeAsync(ms),
-  setSystemTime: (ms) => jest.setSystemTime(Date.now() + ms),
+  advanceTimersByTime: (jest, ms) => jest.advanceTimersByTime(ms),
+  advanceTimersByTimeAsync: (jest, ms) => jest.advanceTimersByTimeAsync(ms),
+  setSystemTime: (jest, ms) => jest.setSystemTime(Date.now() + ms),
 };
 
-afterEach(() => jest.useRealTimers());
+export function defineTests(jest, load) {
+  const { afterEach, describe, expect, test } = globalThis;
+  afterEach(() => jest.useRealTimers());
 
-// The first test also imports the package under fake timers.
-describe.each(["before", "after"])("fake timers %s open", (when) => {
-  test.each(Object.keys(MOVES))("%s expires keys, locks and delays", async (move) => {
-    if (when === "before") jest.useFakeTimers();
-    const { Concord } = await load();
-    const store = await Concord.open({ memory: true });
-    if (when === "after") jest.useFakeTimers();
-    await store.put("large", "x".repeat(100_000), { ttlMs: DAY_MS });
-    await store.lock("kept");
-    await store.lock("abandoned", { lease: await store.lease(10) });
-    await Promise.all([1, 2].map(() => store.update("count", (row) => `${row?.text() ?? ""}x`)));
-    const queue = store.queue("jobs/");
-    await queue.add("later", { delayMs: 30 * DAY_MS });
-    const stop = new AbortController();
-    const working = queue.work((job) => stop.abort(job.value), { signal: stop.signal });
+  // The first test also imports the package under fake timers.
+  describe.each(["before", "after"])("fake timers %s open", (when) => {
+    test.each(Object.keys(MOVES))("%s expires keys, locks and delays", async (move) => {
+      if (when === "before") jest.useFakeTimers();
+      const { Concord } = await load();
+      const store = await Concord.open({ memory: true });
+      if (when === "after") jest.useFakeTimers();
+      await store.put("large", "x".repeat(100_000), { ttlMs: DAY_MS });
+      await store.lock("kept");
+      await store.lock("abandoned", { lease: await store.lease(10) });
+      await Promise.all([1, 2].map(() => store.update("count", (row) => `${row?.text() ?? ""}x`)));
+      const queue = store.queue("jobs/");
+      await queue.add("later", { delayMs: 30 * DAY_MS });
+      const stop = new AbortController();
+      const working = queue.work((job) => stop.abort(job.value), { signal: stop.signal });
 
-    await MOVES[move](29 * DAY_MS);
-    expect(await store.read("large")).toBeUndefined();
-    await store.lock("abandoned");
-    await expect(store.lock("kept")).rejects.toMatchObject({ code: "CONCORD_LOCK_HELD" });
-    expect(stop.signal.aborted).toBe(false);
-    await MOVES[move](DAY_MS + 1);
-    await working;
-    expect(stop.signal.reason).toBe("later");
+      await MOVES[move](jest, 29 * DAY_MS);
+      expect(await store.read("large")).toBeUndefined();
+      await store.lock("abandoned");
+      await expect(store.lock("kept")).rejects.toMatchObject({ code: "CONCORD_LOCK_HELD" });
+      expect(stop.signal.aborted).toBe(false);
+      await MOVES[move](jest, DAY_MS + 1);
+      await working;
+      expect(stop.signal.reason).toBe("later");
 
-    if (when === "after") jest.useRealTimers();
-    await store.close();
-    if (when === "before") expect(jest.getTimerCount()).toBe(0);
+      if (when === "after") jest.useRealTimers();
+      await store.close();
+      if (when === "before") expect(jest.getTimerCount()).toBe(0);
+    });
   });
-});
+}
