@@ -24,6 +24,24 @@ export class Administrator {
     this.desired = new Set(founders);
   }
 
+  get serving(): readonly SimNode[] {
+    return this.#simulation.nodes;
+  }
+
+  get isFounded(): boolean {
+    return [...this.desired].every((node) => node.member?.state === "running");
+  }
+
+  get isSettled(): boolean {
+    const hasAllVoters = ({ replica }: SimNode): boolean =>
+      replica?.core.configuration.voters.length === this.desired.size;
+    return this.isCalm && [...this.desired].every(hasAllVoters);
+  }
+
+  launch(): void {
+    for (const node of this.desired) node.start();
+  }
+
   start(): void {
     const next = (): void => {
       this.#step();

@@ -145,12 +145,13 @@ export class Client {
     idempotency: Idempotency | undefined,
     done: (result: ClientResult) => void,
   ): void {
-    const up = this.#simulation.nodes.filter((node) => node.replica !== undefined && !node.replica.stopped);
+    const up = this.#simulation.serving.filter((node) => node.replica !== undefined && !node.replica.stopped);
     const node = up.length === 0 ? undefined : this.#random.pick(up);
     let open = true;
     const finish = (result: ClientResult): void => {
       if (!open) return;
       open = false;
+      if (result.type !== "ok" && idempotency?.inSession === undefined) this.#simulation.requestFailed(node, operation);
       done(result);
     };
     if (node === undefined) {

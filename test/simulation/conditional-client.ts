@@ -136,7 +136,9 @@ export class ConditionalClient {
 
   /** Runs work at a random member. If the member's process dies, the work ends without a response. */
   #serve<T>(begin: (replica: Replica) => Work<T>, done: Done<T>): void {
-    const node = this.#random.pick(this.#simulation.nodes);
+    const { serving } = this.#simulation;
+    if (serving.length === 0) return;
+    const node = this.#random.pick(serving);
     const { replica } = node;
     if (replica === undefined) return;
     const work = begin(replica);

@@ -99,9 +99,9 @@ export class LeaseHolder {
 
   /** `untilMs` is the time until which the command guarantees the lease, allowing for the worst clock drift. */
   #call(command: Command, ttlSeconds: number, done: (ok: boolean, untilMs: number) => void): void {
-    const { clock, nodes, settings } = this.#simulation;
+    const { clock, serving, settings } = this.#simulation;
     const untilMs = clock.now + (1000 * ttlSeconds) / (1 + settings.driftMax);
-    const up = nodes.flatMap(({ replica }) => (replica === undefined || replica.stopped ? [] : [replica]));
+    const up = serving.flatMap(({ replica }) => (replica === undefined || replica.stopped ? [] : [replica]));
     let open = true;
     const finish = (ok: boolean): void => {
       if (!open) return;

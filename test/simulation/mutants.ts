@@ -222,7 +222,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "wiped-disk-waits",
     file: "node/runtime/member/bootstrap.ts",
-    find: "if (known === undefined || known.id === NONE ||",
+    find: "if (known === undefined || isExpected ||",
     replace: "if (known === undefined || known.id !== NONE ||",
     why: "A member with an empty disk waits silently instead of reporting that its data is lost",
     seed: 18,

@@ -2,7 +2,7 @@ import { decompressValue } from "../../node/codec/value.ts";
 import type { Entry } from "../../node/raft/types.ts";
 import type { Machine } from "../../node/machine/machine.ts";
 import { Member } from "../../node/runtime/member/member.ts";
-import { memoryNotes } from "../../node/runtime/member/notes.ts";
+import { currentId, memoryNotes } from "../../node/runtime/member/notes.ts";
 import type { BootstrapPeer } from "../../node/runtime/member/member-options.ts";
 import type { Replica } from "../../node/runtime/replica/replica.ts";
 import { type MemberId, NONE } from "../../node/raft/types.ts";
@@ -10,10 +10,13 @@ import { ConcordError } from "../../common/errors.ts";
 import { MemoryCheckpoints } from "../../node/storage/memory/checkpoint-store.ts";
 import type { LogStore, OpenedLog } from "../../node/storage/log-store.ts";
 import { createLog, openLog } from "../../node/storage/wal/open.ts";
+import type { TransportIdentity } from "../../node/transport/transport.ts";
 import type { Prng } from "../support/prng.ts";
 import { type SimClock, SimProcess } from "../support/simulated/clock.ts";
 import { SimDisk } from "../support/simulated/disk.ts";
 import { type SimNetwork, SimTransport } from "../support/simulated/network.ts";
+import { SessionTransport } from "../support/simulated/sessions.ts";
+import type { Deployment } from "./joining/deployment.ts";
 import type { Settings } from "./settings.ts";
 import { LogWitness, witnessed } from "./witness.ts";
 
@@ -37,8 +40,11 @@ export const addressOf = (name: string): string => `http://${name}:2380`;
 
 /** One simulated machine: a disk that outlives its processes, and the member that the current process runs. */
 export class SimNode {
-  readonly name: string;
-  readonly address: string;
+  /** A replica that joins by itself may get another name or address while it is down. */
+  name: string;
+  address: string;
+  /** It is not started again. */
+  isRetired = false;
   /** Records what the log has reported as durable. */
   readonly witness = new LogWitness();
   /** The member reported that its data is lost. It must be removed and added again. */
@@ -58,6 +64,7 @@ export class SimNode {
   readonly #events: NodeEvents;
   readonly #bootstrap: readonly BootstrapPeer[];
   readonly #spare: boolean;
+  readonly #deployment: Deployment | undefined;
   #memberId: MemberId = NONE;
   #process: SimProcess;
   #member: Member | undefined;
@@ -74,13 +81,15 @@ export class SimNode {
       readonly events: NodeEvents;
       /** The initial cluster list. A node that is not in it waits to be added. */
       readonly founding: readonly BootstrapPeer[];
+      readonly deployment: Deployment | undefined;
     },
     random: Prng,
   ) {
     this.name = name;
     this.address = addressOf(name);
     this.#bootstrap = world.founding;
-    this.#spare = !world.founding.some((peer) => peer.name === name);
+    this.#deployment = world.deployment;
+    this.#spare = world.deployment === undefined && !world.founding.some((peer) => peer.name === name);
     this.#clock = world.clock;
     this.#network = world.network;
     this.#settings = world.settings;
@@ -126,7 +135,7 @@ export class SimNode {
   }
 
   start(): void {
-    if (this.up) return;
+    if (this.up || this.isRetired) return;
     this.incarnation += 1;
     const process = this.#newProcess();
     this.#process = process;
@@ -142,6 +151,8 @@ export class SimNode {
       this.kill("kill");
       this.#events.ended(this, error);
     };
+    const join = this.#deployment?.joinOptions(this);
+    const peerUrls = [this.address];
     const member = new Member({
       environment: process,
       logger: this.#logger(),
@@ -158,9 +169,12 @@ export class SimNode {
       },
       notes: this.#notes,
       checkpoints: this.#checkpoints.factory(),
-      transport: (identity) => new SimTransport(this.#network, process, this.address, identity),
+      transport: (identity) => this.#newTransport(identity),
       name: this.name,
-      peerUrls: [this.address],
+      get peerUrls() {
+        return join?.discovery.ownUrls ?? peerUrls;
+      },
+      ...(join && { join }),
       clientUrls: [],
       token: "simulation",
       clusterUid: "",
@@ -220,6 +234,14 @@ export class SimNode {
     this.damagedIn = undefined;
   }
 
+  #newTransport(identity: TransportIdentity): SimTransport {
+    const deployment = this.#deployment;
+    if (deployment === undefined) return new SimTransport(this.#network, this.#process, this.address, identity);
+    const transport = new SessionTransport(this.#network, this.#process, this.address, identity);
+    transport.onCard = (card) => deployment.referee.received(this, card);
+    return transport;
+  }
+
   #newDisk(): SimDisk {
     this.#disks += 1;
     return new SimDisk(this.#random.fork(`disk-${this.#disks}`), (delayMs, action) =>
@@ -236,7 +258,7 @@ export class SimNode {
       this.witness.forget();
       return opened;
     }
-    this.#memberId = opened.recovered.identity.memberId;
+    this.#memberId = currentId(this.#notes, opened.recovered.identity.memberId);
     this.witness.recovered(opened.recovered);
     return { ...opened, begin: () => this.#witnessed(opened.begin()) };
   }

@@ -71,9 +71,9 @@ export class RowHolder {
   }
 
   #call(command: Command, done: (ok: boolean) => void): void {
-    const { clock, nodes, settings } = this.#simulation;
+    const { clock, serving, settings } = this.#simulation;
     const untilMs = clock.now + this.#ttlMs / (1 + settings.driftMax);
-    const up = nodes.flatMap(({ replica }) => (replica === undefined || replica.stopped ? [] : [replica]));
+    const up = serving.flatMap(({ replica }) => (replica === undefined || replica.stopped ? [] : [replica]));
     let open = true;
     const finish = (ok: boolean): void => {
       if (!open) return;

@@ -1,5 +1,6 @@
 import type { Prng } from "../support/prng.ts";
 import type { NetworkFaults } from "../support/simulated/network.ts";
+import type { Plan } from "./joining/plan.ts";
 
 /** The settings of one run. They are drawn from its seed, so that runs differ in kind and not only in timing. */
 export interface Settings {
@@ -62,6 +63,8 @@ export interface Settings {
   readonly restlessFounding: boolean;
   /** Longer pages are split into parts. By default, no page of a run is that long. */
   readonly pageBytesMax?: number;
+  /** Replicas find each other and join by themselves. The fields override those that the seed draws. */
+  readonly joining?: Partial<Plan>;
 }
 
 /** Only delays are random, so that a scenario controls everything else. */

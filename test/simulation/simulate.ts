@@ -25,6 +25,7 @@ interface Report {
   readonly simulatedMs: number;
   readonly acknowledged: number;
   readonly crashes: number;
+  readonly states: readonly string[];
   readonly failure: { readonly message: string; readonly stack: string; readonly trace: readonly string[] } | undefined;
 }
 
@@ -34,13 +35,13 @@ else work(workerData as Job);
 function runOne(seed: string, options: RunOptions = {}): Report {
   try {
     const result = new Simulation(seed, options).run();
-    const { simulatedMs, acknowledged, crashes } = result;
-    return { seed, simulatedMs, acknowledged, crashes, failure: undefined };
+    const { simulatedMs, acknowledged, crashes, states } = result;
+    return { seed, simulatedMs, acknowledged, crashes, states, failure: undefined };
   } catch (error) {
     const trace = error instanceof SimulationFailure ? error.trace : [];
     const cause = error instanceof Error && error.cause instanceof Error ? error.cause.stack : undefined;
     const failure = { message: String(error), stack: cause ?? (error as Error).stack ?? "", trace };
-    return { seed, simulatedMs: 0, acknowledged: 0, crashes: 0, failure };
+    return { seed, simulatedMs: 0, acknowledged: 0, crashes: 0, states: [], failure };
   }
 }
 
@@ -61,6 +62,7 @@ async function main(): Promise<void> {
       mutant: { type: "string" },
       settings: { type: "string", default: "{}" },
       scenario: { type: "string" },
+      joining: { type: "boolean", default: false },
     },
   });
   const [seeds, first, workers] = [Number(values.seeds), Number(values.seed), Number(values.workers)];
@@ -68,7 +70,7 @@ async function main(): Promise<void> {
     await huntMutants(first, seeds, workers, values.mutant);
     return;
   }
-  const settings = JSON.parse(values.settings) as Partial<Settings>;
+  const settings = { ...(values.joining && { joining: {} }), ...(JSON.parse(values.settings) as Partial<Settings>) };
   const scenario = SCENARIOS.find(({ name }) => name === values.scenario);
   if (values.scenario !== undefined && scenario === undefined)
     throw new Error(
@@ -79,7 +81,7 @@ async function main(): Promise<void> {
   const reports: Report[] = [];
   const take = (report: Report): void => {
     reports.push(report);
-    if (report.failure !== undefined) describeFailure(report);
+    if (report.failure !== undefined) describeFailure(report, settings);
     if (reports.length % 100 === 0) process.stdout.write(`${summary(reports, started, workers)}\n`);
   };
   if (seeds === 1 || workers === 1 || scenario !== undefined) {
@@ -100,6 +102,8 @@ async function main(): Promise<void> {
       }),
     );
   }
+  const states = Map.groupBy(reports.flatMap((report) => report.states).sort(), (state) => state);
+  for (const [state, { length }] of states) process.stdout.write(`${String(length).padStart(6)} seeds: ${state}\n`);
   process.stdout.write(`${summary(reports, started, workers)}\n`);
   if (reports.some((report) => report.failure !== undefined)) process.exitCode = 1;
 }
@@ -130,10 +134,11 @@ function summary(reports: readonly Report[], started: number, workers: number): 
   );
 }
 
-function describeFailure({ seed, failure }: Report): void {
+function describeFailure({ seed, failure }: Report, settings: Partial<Settings>): void {
   if (failure === undefined) return;
+  const overrides = Object.keys(settings).length === 0 ? "" : ` --settings '${JSON.stringify(settings)}'`;
   process.stdout.write(
-    `\nVIOLATION ${failure.message}\n  reproduce: npm run simulate -- --seeds 1 --seed ${seed} --verbose\n`,
+    `\nVIOLATION ${failure.message}\n  reproduce: npm run simulate -- --seeds 1 --seed ${seed}${overrides} --verbose\n`,
   );
   for (const line of failure.trace.slice(-40)) process.stdout.write(`  | ${line}\n`);
   process.stdout.write(`${failure.stack}\n`);

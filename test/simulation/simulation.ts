@@ -1,6 +1,6 @@
 import type { Entry } from "../../node/raft/types.ts";
 import type { Machine } from "../../node/machine/machine.ts";
-import { type Change, History } from "../support/checkers/history.ts";
+import { type Change, type ClientOperation, History } from "../support/checkers/history.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/simulated/clock.ts";
 import { SimNetwork } from "../support/simulated/network.ts";
@@ -10,6 +10,8 @@ import { ConditionalClient } from "./conditional-client.ts";
 import { CONDITIONAL_PREFIX, ConditionalHistory } from "./conditional-history.ts";
 import { Faults } from "./faults.ts";
 import { Invariants, InvariantViolation } from "./invariants.ts";
+import { Deployment } from "./joining/deployment.ts";
+import { drawPlan, settingsFor } from "./joining/plan.ts";
 import { LEASE_PREFIX, LeaseHolder } from "./lease-holder.ts";
 import { addressOf, SimNode } from "./node.ts";
 import { RowHolder } from "./row-holder.ts";
@@ -31,6 +33,8 @@ interface RunResult {
   readonly entries: number;
   /** Whether the scenario reached its target state. */
   readonly played: boolean;
+  /** The rare states that the run has reached. */
+  readonly states: readonly string[];
   /** Two runs have the same hash if the same events happened at the same times. */
   readonly traceHash: string;
 }
@@ -80,11 +84,14 @@ export class Simulation {
   readonly random: Prng;
   readonly settings: Settings;
   readonly network: SimNetwork;
-  readonly nodes: readonly SimNode[];
+  readonly nodes: SimNode[] = [];
   readonly history = new History();
   readonly conditional = new ConditionalHistory();
-  readonly administrator: Administrator;
-  readonly #invariants = new Invariants((node) => this.#faults.leaderBegan(node));
+  readonly administrator: Administrator | Deployment;
+  readonly #deployment: Deployment | undefined;
+  /** The invariants hold within each cluster. Only replicas that join by themselves can make more than one. */
+  readonly #invariants = new Map<string, Invariants>();
+  readonly #states = new Set<string>();
   readonly #changes: Change[] = [];
   readonly #trace: string[] = [];
   readonly #clients: (Client | ConditionalClient)[];
@@ -104,12 +111,15 @@ export class Simulation {
     this.#scenario = options.scenario;
     this.random = new Prng(seed);
     const directed = this.#scenario === undefined ? {} : { ...CALM, ...this.#scenario.settings };
-    this.settings = { ...drawSettings(this.random.fork("settings")), ...directed, ...options.settings };
+    const drawn = drawSettings(this.random.fork("settings"));
+    const plan = options.settings?.joining && drawPlan(this.random.fork("plan"), options.settings.joining);
+    const adapted = plan === undefined ? drawn : settingsFor(plan, drawn, this.random.fork("adapted"));
+    this.settings = { ...adapted, ...directed, ...options.settings };
     this.network = new SimNetwork(this.clock, this.random.fork("network"), this.settings.network);
-    this.nodes = this.#makeNodes();
+    this.#deployment = plan && new Deployment(this, plan, this.random.fork("deployment"));
+    for (const name of namesOf(this.settings.nodes + this.settings.spares)) this.addNode(name);
     const founders = this.nodes.slice(0, this.settings.nodes);
-    this.administrator = new Administrator(this, this.random.fork("administrator"), founders);
-    for (const node of this.nodes) node.disk.faults.delayMs = this.settings.syncDelayMs;
+    this.administrator = this.#deployment ?? new Administrator(this, this.random.fork("administrator"), founders);
     this.#clients = Array.from({ length: this.settings.clients }, (_, position) => {
       const { keyedClients, numberingClients } = this.settings;
       const retries =
@@ -131,11 +141,17 @@ export class Simulation {
     this.#faults = new Faults(this, this.random.fork("faults"));
   }
 
+  /** The nodes to which clients send their requests. */
+  get serving(): readonly SimNode[] {
+    return this.administrator.serving;
+  }
+
   /** @throws SimulationFailure */
   run(): RunResult {
     try {
       const { network, administrator } = this;
-      for (const node of administrator.desired) node.start();
+      if (this.#deployment !== undefined) this.note(JSON.stringify(this.#deployment.plan));
+      administrator.launch();
       const bad = network.faults;
       if (this.settings.restlessFounding) {
         this.#faults.startFounding();
@@ -143,9 +159,7 @@ export class Simulation {
       } else {
         network.faults = { ...bad, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
       }
-      this.#until("the cluster is bootstrapped", BOOTSTRAP_MS, () =>
-        [...administrator.desired].every((node) => node.member?.state === "running"),
-      );
+      this.#until("the cluster is bootstrapped", BOOTSTRAP_MS, () => administrator.isFounded);
       network.faults = bad;
       if (this.#scenario === undefined) this.#befall();
       else this.#play(this.#scenario);
@@ -165,7 +179,8 @@ export class Simulation {
       failed: this.history.count("failed"),
       unknown: this.history.count("unknown"),
       crashes: this.#faults.crashes,
-      entries: this.#invariants.appliedCount,
+      entries: Math.max(0, ...[...this.#invariants.values()].map(({ appliedCount }) => appliedCount)),
+      states: [...this.#states],
       played: this.#played,
       traceHash: this.#traceHash.toString(16),
     };
@@ -179,6 +194,15 @@ export class Simulation {
     if (this.#trace.length > TRACE_LINES) this.#trace.shift();
   }
 
+  reached(state: string): void {
+    this.#states.add(state);
+  }
+
+  requestFailed(node: SimNode | undefined, { type }: ClientOperation): void {
+    if (this.#deployment?.isFlawless === true)
+      this.#failure ??= new InvariantViolation(`A graceful change has failed a ${type} at ${node?.name ?? "no node"}`);
+  }
+
   #startClients(): void {
     for (const client of [...this.#clients, ...this.#holders]) client.start();
   }
@@ -190,6 +214,10 @@ export class Simulation {
     this.#faults.start();
     const end = this.clock.now + this.settings.durationMs;
     this.#until("", Infinity, () => this.clock.now >= end);
+    this.#deployment?.stop();
+    // Requests continue until the last graceful change is complete.
+    if (this.#deployment?.plan.isGraceful === true)
+      this.#eventually("the changes end", () => this.administrator.isSettled);
     this.#faults.stop();
     for (const client of [...this.#clients, ...this.#holders]) client.stop();
   }
@@ -229,9 +257,14 @@ export class Simulation {
     writer.writeUntilAcknowledged(() => {
       written = true;
     });
-    this.#until("a write succeeds", LIVENESS_MS, () => written);
-    this.#until("no lease is left", LIVENESS_MS, () => this.#withoutLeases());
-    this.#until("all members agree", LIVENESS_MS, () => this.#agree());
+    this.#eventually("a write succeeds", () => written);
+    this.#eventually("no lease is left", () => this.#withoutLeases());
+    this.#eventually("all members agree", () => this.#agree());
+  }
+
+  #eventually(what: string, condition: () => boolean): void {
+    const deployment = this.#deployment;
+    this.#until(what, LIVENESS_MS, () => deployment?.isLost === true || condition(), deployment === undefined ? 1 : 10);
   }
 
   /** All leases must expire, since no client renews them any more. */
@@ -243,12 +276,11 @@ export class Simulation {
   #agree(): boolean {
     const hashes = new Set<string>();
     const { administrator } = this;
-    if (!administrator.isCalm) return false;
+    if (!administrator.isSettled) return false;
     const replicas = [...administrator.desired].map(({ replica }) => replica);
     for (const replica of replicas) {
       if (replica === undefined || replica.machine.clusterId === "") return false;
       const { machine, core } = replica;
-      if (core.status().configuration.voters.length !== replicas.length) return false;
       if (core.applied !== core.commit || !replica.betweenEntries) return false;
       // Compactions and membership changes do not advance the revision.
       if (machine.revision !== this.#lastRevision || core.applied !== replicas[0]?.core.applied) return false;
@@ -280,33 +312,50 @@ export class Simulation {
 
   /** The invariants must hold after every event. */
   #observe(): void {
-    for (const node of this.nodes) this.#invariants.observe(node);
+    for (const node of this.nodes) if (node.replica !== undefined) this.#invariantsOf(node).observe(node);
+  }
+
+  #invariantsOf({ member }: SimNode): Invariants {
+    const clusterId = this.#deployment === undefined ? "" : (member?.clusterId ?? "");
+    let invariants = this.#invariants.get(clusterId);
+    if (invariants === undefined)
+      this.#invariants.set(clusterId, (invariants = new Invariants((node) => this.#faults.leaderBegan(node))));
+    return invariants;
   }
 
   #mix(value: number): void {
     this.#traceHash = (Math.imul(this.#traceHash ^ value, 0x01000193) >>> 0) + 0;
   }
 
-  #makeNodes(): SimNode[] {
-    const { nodes, spares } = this.settings;
-    const names = Array.from({ length: nodes + spares }, (_, position) => `n${position + 1}`);
-    const founding = names.slice(0, nodes).map((name) => ({ name, peerUrls: [addressOf(name)] }));
+  /** Adds a machine with an empty disk, without starting it. */
+  addNode(name: string): SimNode {
+    const deployment = this.#deployment;
+    const founding = namesOf(this.settings.nodes).map((each) => ({ name: each, peerUrls: [addressOf(each)] }));
     const world = {
       clock: this.clock,
       network: this.network,
       settings: this.settings,
       founding,
+      deployment,
       events: {
         applied: (node: SimNode, entry: Entry, machine: Machine) => this.#onApplied(node, entry, machine),
         appended: (node: SimNode, entries: readonly Entry[]) =>
-          this.#guard(() => this.#invariants.appended(node, entries)),
+          this.#guard(() => {
+            this.#invariantsOf(node).appended(node, entries);
+            for (const entry of entries) deployment?.referee.appended(node, entry);
+          }),
         ended: (node: SimNode, error: Error) => this.#onEnded(node, error),
-        killed: (node: SimNode) => this.#invariants.ended(node),
-        log: (node: SimNode, message: string, fields: object) =>
-          this.note(`${node.name}: ${message} ${JSON.stringify(fields)}`),
+        killed: (node: SimNode) => this.#invariantsOf(node).ended(node),
+        log: (node: SimNode, message: string, fields: Readonly<Record<string, unknown>>) => {
+          this.note(`${node.name}: ${message} ${JSON.stringify(fields)}`);
+          this.#guard(() => deployment?.logged(node, fields));
+        },
       },
     };
-    return names.map((name) => new SimNode(name, world, this.random.fork(name)));
+    const node = new SimNode(name, world, this.random.fork(name));
+    node.disk.faults.delayMs = this.settings.syncDelayMs;
+    this.nodes.push(node);
+    return node;
   }
 
   /** A violation inside a member's callback must end the run, not only that member. */
@@ -322,7 +371,10 @@ export class Simulation {
     this.#mix(entry.index);
     this.#mix(this.clock.events);
     this.#guard(() => {
-      const first = this.#invariants.applied(node, entry, this.nodes);
+      const first = this.#invariantsOf(node).applied(node, entry, this.nodes);
+      const referee = this.#deployment?.referee;
+      referee?.applied(node, entry, machine);
+      if (referee !== undefined && machine.clusterId !== referee.main?.id) return;
       this.#stage?.onApplied?.(entry, machine);
       if (first) for (const holder of this.#holders) holder.check(machine);
       if (machine.revision <= this.#lastRevision) return;
@@ -345,11 +397,13 @@ export class Simulation {
   #onEnded(node: SimNode, error: Error): void {
     this.note(`${node.name} exited: ${error.message}`);
     if (error.name === "InvariantError") this.#failure ??= error;
+    this.#guard(() => this.#deployment?.exited(node, error));
     this.#faults.ended(node);
   }
 
   #describe(): string {
     return this.nodes
+      .filter(({ up, isRetired }) => up || !isRetired)
       .map((node) => {
         const status = node.replica?.status;
         if (status === undefined) {
@@ -360,6 +414,10 @@ export class Simulation {
       })
       .join("; ");
   }
+}
+
+function namesOf(count: number): string[] {
+  return Array.from({ length: count }, (_, position) => `n${position + 1}`);
 }
 
 function hashOf(machine: Machine): string {

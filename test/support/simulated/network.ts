@@ -138,9 +138,11 @@ export class SimNetwork {
 export class SimTransport implements Transport {
   identity: TransportIdentity;
   readonly address: string;
-  readonly #network: SimNetwork;
-  readonly #process: SimProcess;
-  #handler: TransportHandler | undefined;
+  readonly network: SimNetwork;
+  readonly process: SimProcess;
+  handler: TransportHandler | undefined;
+  /** Called with each card that this process receives. */
+  onCard: ((card: Card) => void) | undefined;
   #urls = new Map<string, Peer>();
   /** The addresses that members dialed from. Responses go there until this member knows the member list. */
   readonly #heardFrom = new Map<string, string>();
@@ -148,16 +150,16 @@ export class SimTransport implements Transport {
   readonly #hellos = new Map<string, Hello>();
 
   constructor(network: SimNetwork, process: SimProcess, address: string, identity: TransportIdentity) {
-    this.#network = network;
-    this.#process = process;
+    this.network = network;
+    this.process = process;
     this.address = address;
     this.identity = identity;
   }
 
   start(handler: TransportHandler, done: (error: Error | undefined) => void): void {
-    this.#handler = handler;
-    this.#network.listen(this.address, this);
-    this.#process.later(0, () => done(undefined));
+    this.handler = handler;
+    this.network.listen(this.address, this);
+    this.process.later(0, () => done(undefined));
   }
 
   setIdentity(identity: TransportIdentity): void {
@@ -179,16 +181,16 @@ export class SimTransport implements Transport {
     let hello = this.#hellos.get(to);
     if (hello === undefined) this.#hellos.set(to, (hello = sessionHello(sender, peer)));
     const requested = hello;
-    this.#network.carry(
+    this.network.carry(
       this.address,
       address,
       (receiver) => {
-        receiver.#process.later(0, () => {
-          const handler = receiver.#handler;
+        receiver.process.later(0, () => {
+          const handler = receiver.handler;
           if (handler === undefined) return;
           const response = respondToHello(receiver.identity, handler, requested, undefined);
           const result = checkResponse(sender, peer, response, undefined);
-          if (result.type === "removed") this.#process.later(this.#network.delay(), () => this.#handler?.onRemoved());
+          if (result.type === "removed") this.process.later(this.network.delay(), () => this.handler?.onRemoved());
           if (result.type !== "accepted") return;
           receiver.#heardFrom.set(sender.memberId, this.address);
           handler.onFrame(sender.memberId, frame);
@@ -201,8 +203,8 @@ export class SimTransport implements Transport {
 
   connected(member: string): boolean {
     const address = this.#urls.get(member)?.urls[0] ?? this.#heardFrom.get(member);
-    if (address === undefined || this.#network.at(address) === undefined) return false;
-    return this.#network.passes(this.address, address) && this.#network.passes(address, this.address);
+    if (address === undefined || this.network.at(address) === undefined) return false;
+    return this.network.passes(this.address, address) && this.network.passes(address, this.address);
   }
 
   probe(
@@ -217,10 +219,10 @@ export class SimTransport implements Transport {
       open = false;
       done(error, response);
     };
-    this.#process.later(PROBE_TIMEOUT_MS, () => end(new Error("The probe timed out"), undefined));
-    this.#network.carry(this.address, to, (receiver) => {
-      receiver.#process.later(0, () => {
-        const handler = receiver.#handler;
+    this.process.later(PROBE_TIMEOUT_MS, () => end(new Error("The probe timed out"), undefined));
+    this.network.carry(this.address, to, (receiver) => {
+      receiver.process.later(0, () => {
+        const handler = receiver.handler;
         if (handler === undefined) return;
         const response = respondToHello(
           receiver.identity,
@@ -229,7 +231,7 @@ export class SimTransport implements Transport {
           undefined,
         );
         if (response.type !== "probed") return;
-        this.#network.carry(to, this.address, () => this.#process.later(0, () => end(undefined, response.reply)));
+        this.network.carry(to, this.address, () => this.process.later(0, () => end(undefined, response.reply)));
       });
     });
   }
@@ -237,29 +239,31 @@ export class SimTransport implements Transport {
   meet(url: string, card: Card, done: (meeting: Meeting) => void): void {
     let open = true;
     const end = (meeting: Meeting): void => {
+      if (open && meeting.type === "met") this.onCard?.(meeting.card);
       if (open) done(meeting);
       open = false;
     };
     const hello = meetingHello(this.identity, card);
-    this.#process.later(PROBE_TIMEOUT_MS, () => end({ type: "unreachable", reason: "did not respond" }));
-    this.#network.carry(this.address, url, (receiver) => {
-      receiver.#process.later(0, () => {
-        if (receiver.#handler === undefined) return;
-        const response = respondToHello(receiver.identity, receiver.#handler, hello, undefined);
+    this.process.later(PROBE_TIMEOUT_MS, () => end({ type: "unreachable", reason: "did not respond" }));
+    this.network.carry(this.address, url, (receiver) => {
+      receiver.process.later(0, () => {
+        if (receiver.handler === undefined) return;
+        receiver.onCard?.(card);
+        const response = respondToHello(receiver.identity, receiver.handler, hello, undefined);
         const meeting: Meeting = response.type === "met" ? response : { type: "declined", reason: "takes no card" };
-        this.#network.carry(url, this.address, () => this.#process.later(0, () => end(meeting)));
+        this.network.carry(url, this.address, () => this.process.later(0, () => end(meeting)));
       });
     });
   }
 
   close(done: () => void): void {
-    this.#network.gone(this.address, true);
-    this.#handler = undefined;
-    this.#process.later(0, done);
+    this.network.gone(this.address, true);
+    this.handler = undefined;
+    this.process.later(0, done);
   }
 
   /** Reports that the connection from `member` was lost. */
   peerGone(member: string): void {
-    this.#process.later(0, () => this.#handler?.onConnectionLost(member));
+    this.process.later(0, () => this.handler?.onConnectionLost(member));
   }
 }

@@ -1,0 +1,265 @@
+import { ConcordError } from "../../../common/errors.ts";
+import { quorumOf } from "../../../node/raft/quorum.ts";
+import type { MemberId } from "../../../node/raft/types.ts";
+import type { JoinOptions } from "../../../node/runtime/joining/options.ts";
+import type { Prng } from "../../support/prng.ts";
+import { InvariantViolation } from "../invariants.ts";
+import type { SimNode } from "../node.ts";
+import type { Simulation } from "../simulation.ts";
+import { Changes } from "./changes.ts";
+import { Directory } from "./discovery.ts";
+import { Fleet, type Script } from "./fleet.ts";
+import type { Plan } from "./plan.ts";
+import { type Cluster, Referee } from "./referee.ts";
+
+const LOOK_MS = 100;
+/** The operator steps in when a majority has been missing, or a founding has been stuck, for this long. */
+const OUTAGE_MS = 1_000;
+const STUCK_MS = 12_000;
+/** A founding takes up to about this long, so an early loss comes within this time after its start. */
+const FOUNDING_MS = 300;
+
+const LOGGED_STATES: Readonly<Record<string, string>> = {
+  "join.returning": "a removed replica returns under a new ID",
+  "join.second_cluster": "a second cluster is reported",
+  "member.log_damaged": "a damaged log is abandoned",
+};
+
+/**
+ * Takes the place of the administrator in a run whose replicas join by themselves. It never adds or promotes a member.
+ * It starts and stops processes, and otherwise does only what the error messages tell an operator to do.
+ */
+export class Deployment {
+  readonly plan: Plan;
+  readonly referee: Referee;
+  /** Set if the disks of a majority are gone, after which the cluster must not recover. */
+  isLost = false;
+  readonly #simulation: Simulation;
+  readonly #random: Prng;
+  readonly #directory: Directory;
+  readonly #fleet: Fleet;
+  readonly #changes: Changes;
+  #hasBegun = false;
+  #earlyLosses: number;
+  #hasLostDisk = false;
+
+  constructor(simulation: Simulation, plan: Plan, random: Prng) {
+    this.#simulation = simulation;
+    this.plan = plan;
+    this.#random = random;
+    this.#earlyLosses = plan.earlyLosses;
+    this.referee = new Referee(simulation.nodes, (state) => simulation.reached(state));
+    this.#directory = new Directory(simulation, plan);
+    this.#fleet = new Fleet(simulation, this.#directory, random.fork("fleet"));
+    this.#changes = new Changes(simulation, this.#fleet, plan, random.fork("changes"));
+  }
+
+  get desired(): Set<SimNode> {
+    return this.#fleet.desired;
+  }
+
+  /** The nodes that get requests. With faults, that includes those that are not ready or are closing. */
+  get serving(): SimNode[] {
+    const { main } = this.referee;
+    const members = this.#simulation.nodes.filter(({ member }) => main !== undefined && member?.clusterId === main.id);
+    return this.plan.isGraceful ? members.filter((node) => !node.isRetired && this.#fleet.isReady(node)) : members;
+  }
+
+  get isFounded(): boolean {
+    return this.referee.main !== undefined && (!this.plan.isGraceful || this.serving.length > 0);
+  }
+
+  /** Whether the cluster tolerates the loss of a disk: it has three voters or more, and all are intact. */
+  get isCalm(): boolean {
+    const voters = this.referee.main?.voters ?? [];
+    const nodes = [...this.desired];
+    const isIntact = nodes.every(({ damagedIn }) => damagedIn === undefined);
+    return isIntact && voters.length >= 3 && this.#among(nodes, voters).length === voters.length;
+  }
+
+  /** Whether exactly the running replicas are members, and as many of them vote as `size` allows. */
+  get isSettled(): boolean {
+    const { voters = [], learners = [] } = this.referee.main ?? {};
+    const { size } = this.#changes;
+    const nodes = [...this.desired];
+    const liveVoters = this.#among(nodes, voters).length;
+    return (
+      this.#fleet.scripts === 0 &&
+      nodes.every((node) => this.#fleet.isReady(node)) &&
+      voters.length <= size &&
+      liveVoters === Math.min(size, nodes.length) &&
+      learners.length === nodes.length - liveVoters &&
+      this.#among(nodes, learners).length === learners.length
+    );
+  }
+
+  /** Whether no request may fail. A second cluster takes replicas that the first one needs. */
+  get isFlawless(): boolean {
+    return this.plan.isGraceful && this.referee.clusters.size === 1;
+  }
+
+  /** Returns the options of a process that is starting. */
+  joinOptions(node: SimNode): JoinOptions {
+    const { size, previousSize } = this.#changes;
+    const { replaceAfterMs, laterMayFound } = this.plan;
+    const mayFound = laterMayFound || this.referee.main === undefined;
+    node.process.later(0, () => this.#fleet.probe(node));
+    return { discovery: this.#directory.discoveryOf(node), size, previousSize, mayFound, replaceAfterMs };
+  }
+
+  launch(): void {
+    const { clock, network } = this.#simulation;
+    const { replicas, staggerMs, splitMs } = this.plan;
+    const nodes = Array.from({ length: replicas }, () => this.#fleet.create());
+    for (const node of nodes) {
+      if (staggerMs === 0) this.#fleet.start(node);
+      else this.#fleet.play(this.#startAfter(staggerMs * this.#random.float(), node));
+    }
+    this.#operate(0);
+    if (splitMs === 0) return;
+    const [side, isOneWay] = [nodes.filter(() => this.#random.chance(0.5)), this.#random.chance(0.2)];
+    for (const { address: from } of side)
+      for (const { address: to } of nodes.filter((node) => !side.includes(node))) {
+        network.block(from, to);
+        if (!isOneWay) network.block(to, from);
+      }
+    clock.schedule(splitMs, () => network.heal());
+  }
+
+  start(): void {
+    this.#hasBegun = true;
+    this.#fleet.play(this.#changes.run());
+  }
+
+  stop(): void {
+    this.#changes.isEnding = true;
+  }
+
+  logged(node: SimNode, { event, clusterId }: Readonly<Record<string, unknown>>): void {
+    const state = LOGGED_STATES[String(event)];
+    if (state !== undefined) this.#simulation.reached(state);
+    if (event === "member.joined") this.referee.entered(node, String(clusterId));
+    if (event === "member.log_damaged") this.referee.pastOf(node).isExpelled = false;
+    if (event !== "join.founding") return;
+    const { isGraceful, splitMs, earlyLosses } = this.plan;
+    const isQuiet = !this.#hasBegun && splitMs + earlyLosses === 0 && !this.#simulation.settings.restlessFounding;
+    this.referee.founded(node, String(clusterId), this.#directory.found.get(node) ?? [], isGraceful || isQuiet);
+    if (this.#earlyLosses === 0) return;
+    this.#earlyLosses -= 1;
+    const lost = this.#random.chance(0.5) ? node : this.#random.pick([...this.desired]);
+    this.#simulation.clock.schedule(FOUNDING_MS * this.#random.float(), () => {
+      if (this.referee.main === undefined) this.#simulation.reached("a replica is lost during the founding");
+      this.#replace(lost);
+    });
+  }
+
+  /** Replaces a replica that has exited with an error that a restart does not cure. */
+  exited(node: SimNode, error: Error): void {
+    if (!ConcordError.is(error)) return;
+    if (error.code === "CONCORD_MEMBER_REMOVED") {
+      if (!this.referee.pastOf(node).isExpelled && node.damagedIn === undefined)
+        throw new InvariantViolation(`Membership: ${node.name} stays out although no administrator has removed it`);
+      this.#simulation.reached("an expelled replica stays out");
+      // A supervisor may start it again with its disk, which must change nothing.
+      node.removed = this.#random.chance(0.5);
+      if (!node.removed) return;
+    } else if (error.code === "CONCORD_STORAGE_DAMAGED" || error.code === "CONCORD_MEMBER_LOST_DATA") {
+      if (node.damagedIn === undefined) throw error;
+      this.#simulation.reached("a damaged replica refuses to start");
+      node.lostData = true;
+    } else return;
+    this.#simulation.clock.schedule(0, () => this.#replace(node));
+  }
+
+  *#startAfter(delayMs: number, node: SimNode): Script {
+    this.#simulation.clock.schedule(delayMs, () => this.#fleet.start(node));
+    yield this.#fleet.after(delayMs);
+  }
+
+  #replace(node: SimNode): void {
+    if (!this.desired.has(node)) return;
+    this.#fleet.kill(node);
+    this.#fleet.start(this.#fleet.create());
+  }
+
+  /** @param troubleMs - how long the founding has been stuck, or the majority missing */
+  #operate(troubleMs: number): void {
+    const { main, clusters } = this.referee;
+    for (const node of this.desired) this.#forgetDamage(node);
+    let isTroubled: boolean;
+    if (main === undefined) {
+      isTroubled = this.#isStuck([...clusters.values()]);
+      if (isTroubled && troubleMs >= STUCK_MS) this.#startAgain();
+    } else {
+      isTroubled = this.#lacksMajority(main);
+      if (isTroubled && this.isFlawless) throw new InvariantViolation("A graceful change has lost the quorum");
+      if (isTroubled && troubleMs >= OUTAGE_MS) this.#recall(main);
+      if (this.#changes.isEnding || this.plan.isGraceful) this.#dissolveOthers(main);
+    }
+    this.#simulation.clock.schedule(LOOK_MS, () => this.#operate(isTroubled ? troubleMs + LOOK_MS : 0));
+  }
+
+  #forgetDamage(node: SimNode): void {
+    if (node.damagedIn === undefined) return;
+    this.#hasLostDisk = true;
+    if (node.incarnation !== node.damagedIn && this.#fleet.isReady(node)) node.damagedIn = undefined;
+  }
+
+  /** A founding may be stuck if a voter is gone for good, or if two of them have divided the replicas. */
+  #isStuck(clusters: readonly Cluster[]): boolean {
+    const nodes = [...this.desired];
+    const begun = clusters.filter(({ id }) => nodes.some(({ member }) => member?.clusterId === id));
+    return begun.length > 1 || begun.some(({ voters }) => this.#among(nodes, voters).length < voters.length);
+  }
+
+  #startAgain(): void {
+    const why = this.referee.clusters.size > 1 ? "two foundings" : "a lost founder";
+    this.#simulation.reached(`stuck until the disks are emptied: ${why}`);
+    const nodes = [...this.desired];
+    for (const node of nodes) this.#fleet.kill(node);
+    for (const node of nodes) this.#fleet.start(Object.assign(this.#fleet.create(), { address: node.address }));
+  }
+
+  /** Judges by the newest member list of a running replica, since none of them may know of the last change. */
+  #missingVoters(main: Cluster): { readonly voters: number; readonly missing: readonly MemberId[] } {
+    const present = this.#simulation.nodes.filter((node) => node.up || !node.isRetired);
+    const cores = present.flatMap(({ replica }) => (replica?.machine.clusterId === main.id ? replica.core : []));
+    const { voters } = cores.sort((a, b) => b.applied - a.applied)[0]?.configuration ?? main;
+    return { voters: voters.length, missing: voters.filter((id) => !present.some(({ memberId }) => memberId === id)) };
+  }
+
+  #lacksMajority(main: Cluster): boolean {
+    const { voters, missing } = this.#missingVoters(main);
+    return voters - missing.length < quorumOf(voters);
+  }
+
+  /** Starts a missing voter with its data. */
+  #recall(main: Cluster): void {
+    const retired = this.#among(this.#simulation.nodes, this.#missingVoters(main).missing);
+    const node = retired.find(({ lostData, removed }) => !lostData && !removed);
+    if (node !== undefined) {
+      this.#simulation.reached("a majority is missing until a retired voter is started again");
+      this.#fleet.start(node);
+    } else if (this.#changes.isEnding && (this.#hasLostDisk || this.#simulation.nodes.some(({ removed }) => removed))) {
+      this.#simulation.reached("a majority of disks is lost");
+      this.isLost = true;
+    }
+  }
+
+  /** Replaces the replicas that say that they belong to, or wait for, another cluster. */
+  #dissolveOthers(main: Cluster): void {
+    const reported = new Set([...this.desired].flatMap(({ member }) => member?.joining?.otherClusters() ?? []));
+    for (const node of [...this.desired]) {
+      const { clusterId = "", seen = "" } = node.member ?? {};
+      const other = clusterId || seen;
+      if (other === "" || other === main.id || (clusterId !== "" && reported.size === 0)) continue;
+      if (this.referee.clusters.get(other)?.isComplete !== true)
+        this.#simulation.reached("replicas are stuck in an incomplete second cluster");
+      this.#replace(node);
+    }
+  }
+
+  #among(nodes: readonly SimNode[], ids: readonly MemberId[]): SimNode[] {
+    return nodes.filter(({ memberId }) => ids.includes(memberId));
+  }
+}

@@ -1,0 +1,140 @@
+import { isListed } from "../../../node/runtime/member/publisher.ts";
+import type { Prng } from "../../support/prng.ts";
+import { addressOf, type SimNode } from "../node.ts";
+import type { Simulation } from "../simulation.ts";
+import type { Directory } from "./discovery.ts";
+
+/** A sequence of actions that yields the conditions that it waits for. */
+export type Script = Generator<() => boolean, void, void>;
+
+const POLL_MS = 20;
+/** These are the limits of `node/leaving.ts`, whose steps `close` follows. */
+const REQUESTS_MS = 2_500;
+const DEPART_MS = 10_000;
+
+/** Starts, probes and stops the replicas of a deployment. A retired replica keeps its disk, so that it can return. */
+export class Fleet {
+  /** The replicas that should run, oldest first. */
+  readonly desired = new Set<SimNode>();
+  /** The number of scripts that have not ended. */
+  scripts = 0;
+  readonly #simulation: Simulation;
+  readonly #directory: Directory;
+  readonly #random: Prng;
+  readonly #ready = new WeakSet<object>();
+  #serial = 0;
+
+  constructor(simulation: Simulation, directory: Directory, random: Prng) {
+    this.#simulation = simulation;
+    this.#directory = directory;
+    this.#random = random;
+  }
+
+  play(script: Script): void {
+    this.scripts += 1;
+    const resume = (condition: () => boolean): void => {
+      if (!condition()) {
+        this.#simulation.clock.schedule(POLL_MS * (0.5 + this.#random.float()), () => resume(condition));
+        return;
+      }
+      const step = script.next();
+      if (step.done === true) this.scripts -= 1;
+      else resume(step.value);
+    };
+    resume(() => true);
+  }
+
+  /** Returns a condition that holds after `delayMs`, or earlier if `condition` does. */
+  after(delayMs: number, condition = (): boolean => false): () => boolean {
+    const { clock } = this.#simulation;
+    const end = clock.now + delayMs;
+    return () => clock.now >= end || condition();
+  }
+
+  /** Creates a replica with an empty disk, without starting it. */
+  create(): SimNode {
+    return this.#simulation.addNode(this.newName());
+  }
+
+  newName(): string {
+    return `n${(this.#serial += 1)}`;
+  }
+
+  newAddress(): string {
+    return addressOf(this.newName());
+  }
+
+  /** Starts a replica and keeps it running. It gives up a name or an address that another one has taken. */
+  start(node: SimNode): SimNode {
+    const others = this.#simulation.nodes.filter((each) => each !== node && (each.up || this.desired.has(each)));
+    if (!node.up && others.some(({ name }) => name === node.name)) node.name = this.newName();
+    if (!node.up && others.some(({ address }) => address === node.address)) node.address = this.newAddress();
+    this.#simulation.note(`deployment: starts ${node.name} at ${node.address}`);
+    this.desired.add(node);
+    this.#publish();
+    node.isRetired = false;
+    node.start();
+    return node;
+  }
+
+  kill(node: SimNode): void {
+    this.#simulation.note(`deployment: kills ${node.name}`);
+    this.#retire(node);
+    if (node.up) node.kill(this.#random.chance(0.7) ? "kill" : "power");
+  }
+
+  *close(node: SimNode, forGood: boolean): Script {
+    this.#simulation.note(`deployment: closes ${node.name}${forGood ? " for good" : ""}`);
+    this.#retire(node);
+    const { member } = node;
+    if (member === undefined) return;
+    const isGone = (): boolean => node.member !== member;
+    let steps = 0;
+    node.process.later(0, () => member.joining?.drain());
+    yield this.after(REQUESTS_MS, () => isGone() || (member.replica?.unresolved ?? 0) === 0);
+    if (isGone()) return;
+    node.process.later(0, () => member.joining?.depart({ forGood, timeoutMs: DEPART_MS }, () => (steps += 1)));
+    const isLate = this.after(DEPART_MS);
+    yield () => isGone() || steps === 1;
+    if (isLate()) this.#simulation.reached("a departure that timed out");
+    if (!isGone() && node.leads && member.replica?.core.configuration.voters.length !== 1) {
+      node.process.later(0, () =>
+        member.replica?.membership.request({ type: "transfer", to: "" }, 1_000, () => undefined),
+      );
+      yield this.after(REQUESTS_MS, () => !node.leads);
+    }
+    if (isGone()) return;
+    node.process.later(0, () => member.close(() => (steps += 1)));
+    yield () => isGone() || steps === 2;
+    if (!isGone()) node.kill("kill");
+  }
+
+  /** Whether `open` has resolved in the node's current process. */
+  isReady({ member }: SimNode): boolean {
+    return member !== undefined && this.#ready.has(member);
+  }
+
+  /** Follows `untilReady` in the node's current process. */
+  probe({ member, process }: SimNode): void {
+    if (member === undefined) return;
+    const retry = (): void => process.later(POLL_MS, check);
+    const check = (): void => {
+      const { replica, joining, options, state, closed } = member;
+      if (closed) return;
+      if (state !== "running" || replica === undefined || !isListed(replica, options) || joining?.isSettled !== true)
+        retry();
+      else replica.barrier(1_000, ({ ok }) => (ok && joining.isSettled ? void this.#ready.add(member) : retry()));
+    };
+    retry();
+  }
+
+  #retire(node: SimNode): void {
+    node.isRetired = true;
+    this.desired.delete(node);
+    this.#publish();
+  }
+
+  #publish(): void {
+    this.#directory.publish([...this.desired].map(({ address }) => address));
+  }
+}
