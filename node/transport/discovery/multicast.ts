@@ -20,8 +20,8 @@ export interface MulticastOptions {
 const ANNOUNCE_INTERVAL_MS = 1000;
 /** A URL is forgotten after this long without an announcement. */
 const REMEMBERED_MS = 5000;
-/** The first search asks several times, because datagrams can be lost. */
-const QUESTIONS = 3;
+/** The first search asks several times, because datagrams can be lost and a replica can be busy. */
+const QUESTIONS = 5;
 const QUESTION_INTERVAL_MS = 100;
 /** Questions within this time share one answer, which bounds the traffic that replayed ones can cause. */
 const ANSWER_DELAY_MS = 50;
