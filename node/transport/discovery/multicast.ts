@@ -44,6 +44,11 @@ export class MulticastGroup {
     this.#options = options;
   }
 
+  /** Whether the socket could not be opened. The next search tries again. */
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
   /** Returns the URLs of the other replicas. The first call opens the socket and waits for their answers. */
   async search(): Promise<readonly string[]> {
     if (this.#socket === undefined) {
@@ -142,7 +147,10 @@ export class MulticastGroup {
 
 /** Returns one IPv4 address for each interface, or the loopback address if the host has no other. */
 export function interfaceAddresses(): readonly string[] {
-  const addresses = Object.values(networkInterfaces())
+  let interfaces: ReturnType<typeof networkInterfaces> = {};
+  // The call throws while the process is out of file descriptors.
+  if (!succeeds(() => (interfaces = networkInterfaces()))) return [];
+  const addresses = Object.values(interfaces)
     .map((each) => each?.find(({ family }) => family === "IPv4")?.address)
     .filter((address) => address !== undefined)
     .filter((address) => !isLoopback(address));

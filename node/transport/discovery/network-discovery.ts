@@ -85,9 +85,9 @@ export class NetworkDiscovery implements Discovery {
     const problems = results.flatMap((each) => each.problems);
     const own = this.#ownUrls.length > 0 || this.#closed ? [] : await this.#findOwnUrls([...urls, ...known]);
     if (this.#ownUrls.length === 0) this.#ownUrls = own;
-    // A problem prevents founding. Anyone can send a datagram, so multicast reports one only if founding is impossible.
-    if (urls.length + known.length === 0 && this.#options.size > 1)
-      for (const group of this.#groups.values()) problems.push(group.explainSilence());
+    // A problem prevents founding. Anyone can send a datagram, so silence is one only if founding is impossible.
+    const isAlone = urls.length + known.length === 0 && this.#options.size > 1;
+    for (const group of this.#groups.values()) if (isAlone || group.hasFailed) problems.push(group.explainSilence());
     if (this.#ownUrls.length === 0 && problems.length === 0) problems.push(NO_ADDRESS);
     return { urls, problems };
   }

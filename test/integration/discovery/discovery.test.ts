@@ -124,6 +124,16 @@ describe.runIf(RUNS_SLOW && canIsolate())("replicas in separate processes", () =
     await expect.poll(() => logOf(a)).toContain("peer.announcement_ignored");
   });
 
+  it("found no cluster if the multicast port is taken", async () => {
+    await serve({});
+    await expectFailure(
+      tools,
+      ["multicast://:53"],
+      { size: 1 },
+      "Cannot use multicast://239.255.23.80:53: bind EADDRINUSE",
+    );
+  });
+
   it("keep a current announcement in a bounded table, however many old ones are replayed", async () => {
     await a.listen(SECRET);
     const replay = async (): Promise<readonly string[]> => {

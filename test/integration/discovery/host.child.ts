@@ -47,7 +47,9 @@ const commands = {
     opening = undefined;
     lines.length = 0;
   },
-  put: async (key: string, value: string): Promise<void> => void (await (await store()).put(key, value)),
+  async put(key: string, value: string): Promise<void> {
+    await (await store()).put(key, value);
+  },
   get: async (key: string): Promise<string | undefined> => (await store()).getText(key),
   /** Returns the members' peer URLs, sorted, with a mark on those of learners. */
   async members(): Promise<string[]> {
@@ -55,7 +57,6 @@ const commands = {
     return members.map(({ peerUrls, learner }) => `${peerUrls.join()}${learner ? " spare" : ""}`).sort();
   },
   log: (): string[] => lines,
-  cpuMs: (): number => (process.cpuUsage().user + process.cpuUsage().system) / 1000,
 
   async serveNames(host: string, zone: Zone): Promise<void> {
     await nameServer?.close();
@@ -103,7 +104,7 @@ export type Commands = typeof commands;
 
 process.once("disconnect", () => process.exit());
 process.on("message", ({ id, name, args }: { id: number; name: keyof Commands; args: unknown[] }) => {
-  Promise.try(commands[name] as (...args: unknown[]) => unknown, ...args).then(
+  Promise.resolve(Reflect.apply(commands[name], undefined, args) as unknown).then(
     (result) => process.send?.({ id, result }),
     (error: unknown) => process.send?.({ id, error: String(error) }),
   );
