@@ -127,6 +127,9 @@ export class RaftCore {
       case "campaign":
         campaign(state, "preVote");
         return;
+      case "recordCommit":
+        state.log.requestRecord();
+        return;
       case "takeNewId":
         becomeFollower(state, state.term, NONE);
         state.id = input.id;

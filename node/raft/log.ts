@@ -48,6 +48,7 @@ export class RaftLog {
   #commit: Index;
   // Lower bound on the commit index after a restart.
   #durableCommit: Index;
+  #requestedCommit: Index = 0;
   #applying: Index;
   #applied: Index;
   #durable: Index;
@@ -233,8 +234,17 @@ export class RaftLog {
     return Math.min(this.#commit, this.#handed);
   }
 
-  /** Returns whether a configuration has been committed after `recorded`, the commit index last sent to the store. */
+  /** Asks for the current commit index to be recorded. */
+  requestRecord(): void {
+    this.#requestedCommit = this.recordableCommit;
+  }
+
+  /**
+   * Returns whether a configuration has been committed, or a record requested, after `recorded`, the commit index last
+   * sent to the store.
+   */
   awaitsRecord(recorded: Index): boolean {
+    if (this.#requestedCommit > recorded) return true;
     const commit = this.recordableCommit;
     return commit > recorded && this.#configurations.some((index) => index > recorded && index <= commit);
   }

@@ -219,6 +219,8 @@ export type Input =
   | { readonly type: "snapshotFailed"; readonly transfer: number }
   /** Starts a campaign with a pre-vote. Ignored if this member is not eligible to lead. */
   | { readonly type: "campaign" }
+  /** Makes the commit index durable now. Otherwise it is written with the next entries. */
+  | { readonly type: "recordCommit" }
   /** Continues as a member that no configuration has named yet. The removal of the old ID must be committed. */
   | { readonly type: "takeNewId"; readonly id: MemberId };
 

@@ -58,7 +58,8 @@ export class Publisher {
     if (this.#hasPeerUrls && isListed(replica, this.#options)) return;
     this.#isBusy = true;
     replica.propose({ type: "publish", member: own.id, name, peerUrls, clientUrls }, TIMEOUT_MS, (result) => {
-      if (result.ok && result.value.ok) {
+      // A member that has taken a new ID in the meantime must publish again.
+      if (result.ok && result.value.ok && own.id === replica.memberId) {
         // The member list may never show these URLs here, if an administrator's update is applied in the same batch.
         this.#hasPeerUrls = true;
         this.#isBusy = false;

@@ -340,10 +340,12 @@ export class Replica {
     // The peers can work on the new entries while this member applies the committed ones.
     if (this.#applyQueue.length > 0) this.transport.flush?.();
     const syncMs = this.#peersOf.length === 1 ? this.#persists.nextWriteMs : Infinity;
+    // A configuration entry reports itself to the core at once, and must still wake reads and watches below.
+    const appliedBefore = this.#core.applied;
     const more = this.#applyPace.run(this.#applyQueue, syncMs);
     this.version.enforce();
     if (this.#applyQueue.inEntry) this.events.applying();
-    if (this.#machine.appliedIndex > this.#core.applied) {
+    if (this.#machine.appliedIndex > appliedBefore) {
       this.#core.step({ type: "applied", index: this.#machine.appliedIndex });
       this.reads.applied(this.#machine.appliedIndex);
       this.watches.advanced();
