@@ -12,6 +12,7 @@ import type { JoinOptions } from "./options.ts";
 import {
   contactProblems,
   joiningProblem,
+  LOST_MAJORITY,
   obstacleTo,
   type Problem,
   secondClusters,
@@ -60,9 +61,10 @@ export class Joining {
   #removalReportedAt = Infinity;
   #roundAt = Infinity;
   #cancelRound: () => void = () => undefined;
-  #departures: { readonly deadline: number; readonly done: (isConfirmed: boolean) => void }[] = [];
+  #departures: { readonly deadline: number; readonly done: (isRemoved: boolean) => void }[] = [];
   /** Whether the cluster has confirmed that this closing replica need not wait. */
   #mayClose = false;
+  #isReleased = false;
   #stopped = false;
 
   constructor(member: Member, options: JoinOptions) {
@@ -122,7 +124,7 @@ export class Joining {
   }
 
   /** Calls `done` once this replica has been removed, or waiting for that is futile or has timed out. */
-  depart({ forGood, timeoutMs }: DepartOptions, done: (isConfirmed: boolean) => void): void {
+  depart({ forGood, timeoutMs }: DepartOptions, done: (isRemoved: boolean) => void): void {
     if (this.#stopped) {
       done(false);
       return;
@@ -197,7 +199,7 @@ export class Joining {
   #released(): void {
     this.#removalReportedAt = Infinity;
     if (this.#intent !== "staying") {
-      this.#mayClose = true;
+      this.#isReleased = true;
       return;
     }
     this.#member.takeNewId();
@@ -330,11 +332,10 @@ export class Joining {
     const isCutOff = replica === undefined || replica.quorum.isCutOff || present.length < quorumOf(voters.length);
     // A removed member loses its connections at once, and must still hear that the others know of its removal.
     const isFutile = isCutOff && (replica?.machine.isRemoved(own.id) !== true || !this.#isLed);
-    const isConfirmed = this.#mayClose || this.#mayGo(own.id, own);
-    const isOver = isConfirmed || isFutile;
+    const isOver = this.#isReleased || this.#mayClose || isFutile || this.#mayGo(own.id, own);
     const finished = this.#departures.filter(({ deadline }) => isOver || deadline <= now);
     this.#departures = this.#departures.filter((each) => !finished.includes(each));
-    for (const { done } of finished) done(isConfirmed || replica?.machine.isRemoved(own.id) === true);
+    for (const { done } of finished) done(this.#isReleased || replica?.machine.isRemoved(own.id) === true);
   }
 
   #problems(own: Card): Problem[] {
@@ -348,7 +349,8 @@ export class Joining {
 
   #decisionProblems(own: Card, heard: readonly Card[]): Problem[] {
     const arrival = this.#arrival;
-    if (own.clusterId !== "") return this.#isListed ? [] : [joiningProblem(own.clusterId, heard)];
+    if (this.#isListed) return this.#member.replica?.quorum.isCutOff === true ? [LOST_MAJORITY] : [];
+    if (own.clusterId !== "") return [joiningProblem(own.clusterId, heard)];
     if (arrival.type === "join") return [joiningProblem(arrival.clusterId, heard)];
     const reached = heard.filter((card) => this.#contacts.isReached(card)).length;
     return [waitingProblem(arrival.type === "wait" ? arrival.obstacle : "noProposal", own, heard, reached)];

@@ -19,6 +19,8 @@ const START_AGAIN = "To start again without its data, stop all replicas and dele
 const passing = (text: string): Problem => ({ text, kind: "passing" });
 const mistake = (text: string): Problem => ({ text, kind: "mistake" });
 
+export const LOST_MAJORITY: Problem = passing(`This member does not reach a majority of the voters. ${RECOVERY}`);
+
 /** Reports each other cluster that a member has met. */
 export function secondClusters(own: Card, heard: readonly Card[]): Problem[] {
   const others = heard.filter(({ clusterId }) => clusterId !== "" && clusterId !== own.clusterId);

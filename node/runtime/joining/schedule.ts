@@ -26,19 +26,27 @@ export function meetingPeriods({ own, replica, found, isLed }: Situation, contac
   const leaderUrls = isLed
     ? own.leaderUrls
     : heard.flatMap((card) => (card.clusterId === cluster ? card.leaderUrls : []));
+  // A newcomer needs only the leader. If each also met all others, a large scale-up would drown in handshakes.
+  const hasLeader = (url: string): boolean => {
+    const meeting = contacts.meetingAt(url);
+    return meeting?.type === "met" && meeting.card.clusterId === cluster && meeting.card.leaderUrls.includes(url);
+  };
+  if (replica === undefined && leaderUrls.some(hasLeader))
+    return new Map(leaderUrls.map((url) => [url, hasLeader(url) ? LEADER_MS : WATCHING_MS]));
   const urls = [
     ...found,
     ...members.flatMap(({ id, peerUrls }) => (id === own.id ? [] : (contacts.cardOf(id)?.urls ?? peerUrls))),
-    ...heard.flatMap((card) => (isLed ? card.urls : [...card.urls, ...card.others])),
+    ...heard.flatMap((card) => (isLed || leaderUrls.length > 0 ? card.urls : [...card.urls, ...card.others])),
   ];
   const periodOf = (url: string): number => {
-    if (!isLed) return leaderUrls.length === 0 ? SEEKING_MS : WATCHING_MS;
     const meeting = contacts.meetingAt(url);
     const member = members.find(({ id, peerUrls }) =>
       meeting?.type === "met" ? id === meeting.card.id : peerUrls.includes(url),
     );
+    const isConnected = member !== undefined && replica?.transport.connected(member.id) === true;
+    if (!isLed) return leaderUrls.length === 0 && !isConnected ? SEEKING_MS : WATCHING_MS;
     if (member === undefined || (contacts.cardOf(member.id)?.intent ?? "staying") !== "staying") return WATCHING_MS;
-    return member.id === own.id || replica?.transport.connected(member.id) === true ? Infinity : WATCHING_MS;
+    return member.id === own.id || isConnected ? Infinity : WATCHING_MS;
   };
   const periods = new Map([...new Set(urls)].map((url) => [url, periodOf(url)]));
   if (!isLed || own.intent !== "staying") for (const url of leaderUrls) periods.set(url, LEADER_MS);
