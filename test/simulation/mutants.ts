@@ -1,3 +1,4 @@
+import { JOINING_MUTANTS } from "./joining/mutants.ts";
 import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SPLIT_PAGES } from "./settings.ts";
 
 /** Stands in for Infinity, which JSON cannot represent. */
@@ -29,6 +30,8 @@ export interface Mutant {
   /** Must occur exactly once in `file`, so that a mutant cannot go stale unnoticed. */
   readonly find: string;
   readonly replace: string;
+  /** A second edit, if another check would hide the bug. */
+  readonly also?: Pick<Mutant, "file" | "find" | "replace">;
   /** Describes the bug. */
   readonly why: string;
   /** A seed that detected it, or undefined if none is known. */
@@ -355,4 +358,5 @@ export const MUTANTS: readonly Mutant[] = [
     why: "After installing a snapshot, the log reports the wrong term for it",
     seed: 1,
   },
+  ...JOINING_MUTANTS,
 ];

@@ -9,7 +9,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const COPIED = ["node", "test/support", "test/simulation", "test/model", "package.json"];
 const SIMULATED_TIMEOUT_MS = 300_000;
 
-export type SourceChange = Pick<Mutant, "name" | "file" | "find" | "replace">;
+export type SourceChange = Pick<Mutant, "name" | "file" | "find" | "replace" | "also">;
 
 export interface Result {
   /** The seed that detected the mutant, or undefined. */
@@ -41,6 +41,7 @@ export async function runMutant(
     for (const path of ["common", ...copied]) cpSync(join(ROOT, path), join(directory, path), { recursive: true });
     symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
     applyMutant(directory, change);
+    if (change.also !== undefined) applyMutant(directory, { name: change.name, ...change.also });
     return await run(directory, args);
   } finally {
     rmSync(directory, { recursive: true, force: true });

@@ -45,6 +45,8 @@ export class SimNode {
   address: string;
   /** It is not started again. */
   isRetired = false;
+  /** The time at which its last process ended. */
+  killedAt = 0;
   /** Records what the log has reported as durable. */
   readonly witness = new LogWitness();
   /** The member reported that its data is lost. It must be removed and added again. */
@@ -211,6 +213,7 @@ export class SimNode {
   /** After `kill`, unsynced writes stay. After `power`, they may be lost, torn or reordered. */
   kill(how: "kill" | "power"): void {
     this.#events.killed(this);
+    this.killedAt = this.#clock.now;
     this.#memberId = this.memberId;
     this.#process.kill();
     this.#network.gone(this.address, how === "kill");

@@ -199,8 +199,7 @@ export class Simulation {
   }
 
   requestFailed(node: SimNode | undefined, { type }: ClientOperation): void {
-    if (this.#deployment?.isFlawless === true)
-      this.#failure ??= new InvariantViolation(`A graceful change has failed a ${type} at ${node?.name ?? "no node"}`);
+    this.#guard(() => this.#deployment?.requestFailed(node, type));
   }
 
   #startClients(): void {
@@ -315,8 +314,8 @@ export class Simulation {
     for (const node of this.nodes) if (node.replica !== undefined) this.#invariantsOf(node).observe(node);
   }
 
-  #invariantsOf({ member }: SimNode): Invariants {
-    const clusterId = this.#deployment === undefined ? "" : (member?.clusterId ?? "");
+  #invariantsOf({ member }: SimNode, machine?: Machine): Invariants {
+    const clusterId = this.#deployment === undefined ? "" : (member?.clusterId ?? machine?.clusterId ?? "");
     let invariants = this.#invariants.get(clusterId);
     if (invariants === undefined)
       this.#invariants.set(clusterId, (invariants = new Invariants((node) => this.#faults.leaderBegan(node))));
@@ -342,7 +341,7 @@ export class Simulation {
         appended: (node: SimNode, entries: readonly Entry[]) =>
           this.#guard(() => {
             this.#invariantsOf(node).appended(node, entries);
-            for (const entry of entries) deployment?.referee.appended(node, entry);
+            for (const entry of entries) deployment?.referee.appended(node, entry, this.clock.now);
           }),
         ended: (node: SimNode, error: Error) => this.#onEnded(node, error),
         killed: (node: SimNode) => this.#invariantsOf(node).ended(node),
@@ -371,7 +370,7 @@ export class Simulation {
     this.#mix(entry.index);
     this.#mix(this.clock.events);
     this.#guard(() => {
-      const first = this.#invariantsOf(node).applied(node, entry, this.nodes);
+      const first = this.#invariantsOf(node, machine).applied(node, entry, this.nodes);
       const referee = this.#deployment?.referee;
       referee?.applied(node, entry, machine);
       if (referee !== undefined && machine.clusterId !== referee.main?.id) return;

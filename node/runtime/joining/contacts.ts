@@ -69,6 +69,9 @@ export class Contacts {
 
   /** Stores another replica's card, unless a newer one has arrived first. */
   record(card: Card): void {
+    // The outcome of a call that preceded this process says nothing about its address.
+    if (this.cardOf(card.id)?.run !== card.run && !this.isReached(card))
+      for (const url of card.urls) this.#addresses.delete(url);
     for (const [id, known] of this.#cards) {
       if (known.card.run !== card.run) continue;
       if (known.card.sequence > card.sequence) return;

@@ -6,6 +6,8 @@ import type { Fleet, Script } from "./fleet.ts";
 import type { Change, Plan } from "./plan.ts";
 
 const REPLICAS_MAX = 9;
+/** A change of size restarts every replica, which would make larger runs long. */
+const RESIZED_REPLICAS_MAX = 5;
 /** With faults, a deploy continues after this long even if its new replica is not ready. */
 const PATIENCE_MS = 2_000;
 
@@ -14,7 +16,7 @@ export class Changes {
   /** The sizes with which processes start. */
   size: number;
   previousSize: number | undefined;
-  /** Set when the faults end. A rolling deploy then stops, unless it changes the size. */
+  /** Set when the faults end. A rolling deploy then stops, unless it is a graceful change of size. */
   isEnding = false;
   readonly #simulation: Simulation;
   readonly #fleet: Fleet;
@@ -111,11 +113,19 @@ export class Changes {
   }
 
   *#resize(): Script {
-    if (this.previousSize !== undefined) return;
+    const fleet = this.#fleet;
+    if (this.previousSize !== undefined || fleet.desired.size > RESIZED_REPLICAS_MAX) return;
     const size = this.size === 3 ? this.#random.pick([1, 5]) : 3;
     yield* this.#grow(size);
     [this.previousSize, this.size] = [this.size, size];
-    yield* this.#roll(this.#random.pick(["surge", "stopFirst"] as const), () => false);
+    yield* this.#roll(
+      this.#random.pick(["surge", "stopFirst"] as const),
+      () => this.isEnding && !this.#plan.isGraceful,
+    );
+    for (const node of [...fleet.desired].filter(({ member }) => member?.joining?.size === this.previousSize)) {
+      fleet.kill(node);
+      fleet.start(node);
+    }
     this.#simulation.reached("a change of size");
   }
 

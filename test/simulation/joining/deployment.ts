@@ -93,8 +93,8 @@ export class Deployment {
     );
   }
 
-  /** Whether no request may fail. A second cluster takes replicas that the first one needs. */
-  get isFlawless(): boolean {
+  /** Whether the cluster must stay available. A second cluster takes replicas that the first one needs. */
+  get #isFlawless(): boolean {
     return this.plan.isGraceful && this.referee.clusters.size === 1;
   }
 
@@ -105,6 +105,16 @@ export class Deployment {
     const mayFound = laterMayFound || this.referee.main === undefined;
     node.process.later(0, () => this.#fleet.probe(node));
     return { discovery: this.#directory.discoveryOf(node), size, previousSize, mayFound, replaceAfterMs };
+  }
+
+  requestFailed(node: SimNode | undefined, type: string): void {
+    if (!this.#isFlawless) return;
+    // A smaller size removes running voters, which lose the responses to the writes that they have forwarded.
+    const { size, previousSize = size } = this.#changes;
+    const departures = this.serving.flatMap(({ replica }) => replica?.machine.departures ?? []);
+    if (size < previousSize && departures.some(({ name, reason }) => name === node?.name && reason === "surplus"))
+      this.#simulation.reached("a smaller size fails a request at a surplus voter");
+    else throw new InvariantViolation(`A graceful change has failed a ${type} at ${node?.name ?? "no node"}`);
   }
 
   launch(): void {
@@ -157,8 +167,12 @@ export class Deployment {
   exited(node: SimNode, error: Error): void {
     if (!ConcordError.is(error)) return;
     if (error.code === "CONCORD_MEMBER_REMOVED") {
-      if (!this.referee.pastOf(node).isExpelled && node.damagedIn === undefined)
-        throw new InvariantViolation(`Membership: ${node.name} stays out although no administrator has removed it`);
+      // A member that applies its own removal first exits before the referee has seen the entry.
+      const [past, isDamaged] = [this.referee.pastOf(node), node.damagedIn !== undefined];
+      this.#simulation.clock.schedule(0, () => {
+        if (!past.isExpelled && !isDamaged)
+          throw new InvariantViolation(`Membership: ${node.name} stays out although no administrator has removed it`);
+      });
       this.#simulation.reached("an expelled replica stays out");
       // A supervisor may start it again with its disk, which must change nothing.
       node.removed = this.#random.chance(0.5);
@@ -192,7 +206,7 @@ export class Deployment {
       if (isTroubled && troubleMs >= STUCK_MS) this.#startAgain();
     } else {
       isTroubled = this.#lacksMajority(main);
-      if (isTroubled && this.isFlawless) throw new InvariantViolation("A graceful change has lost the quorum");
+      if (isTroubled && this.#isFlawless) throw new InvariantViolation("A graceful change has lost the quorum");
       if (isTroubled && troubleMs >= OUTAGE_MS) this.#recall(main);
       if (this.#changes.isEnding || this.plan.isGraceful) this.#dissolveOthers(main);
     }

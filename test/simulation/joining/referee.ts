@@ -7,6 +7,9 @@ import type { Entry, MemberId } from "../../../node/raft/types.ts";
 import { InvariantViolation } from "../invariants.ts";
 import type { SimNode } from "../node.ts";
 
+/** A leader must have noticed a voter that has been down for this long. */
+const DEAD_MS = 500;
+
 /** The history of one disk, kept outside the member so that it does not depend on the member's own records. */
 interface Past {
   /** The first cluster with a complete founding that it belonged to or heard from. */
@@ -39,6 +42,8 @@ export class Referee {
   readonly #nodes: readonly SimNode[];
   readonly #reached: (state: string) => void;
   readonly #pasts = new Map<SimNode["disk"], Past>();
+  /** The clusters on the cards that each process has received. */
+  readonly #memberships = new WeakMap<object, Map<MemberId, string>>();
   /** The replicas whose promise has reached the proposer of each cluster. */
   readonly #promises = new Map<string, Set<MemberId>>();
 
@@ -54,7 +59,12 @@ export class Referee {
   }
 
   received(node: SimNode, card: Card): void {
-    if (card.clusterId !== "" && !card.isFounding && node.member?.clusterId === "")
+    const { member } = node;
+    if (member !== undefined && card.clusterId !== "") {
+      const known = this.#memberships.get(member) ?? new Map<MemberId, string>();
+      this.#memberships.set(member, known.set(card.id, card.clusterId));
+    }
+    if (card.clusterId !== "" && !card.isFounding && member?.clusterId === "")
       this.pastOf(node).seen ||= card.clusterId;
     if (card.founder === node.memberId && card.id !== node.memberId)
       this.#promises.set(card.wants, (this.#promises.get(card.wants) ?? new Set<MemberId>()).add(card.id));
@@ -86,8 +96,11 @@ export class Referee {
   }
 
   /** Checks a change when its leader proposes it. */
-  appended({ replica, member, name }: SimNode, entry: Entry): void {
+  appended({ replica, member, name }: SimNode, entry: Entry, now: number): void {
     if (entry.type !== "configuration" || replica?.core.role !== "leader" || entry.term !== replica.core.term) return;
+    const theirs = member && this.#memberships.get(member)?.get(entry.change.member);
+    if (entry.change.type === "addLearner" && theirs !== undefined && theirs !== member?.clusterId)
+      fail(`Two clusters: ${name} adds a member of ${theirs}`);
     const { configuration, peers } = replica.status;
     const { voters } = applyChange(configuration, entry.change);
     if (voters.length === configuration.voters.length) return;
@@ -97,10 +110,11 @@ export class Referee {
     );
     if (entry.change.type === "promote" && voters.length > size + 1)
       fail(`Membership: ${name} raises the voters to ${voters.length} with size ${size}`);
-    const live = voters.filter((id) => id === replica.memberId || peers.some((peer) => peer.id === id && peer.active));
-    // The append follows the decision by an iteration or a pause, in which the leader's view does not age.
-    if (live.length < quorumOf(voters.length))
-      fail(`Membership: ${name} leaves ${voters.length} voters, of which ${live.length} respond`);
+    const isDead = (id: MemberId): boolean =>
+      peers.some((peer) => peer.id === id && !peer.active) &&
+      this.#nodes.some((each) => each.memberId === id && !each.up && now - each.killedAt > DEAD_MS);
+    const live = voters.filter((id) => !isDead(id)).length;
+    if (live < quorumOf(voters.length)) fail(`Membership: ${name} leaves ${voters.length} voters with ${live} alive`);
   }
 
   applied(node: SimNode, entry: Entry, machine: Machine): void {

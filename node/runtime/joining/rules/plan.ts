@@ -64,7 +64,14 @@ export function planStep(view: ClusterView): Step | undefined {
 /** Whether a closing voter gains nothing by waiting: the plan is finished, and no spare is on its way. */
 export function isAtRest(view: ClusterView): boolean {
   const hasSpare = view.members.some((member) => member.learner && isStaying(member));
-  return !hasSpare && votersOf(view).length <= view.size && planStep(view) === undefined;
+  // A new leader has not heard from everyone yet, and a new voter is not yet fit to lead.
+  const isUnclear = view.members.some(
+    ({ isActive, isConnected, intent, silentMs }) =>
+      !isActive && silentMs < GRACE_MS && (isConnected || intent === "staying"),
+  );
+  const awaitsSuccessor = view.leader.intent === "leaving" && votersOf(view).some(isStaying);
+  if (hasSpare || isUnclear || awaitsSuccessor) return false;
+  return votersOf(view).length <= view.size && planStep(view) === undefined;
 }
 
 /** The leader never removes itself, because the members that remain must know that the removal is committed. */

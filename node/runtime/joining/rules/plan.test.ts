@@ -1,0 +1,123 @@
+import { expect, test } from "vitest";
+import { Prng } from "../../../../test/support/prng.ts";
+import { INTENTS } from "../../../codec/card.ts";
+import { quorumOf } from "../../../raft/quorum.ts";
+import { type ClusterView, GRACE_MS, isAtRest, type Observed, planStep, type Step } from "./plan.ts";
+
+const REPLACE_AFTER_MS = 10_000;
+
+function voter(id: string, fields: Partial<Observed> = {}): Observed {
+  const healthy = { isConnected: true, isActive: true, isCaughtUp: true, knownMs: 60_000, silentMs: 0 };
+  return { id, name: id, learner: false, intent: "staying", ...healthy, ...fields };
+}
+
+const spare = (id: string, fields: Partial<Observed> = {}): Observed => voter(id, { learner: true, ...fields });
+const silent = (silentMs: number): Partial<Observed> => ({
+  isConnected: false,
+  isActive: false,
+  isCaughtUp: false,
+  silentMs,
+});
+
+/** The first member leads. */
+function view([leader = voter("a"), ...others]: readonly Observed[], rest: Partial<ClusterView> = {}): ClusterView {
+  const members = [leader, ...others];
+  return { size: 3, replaceAfterMs: REPLACE_AFTER_MS, isFounding: false, leader, members, newcomers: [], ...rest };
+}
+
+function describe(step: Step | undefined): string {
+  if (step === undefined) return "nothing";
+  if (step.type === "add") return `add ${step.newcomer.id}`;
+  return `${step.type} ${step.member.id}${step.type === "remove" ? `: ${step.reason}` : ""}`;
+}
+
+const [A, B, C, S] = [voter("a"), voter("b"), voter("c"), spare("s")];
+const DEAD = silent(REPLACE_AFTER_MS);
+const CLOSING = { intent: "closing" } as const;
+const named = (name: string): Partial<ClusterView> => ({ newcomers: [{ id: "n", name, urls: [] }] });
+
+test.each<[string, ClusterView, string]>([
+  ["a full cluster keeps its spare", view([A, B, C, S]), "nothing"],
+  ["a newcomer is added", view([A, B, C], named("n")), "add n"],
+  ["but not under a running member's name", view([A, B, C], named("c")), "nothing"],
+  [
+    "a name with an empty disk replaces its member",
+    view([A, B, voter("c", silent(GRACE_MS))], named("c")),
+    "remove c: restarted",
+  ],
+  ["the newest spare fills a vacancy", view([A, B, S, spare("t", { knownMs: 1 })]), "promote t"],
+  ["a lagging learner does not", view([A, B, spare("s", { isCaughtUp: false })]), "nothing"],
+  ["a founder waits for all of its voters", view([A, S], { isFounding: true }), "nothing"],
+  ["a silent voter gets time to return", view([A, B, voter("c", silent(REPLACE_AFTER_MS - 1)), S]), "nothing"],
+  ["and is then removed before the spare votes", view([A, B, voter("c", DEAD), S]), "remove c: silent"],
+  [
+    "a successor shortens the wait",
+    view([A, B, voter("c", silent(GRACE_MS)), spare("s", { knownMs: 1 })]),
+    "remove c: silent",
+  ],
+  ["without a spare, a dead voter stays", view([A, B, voter("c", DEAD)]), "nothing"],
+  ["a dead learner is removed", view([A, B, C, spare("s", DEAD)]), "remove s: silent"],
+  ["a closing voter's spare votes first", view([A, B, voter("c", CLOSING), S]), "promote s"],
+  ["and then that voter is removed", view([A, B, voter("c", CLOSING), voter("s")]), "remove c: closed"],
+  ["a draining spare gets no vote", view([A, B, voter("c", CLOSING), spare("s", { intent: "draining" })]), "nothing"],
+  [
+    "a closing leader hands over to a voter that stays",
+    view([voter("a", CLOSING), voter("b", CLOSING), C]),
+    "transfer c",
+  ],
+  ["a voter leaves without a spare", view([A, B, voter("c", { intent: "leaving" })]), "remove c: left"],
+  ["unless the majority needs it", view([A, voter("b", DEAD), voter("c", { intent: "leaving" })]), "nothing"],
+  ["a smaller size removes an inactive voter first", view([A, B, C, voter("d", silent(0))]), "remove d: surplus"],
+])("%s", (_name, cluster, step) => {
+  expect(describe(planStep(cluster))).toBe(step);
+});
+
+test.each<[string, readonly Observed[], boolean]>([
+  ["no spare exists", [A, B, voter("c", CLOSING)], true],
+  ["the only spare is dead", [A, B, voter("c", CLOSING), spare("s", silent(GRACE_MS))], true],
+  ["a spare is catching up", [A, B, voter("c", CLOSING), spare("s", { isCaughtUp: false })], false],
+  ["a new leader has not heard from the spare yet", [A, B, voter("c", CLOSING), spare("s", silent(0))], false],
+  [
+    "a new leader has not heard from the leaving voter yet",
+    [A, voter("b", { intent: "leaving", isActive: false })],
+    false,
+  ],
+  [
+    "the leader leaves, and its successor is catching up",
+    [voter("a", { intent: "leaving" }), voter("b", { isCaughtUp: false })],
+    false,
+  ],
+])("whether a departing voter may go when %s", (_name, members, mayGo) => {
+  expect(isAtRest(view(members))).toBe(mayGo);
+});
+
+test("from any state, the steps end, and each keeps the leader, a live majority and the bound on voters", () => {
+  const random = new Prng("plan");
+  const votersOf = (members: readonly Observed[]): Observed[] => members.filter(({ learner }) => !learner);
+  for (let round = 0; round < 2_000; round += 1) {
+    const size = random.pick([1, 3, 5]);
+    const others = Array.from({ length: random.below(9) }, (_, position) =>
+      voter(`m${position}`, {
+        learner: random.chance(0.5),
+        intent: random.chance(0.6) ? "staying" : random.pick(INTENTS),
+        ...(random.chance(0.3) && silent(random.pick([0, GRACE_MS, REPLACE_AFTER_MS]))),
+      }),
+    );
+    let members = [A, ...others];
+    for (let steps = 0; ; steps += 1) {
+      const step = planStep(view(members, { size }));
+      if (step === undefined) break;
+      if (step.type !== "promote" && step.type !== "remove") throw new Error(`Unexpected step: ${describe(step)}`);
+      const { member } = step;
+      members = members.filter((each) => each !== member);
+      if (step.type === "promote") members.push({ ...member, learner: false });
+      const voters = votersOf(members);
+      const hasMajority = voters.filter(({ isActive }) => isActive).length >= quorumOf(voters.length);
+      const isSafe =
+        step.type === "promote"
+          ? hasMajority && member.intent === "staying" && voters.length <= size + 1
+          : member !== A && (member.learner || hasMajority);
+      expect(isSafe && steps < 2 * others.length, `round ${round}: ${describe(step)}`).toBe(true);
+    }
+  }
+});

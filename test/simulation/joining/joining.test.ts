@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { sized } from "../../support/depth.ts";
+import { Simulation } from "../simulation.ts";
+import type { Plan } from "./plan.ts";
+
+const FIXED_SEEDS = sized(4, 300);
+const GRACEFUL_SEEDS = sized(1, 20);
+
+function run(seed: number, joining: Partial<Plan> = {}): ReturnType<Simulation["run"]> {
+  const result = new Simulation(String(seed), { settings: { joining } }).run();
+  expect(result.entries).toBeGreaterThan(0);
+  return result;
+}
+
+test(`replicas join, leave and repair their cluster under faults, seeds 1 to ${FIXED_SEEDS}`, () => {
+  for (let seed = 1; seed <= FIXED_SEEDS; seed += 1) run(seed);
+});
+
+test("the same seed gives the same deployment", () => {
+  expect(run(4)).toEqual(run(4));
+});
+
+test.each(["surge", "stopFirst", "votersClose"] as const)("the graceful change %s fails no request", (change) => {
+  for (let seed = 1; seed <= GRACEFUL_SEEDS; seed += 1) {
+    const { states, failed, unknown } = run(seed, { isGraceful: true, changes: [change], size: 3, replicas: 3 });
+    expect(states.join()).toContain("a voter removed");
+    expect({ failed, unknown }).toEqual({ failed: 0, unknown: 0 });
+  }
+});
