@@ -204,3 +204,19 @@ test("passes no check that needs a report from a member that has sent none", () 
     "The cluster survives a failure",
   ]);
 });
+
+test("suggests no change of members by hand where replicas join by themselves", () => {
+  const joined = (members: Members): ClusterStatus => {
+    const status = statusOf(members);
+    return { ...status, health: assess({ ...status.health, size: 3, now: NOW, flags: "" }) };
+  };
+  const spare = { role: "learner" } as const;
+  expect(advise(joined([{}, {}, {}, spare]), BY_HAND)).toMatchObject([
+    { tone: "good", text: expect.stringContaining("one of its 3 voters fails") as string },
+  ]);
+  expect(advise(joined([{}, {}, GONE, spare]), BY_HAND)[0].steps).toEqual([
+    { text: "No action is needed: a spare replaces each voter that stays silent." },
+  ]);
+  const waiting = { ...spare, state: "waiting", problems: ["The name app does not resolve"] };
+  expect(advise(joined([waiting]), BY_HAND)[0].steps.at(-1)).toEqual({ text: "m1: The name app does not resolve." });
+});

@@ -32,6 +32,8 @@ export function passedChecks(status: ClusterStatus): string[] {
   const failed = new Set(findings.map(({ code }) => code));
   if (members.some(({ details, slowestSyncMs = 0 }) => (details?.load.syncP99Ms ?? slowestSyncMs) >= FAST_SYNC_MS))
     failed.add("slowDisk");
+  const isInMemory = members.every(({ details }) => details && (details.disk ?? details.load.syncP99Ms) === undefined);
+  if (isInMemory) failed.add("slowDisk");
   // Only a member itself knows its `state`, and the same is true of most other fields.
   const haveAllReported = members.every((member) => member.state !== undefined);
   const isMeasured = (field: keyof MemberHealth): boolean =>

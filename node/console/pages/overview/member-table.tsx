@@ -17,6 +17,10 @@ import { type Member, membersOf } from "./members.ts";
 
 const ROLES = { leader: "Leader", follower: "Follower", learner: "Learner" };
 
+/** Long names, such as those of pods, take the place of two columns, so that each member keeps to one line. */
+const SHORT_NAME_MAX = 14;
+const DISPENSABLE = ["Round trip", "Data"];
+
 const milliseconds = (ms: number | undefined): string | undefined =>
   ms === undefined ? undefined : `${formatNumber(ms)} ms`;
 
@@ -85,6 +89,7 @@ export function MemberTable({ status, isStale }: { status: ClusterStatus; isStal
   const members = membersOf(status).sort((a, b) => Number(a.role === "learner") - Number(b.role === "learner"));
   const seenBy = `as seen by member ${visible(status.memberName)}`;
   const isLed = members.some(({ role, answers }) => role === "leader" && answers);
+  const hasLongNames = members.some(({ name }) => name.length > SHORT_NAME_MAX);
   const isOperated = about.value?.kubernetes !== undefined;
   const button = (text: string, action: string, { id, name }: Member): VNode => (
     <button
@@ -106,7 +111,7 @@ export function MemberTable({ status, isStale }: { status: ClusterStatus; isStal
     ),
   };
   const columns: Column<Member>[] = [
-    { name: "Member", cell: ({ name }) => <b>{name}</b> },
+    { name: "Member", cell: ({ name }) => <b class="overview-name">{name}</b> },
     {
       name: "State",
       cell(member) {
@@ -128,7 +133,7 @@ export function MemberTable({ status, isStale }: { status: ClusterStatus; isStal
     figure("Lag", ({ lag, role }) =>
       lag === undefined || role === "leader" ? null : formatCount(lag, "entry", "entries"),
     ),
-    ...(status.history === undefined ? [] : DETAILS),
+    ...(status.history === undefined ? [] : DETAILS.filter(({ name }) => !hasLongNames || !DISPENSABLE.includes(name))),
     figure("Version", ({ version, details, isOlderRelease }) =>
       visible(version ?? details?.version ?? (isOlderRelease === true ? "older" : "–")),
     ),

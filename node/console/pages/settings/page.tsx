@@ -15,6 +15,7 @@ import { visible } from "../../../../common/console/text/bytes.ts";
 import { formatCount, size } from "../../../../common/console/text/numbers.ts";
 
 const EVERY_MS = 10_000;
+const OTHERS_SHOWN_MAX = 4;
 const SHOW = [
   ["", "All"],
   ["set", "Non-default"],
@@ -122,7 +123,7 @@ function columnsOf(self: string): Column<ClusterSetting>[] {
         const others = setting.values.filter(({ value }) => String(value) !== String(own(setting)?.value));
         if (others.length === 0)
           return <span class="muted">{setting.isSecret || setting.values.length < 2 ? "–" : "the same"}</span>;
-        return others
+        const tags = others
           .sort((a, b) => a.member.localeCompare(b.member))
           .map((other) => (
             <p key={other.member}>
@@ -131,6 +132,13 @@ function columnsOf(self: string): Column<ClusterSetting>[] {
               </Tag>
             </p>
           ));
+        if (tags.length <= OTHERS_SHOWN_MAX) return tags;
+        return (
+          <details open={setting.differs}>
+            <summary>{formatCount(tags.length, "other value")}</summary>
+            {tags}
+          </details>
+        );
       },
     },
   ];
