@@ -83,6 +83,7 @@ async function shutDown(running: Running, leave: boolean, departMs: number): Pro
   await assembled.leaving.finishRequests();
   await listeners.close();
   const failure = await assembled.leaving.depart(leave, departMs);
+  await opening.recordCommit();
   await assembled.close();
   return failure;
 }
@@ -122,7 +123,7 @@ export class Concord extends Store {
       limits: { quotaBytes, idempotencyBytesMax: idempotency.budgetBytes },
       peers: assembled.peerStatistics,
       isStandalone: join === undefined && advertisePeerUrls.length === 0,
-      ...{ servesStale: openWithoutQuorum ? () => opening.isStale : undefined },
+      servesStale: openWithoutQuorum ? () => opening.isStale : undefined,
       failure,
       clock: assembled.clock,
       nextLeaseId,

@@ -55,27 +55,28 @@ export class Leaving {
   async depart(forGood: boolean, timeoutMs: number): Promise<ConcordError | undefined> {
     const { joining } = this.#member;
     if (joining === undefined) return forGood ? this.#remove(timeoutMs) : undefined;
-    const isDone = await new Promise<boolean>((resolve) =>
-      joining.depart({ forGood, timeoutMs }, (isConfirmed = true) => resolve(isConfirmed)),
-    );
+    const isRemoved = await new Promise<boolean>((resolve) => joining.depart({ forGood, timeoutMs }, resolve));
     await this.#node.resign(Math.min(timeoutMs, REQUESTS_MS));
-    if (!forGood || isDone || this.#member.state === "removed") return undefined;
+    if (!forGood || isRemoved || !this.#hasOthers()) return undefined;
     return this.#stillMember(new ConcordError("CONCORD_TIMEOUT", "no leader has confirmed its removal"));
   }
 
   async #remove(timeoutMs: number): Promise<ConcordError | undefined> {
-    const { memberId, members } = this.#node.info();
-    const isRemoved = (): boolean => this.#member.state === "removed";
-    if (members.length < 2 || this.#member.state !== "running") return undefined;
+    if (!this.#hasOthers()) return undefined;
     this.#isRemovalRequested = true;
     try {
-      await this.#node.remove(memberId, { timeoutMs });
+      await this.#node.remove(this.#member.memberId, { timeoutMs });
       return undefined;
     } catch (cause) {
       if (!ConcordError.is(cause)) throw cause;
       // The member stops when it learns of its removal, which can be before the response arrives.
-      return isRemoved() ? undefined : this.#stillMember(cause);
+      return this.#member.state === "removed" ? undefined : this.#stillMember(cause);
     }
+  }
+
+  /** Whether this is a running member of a cluster that has other members. */
+  #hasOthers(): boolean {
+    return this.#member.state === "running" && this.#node.info().members.length > 1;
   }
 
   #stillMember(cause: ConcordError): ConcordError {

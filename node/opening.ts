@@ -6,6 +6,8 @@ import type { Member } from "./runtime/member/member.ts";
 /** A quorum whose members are running forms in much less time. */
 const QUORUM_WAIT_MS = 2_000;
 const POLL_MS = 20;
+/** After a crash, a member without a quorum lacks the writes of at most this last interval. */
+const RECORD_MS = 200;
 
 /** Waits for an embedded member to be ready, or with `openWithoutQuorum`, for it to have loaded its own data. */
 export class Opening {
@@ -24,6 +26,7 @@ export class Opening {
 
   /** @throws ConcordError that says what the member is waiting for, after `timeoutMs` */
   async wait(timeoutMs: number, withoutQuorum: boolean): Promise<void> {
+    if (withoutQuorum) void this.#keepRecording();
     // A member has a replica at this point only if its disk has one.
     if (!withoutQuorum || this.#assembled.member.replica === undefined) return this.#ready(timeoutMs);
     const loaded = this.#loaded(Math.min(QUORUM_WAIT_MS, timeoutMs / 2));
@@ -34,6 +37,18 @@ export class Opening {
   /** Ends the waits, which would keep the process alive. */
   stop(): void {
     this.#end.abort();
+  }
+
+  /** Without a quorum, a member applies only the entries that its disk marks as committed, and that mark lags behind. */
+  async recordCommit(): Promise<void> {
+    const { replica, options } = this.#assembled.member;
+    if (replica === undefined || replica.stopped || options.peerUrls.length === 0) return;
+    replica.step({ type: "recordCommit" });
+    await new Promise<void>((resolve) => options.environment.defer(resolve));
+  }
+
+  async #keepRecording(): Promise<void> {
+    while (await pause(RECORD_MS, this.#end.signal, { background: true })) await this.recordCommit();
   }
 
   async #ready(timeoutMs: number): Promise<void> {

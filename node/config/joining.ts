@@ -39,6 +39,10 @@ export function hasOnlySecret(settings: Settings): boolean {
 export function joinSettings(settings: Settings, given: Given): JoinSettings | undefined {
   const { join: sources, size, previousSize, found: mayFound, replaceAfter: replaceAfterMs } = settings;
   if (sources.length === 0) {
+    if (settings.leaveOnShutdown && settings.startMode === "wait")
+      throw invalidConfiguration(
+        "--leave-on-shutdown cannot be combined with --start-mode=wait, because an operator manages those members. Remove it",
+      );
     const idle = [...given.keys()].find((name) => name in JOINING && name !== "leaveOnShutdown");
     if (idle === undefined) return undefined;
     // A script with an unset variable would otherwise start a cluster of one member.

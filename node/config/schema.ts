@@ -383,7 +383,6 @@ const RELOADABLE = [
   "watchProgressNotifyInterval",
   "shutdownDelayDuration",
   "shutdownTimeout",
-  "leaveOnShutdown",
   "enableConsole",
   "consoleLabel",
   "consoleLinks",

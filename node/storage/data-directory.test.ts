@@ -4,7 +4,10 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, sta
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { openDataDirectory } from "./data-directory.ts";
+import { hasData, openDataDirectory, openRestoredDirectory } from "./data-directory.ts";
+import { NodeDisk } from "./node-disk.ts";
+import { replicaName } from "./replica-name.ts";
+import { createLog } from "./wal/open.ts";
 
 let root: string;
 beforeEach(() => {
@@ -95,5 +98,29 @@ describe("data directory", () => {
     await expect(openDataDirectory(file)).rejects.toMatchObject({ code: "CONCORD_STORAGE_FAILED" });
     writeFileSync(join(root, "lock"), "this is not the lock of a data directory, but somebody's text of some length");
     await expect(openDataDirectory(root)).rejects.toMatchObject({ code: "CONCORD_STORAGE_FAILED" });
+  });
+});
+
+describe("the files of a replica", () => {
+  async function writeLog(clusterId: string): Promise<void> {
+    const identity = { groupId: 0, clusterId, memberId: "00000000000000a1", memberName: "logged" };
+    const log = createLog(new NodeDisk(), join(root, "log"), identity);
+    await new Promise((resolve) => log.close(resolve));
+  }
+
+  it("are not data while it has only waited, and a restore removes them", async () => {
+    for (const note of ["name", "seen-cluster", "member-id"]) writeFileSync(join(root, note), "noted\n");
+    expect([hasData(root), replicaName(root)]).toEqual([false, "noted"]);
+    await writeLog("");
+    const restored = await openRestoredDirectory(root);
+    restored.finish();
+    restored.close();
+    expect(readdirSync(root).filter((name) => !name.startsWith("lock"))).toEqual([]);
+  });
+
+  it("stop a restore once it is a member, and give it the name in its log", async () => {
+    await writeLog("00000000000000c1");
+    await expect(openRestoredDirectory(root)).rejects.toThrow("is not empty: it contains log");
+    expect(replicaName(root)).toBe("logged");
   });
 });

@@ -48,7 +48,10 @@ const JOIN_CHECKS: Checks<JoinOptions> = {
     if (![value].flat().every((each) => each === undefined || typeof each === "string"))
       throw invalidConfiguration(`${name} must be a string, or an array of two strings`);
   },
-  tls: (name, value: unknown) => objectFrom(name, value, "an object with the certificates"),
+  tls: (name, value: Partial<JoinOptions["tls"]> | null) => {
+    if (typeof value?.material !== "function")
+      throw unexpected(name, value, "credentials with the methods material, clientMaterial and checkPeer");
+  },
   name: textOf,
   listenPeerUrls: texts,
   advertisePeerUrls: texts,

@@ -1,0 +1,106 @@
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { readdirSync } from "node:fs";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { runCommand } from "../../support/command.ts";
+import { RUNS_SLOW } from "../../support/depth.ts";
+import {
+  expectVoters,
+  failureOf,
+  Load,
+  nameOf,
+  PATIENT,
+  Replicas,
+  SECRET,
+  votersOf,
+  withTimeouts,
+} from "./replicas.ts";
+
+const QUICK = { replaceAfterMs: 3_000 };
+
+async function startChild(replicas: Replicas, slot: number, name: string): Promise<ChildProcess> {
+  const cluster = { join: replicas.seeds, secret: SECRET, listenPeerUrls: [replicas.url(slot)], name, ...QUICK };
+  const options = JSON.stringify({ dataDir: replicas.path(name), cluster });
+  const child = fork(new URL("replica.child.ts", import.meta.url), [options], { execArgv: [] });
+  onTestFinished(() => kill(child));
+  await once(child, "message");
+  return child;
+}
+
+async function kill(child: ChildProcess): Promise<void> {
+  if (child.kill("SIGKILL")) await once(child, "exit");
+}
+
+async function reportOf(child: ChildProcess): Promise<{ readonly memberId: string }> {
+  child.send("report");
+  return (await once(child, "message"))[0] as { readonly memberId: string };
+}
+
+describe.runIf(RUNS_SLOW)("a replica in another process", () => {
+  test("is replaced by a spare while it is paused, and joins again with its watches and live maps", async () => {
+    const replicas = await Replicas.at(4);
+    const [a, b, child] = await Promise.all([
+      replicas.open(0, QUICK),
+      replicas.open(1, QUICK),
+      startChild(replicas, 2, "away"),
+    ]);
+    const spare = await replicas.open(3, QUICK);
+    await a.put("flags/1", "", PATIENT);
+    const { memberId } = await reportOf(child);
+    child.kill("SIGSTOP");
+    await expectVoters(a, [a, b, spare]);
+    expect(a.status().departures).toContainEqual({ id: memberId, name: "away", reason: "silent" });
+    await a.put("flags/2", "", PATIENT);
+    child.kill("SIGCONT");
+    await expect.poll(() => a.status().members.map(({ name }) => name)).toContain("away");
+    await a.put("flags/3", "", PATIENT);
+    const keys = ["flags/1", "flags/2", "flags/3"];
+    await expect
+      .poll(() => reportOf(child))
+      .toMatchObject({ role: "learner", watched: keys, live: keys, status: "connected" });
+    expect((await reportOf(child)).memberId).not.toBe(memberId);
+  });
+
+  test("is removed when it dies as a learner, and returns with its disk", async () => {
+    const replicas = await Replicas.at(4);
+    const all = await replicas.three(() => QUICK);
+    const load = new Load();
+    load.start(all[0]);
+    await kill(await startChild(replicas, 3, "dead"));
+    await expect.poll(() => all[0].status().departures).toMatchObject([{ name: "dead", reason: "silent" }]);
+    const returned = await replicas.open(3, { dataDir: "dead", ...QUICK });
+    expect(nameOf(returned)).toBe("dead");
+    await load.expectIntact(returned);
+    await expectVoters(returned, all);
+  });
+
+  test("is not replaced if a majority dies at once, and the command in the error recovers the data", async () => {
+    const replicas = await Replicas.at(5);
+    const [survivor, ...children] = await Promise.all([
+      replicas.open(0, { dataDir: "survivor", ...QUICK }),
+      startChild(replicas, 1, "b"),
+      startChild(replicas, 2, "c"),
+    ]);
+    const spare = await replicas.open(3, { dataDir: "spare", ...QUICK });
+    await survivor.put("flag", "on", PATIENT);
+    const voters = votersOf(survivor);
+    await Promise.all(children.map(kill));
+    await expect.poll(() => [survivor.isStale, spare.isStale]).toEqual([true, true]);
+    await withTimeouts(async (options) => {
+      const failure = await failureOf(replicas.open(4, { dataDir: "waited", options }));
+      expect(failure).toContain('"concord snapshot restore <data directory>"');
+    });
+    await expect(spare.put("flag", "off", { timeoutMs: 1_000 })).rejects.toThrow("No leader");
+    await expect.poll(() => replicas.logged("join.waiting")).toMatch(/not reach a majority.*"concord snapshot restore/);
+    expect([votersOf(survivor), survivor.getText("flag")]).toEqual([voters, "on"]);
+    await Promise.all([survivor.close(), spare.close()]);
+
+    expect(readdirSync(replicas.path("waited"))).toEqual(expect.arrayContaining(["log", "name", "seen-cluster"]));
+    const restore = ["snapshot", "restore", replicas.path("survivor"), `--data-dir=${replicas.path("waited")}`];
+    expect(await runCommand(restore)).toMatchObject({ status: 0 });
+    const recovered = await Promise.all([replicas.open(4, { dataDir: "waited" }), replicas.open(1), replicas.open(2)]);
+    await recovered[1].put("other", "", PATIENT);
+    expect(recovered.map((store) => store.getText("flag"))).toEqual(["on", "on", "on"]);
+    await expectVoters(recovered[0], recovered);
+  });
+});
