@@ -13,6 +13,7 @@ const COMMANDS: Readonly<Record<string, Subcommands>> = {
     million: ["bench/million.ts", "a million keys"],
     restart: ["bench/restart.ts", "the restart of all members with a million keys, compared with etcd"],
     start: ["bench/start.ts", "start and stop times"],
+    joining: ["bench/joining.ts", "forming, joining and repairing a cluster, and writes with twenty replicas"],
     data: ["bench/data.ts", "queries and indexes"],
     values: ["bench/values.ts", "compressed values"],
     shipping: ["bench/shipping.ts", "continuous backup"],

@@ -88,7 +88,7 @@ export function tickLeader(state: CoreState, leadership: Leadership, missed: num
     state.heartbeatElapsed = 0;
     // All peers compete again, because another one may be faster by now.
     for (const progress of leadership.peers.values()) progress.isSpare = false;
-    sendHeartbeats(state, leadership);
+    sendHeartbeats(state, leadership, "members");
   }
 }
 
@@ -101,7 +101,7 @@ export function flushLeader(state: CoreState, leadership: Leadership): void {
   if (leadership.reads.canStart() && hasCommittedInTerm(state)) {
     leadership.reads.start(state.log.commit);
     leadership.reads.acknowledge(leadership.reads.round, state.id);
-    if (!respondToConfirmedReads(state, leadership)) sendHeartbeats(state, leadership);
+    if (!respondToConfirmedReads(state, leadership)) sendHeartbeats(state, leadership, "voters");
   }
 }
 
@@ -272,8 +272,10 @@ function maybeSendTimeoutNow(state: CoreState, leadership: Leadership, to: Membe
   state.send(to, { type: "timeoutNow", term: state.term });
 }
 
-function sendHeartbeats(state: CoreState, leadership: Leadership): void {
+/** A read round is only for the voters, because it does not count a learner's response. */
+function sendHeartbeats(state: CoreState, leadership: Leadership, to: "members" | "voters"): void {
   for (const [id, progress] of leadership.peers) {
+    if (to === "voters" && !state.isVoter(id)) continue;
     // Cap the commit index at the peer's match index, since its log may diverge after that.
     const commit: Index = Math.min(state.log.commit, progress.match);
     state.send(id, { type: "heartbeat", term: state.term, commit, round: leadership.reads.round }, progress.isSpare);

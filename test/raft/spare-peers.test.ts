@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { Cluster } from "./cluster.ts";
+import { diskOf } from "./member.ts";
 
 function ledByA() {
   const cluster = new Cluster(["a", "b", "c"]);
@@ -47,4 +48,14 @@ test("an append that only carries the commit index can wait", () => {
   const cluster = ledByA();
   ROUNDS.writes(cluster, ["b", "c"]);
   expect(exchange(cluster, [])).toEqual(["b", "c"]);
+});
+
+test("a read round leaves out a learner, which the next heartbeat reaches", () => {
+  const disk = () => diskOf({ voters: ["a", "b"], learners: ["c"] });
+  const cluster = new Cluster(["a", "b", "c"], {}, { a: disk(), b: disk(), c: disk() });
+  cluster.elect("a");
+  cluster.member("a").core.step({ type: "readIndex", context: 1 });
+  expect(cluster.sent("a").map(({ to }) => to)).toEqual(["b"]);
+  cluster.tick("a", 2);
+  expect(cluster.sent("a").map(({ to }) => to)).toEqual(["b", "c"]);
 });

@@ -102,3 +102,58 @@ test("holds nothing for a member while it serves clients", () => {
   hold("a", heartbeat(2));
   expect(sent).toEqual([["a", heartbeat(1)]]);
 });
+
+/** An outbox that has just sent an append to the learner "0". */
+function withLearners(count: number) {
+  const parts = setUp();
+  const learners = Array.from({ length: count }, (_, at) => ({ id: String(at), learner: true }));
+  parts.outbox.setMembers([{ id: "voter", learner: false }, ...learners]);
+  parts.hold("0", append(3, 1, 3));
+  parts.expire();
+  expect(parts.sent.splice(0)).toHaveLength(1);
+  return parts;
+}
+
+test.each([
+  [2, 4],
+  [10, 20],
+  [16, 32],
+])("with %i learners, each receives appends every %i ms, and a voter does not wait longer", (count, intervalMs) => {
+  const { sent, hold, expire } = withLearners(count);
+  let index = 4;
+  for (; index < 4 + intervalMs / 4; index += 1) {
+    expect(sent.filter(([to]) => to === "0")).toEqual([]);
+    for (const to of ["voter", "0"]) hold(to, append(index, 1, 4));
+    expire();
+  }
+  expect(sent.filter(([to]) => to === "voter")).toHaveLength(intervalMs / 4);
+  expect(sent.filter(([to]) => to === "0")).toEqual([["0", append(4, index - 4, 4)]]);
+});
+
+test("one of many learners receives an occasional write as soon as a voter does", () => {
+  const { sent, clock, hold, expire } = withLearners(16);
+  clock.now += 32;
+  hold("0", append(4, 1, 4));
+  expire();
+  expect(sent).toHaveLength(1);
+});
+
+test.each<PeerMessage>([
+  { type: "forwardReply", requestId: 1, result: { type: "unknown" } },
+  { type: "readIndexResponse", term: 1, context: 1, index: 5 },
+])("one of many learners that serves clients receives its entries just before a $type", (response) => {
+  const { outbox, sent } = withLearners(16);
+  outbox.received("0", { type: "readIndexRequest", term: 1, context: 1 });
+  for (const message of [append(4, 1, 4), append(5, 0, 5)]) outbox.post({ to: "0", message });
+  expect(sent).toEqual([]);
+  outbox.send("0", response);
+  expect(sent.map(([, message]) => message)).toEqual([append(4, 1, 5), response]);
+});
+
+test("a learner that catches up, or that was promoted, does not wait", () => {
+  const { outbox, sent } = withLearners(16);
+  outbox.post({ to: "0", message: append(4, 3, 4, { bytes: 100_000 }) });
+  outbox.setMembers(Array.from({ length: 16 }, (_, at) => ({ id: String(at), learner: at > 0 })));
+  outbox.post({ to: "0", message: append(7, 1, 4) });
+  expect(sent).toHaveLength(2);
+});

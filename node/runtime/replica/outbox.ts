@@ -1,12 +1,15 @@
 import { encodeMessage, type PeerMessage } from "../../codec/message.ts";
+import type { Member } from "../../machine/commands.ts";
 import { sumBytes } from "../../raft/log.ts";
 import type { MemberId, Message, Outgoing } from "../../raft/types.ts";
 import type { Transport } from "../../transport/transport.ts";
 import { GROUP_ID } from "../constants.ts";
 import type { Environment } from "../environment.ts";
 
-/** The longest that a message is held back. */
+/** The longest that a message is held back, unless it is for one of many learners. */
 const HOLD_MS = 4;
+/** Each learner adds this to the interval between appends to a learner, so that their total rate stays the same. */
+const PACE_MS_PER_LEARNER = 2;
 /** A larger message is sent at once, because merging it would save little. */
 const HELD_BYTES_MAX = 256 << 10;
 /** After a request from one of its clients, a member receives every message at once for this long. */
@@ -14,6 +17,7 @@ const PROMPT_MS = 1_000;
 
 interface Held {
   readonly message: Message;
+  readonly entryBytes: number;
   /** Monotonic time at which its oldest part must be sent, ms. */
   readonly dueAt: number;
 }
@@ -27,6 +31,8 @@ export class Outbox {
   readonly #environment: Pick<Environment, "now" | "timer">;
   readonly #held = new Map<MemberId, Held | undefined>();
   readonly #promptUntil = new Map<MemberId, number>();
+  /** The learners, if they are many, each with the monotonic time at which its held message was last sent. */
+  #paced = new Map<MemberId, number>();
   #cancelTimer: (() => void) | undefined;
 
   constructor(transport: Pick<Transport, "send">, environment: Pick<Environment, "now" | "timer">) {
@@ -40,13 +46,16 @@ export class Outbox {
     const merged = held === undefined ? undefined : merge(held.message, message);
     if (merged !== undefined) this.#held.set(to, undefined);
     const next = merged ?? message;
-    if (canWait !== true || entryBytesOf(next) > HELD_BYTES_MAX || this.#isPrompt(to)) {
+    const continued = merged === undefined ? undefined : held;
+    const entryBytes = (continued?.entryBytes ?? 0) + entryBytesOf(message);
+    // No commit waits for a learner, and the response to a request of its own sends its held entries.
+    const isPaced = message.type === "appendRequest" && this.#paced.has(to);
+    if (entryBytes > HELD_BYTES_MAX || (!isPaced && (canWait !== true || this.#isPrompt(to)))) {
       this.send(to, next);
       return;
     }
     this.#release(to);
-    const dueAt = held !== undefined && merged !== undefined ? held.dueAt : this.#environment.now() + HOLD_MS;
-    this.#held.set(to, { message: next, dueAt });
+    this.#held.set(to, { message: next, entryBytes, dueAt: continued?.dueAt ?? this.#dueAt(to) });
     this.#cancelTimer ??= this.#environment.timer(HOLD_MS, () => this.#releaseDue());
   }
 
@@ -62,10 +71,27 @@ export class Outbox {
       this.#promptUntil.set(from, this.#environment.now() + PROMPT_MS);
   }
 
+  /** Sends all held messages, and forgets former members. */
+  setMembers(members: readonly Pick<Member, "id" | "learner">[]): void {
+    this.flush();
+    const learners = members.filter(({ learner }) => learner);
+    const areMany = learners.length * PACE_MS_PER_LEARNER > HOLD_MS;
+    this.#paced = new Map(areMany ? learners.map(({ id }) => [id, -Infinity]) : []);
+    for (const id of this.#promptUntil.keys())
+      if (!members.some((member) => member.id === id)) this.#promptUntil.delete(id);
+  }
+
   flush(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     for (const to of this.#held.keys()) this.#release(to);
+    this.#held.clear();
+  }
+
+  /** A learner that has been sent nothing lately waits no longer than a voter, so an occasional write is prompt. */
+  #dueAt(to: MemberId): number {
+    const pacedAt = (this.#paced.get(to) ?? -Infinity) + this.#paced.size * PACE_MS_PER_LEARNER;
+    return Math.max(this.#environment.now() + HOLD_MS, pacedAt);
   }
 
   /** One timer serves all members, so it also sends messages that are nearly due instead of expiring again for them. */
@@ -77,8 +103,9 @@ export class Outbox {
       if (held.dueAt - now <= HOLD_MS / 2) this.#release(to);
       else nextAt = Math.min(nextAt, held.dueAt);
     }
-    this.#cancelTimer =
-      nextAt === Infinity ? undefined : this.#environment.timer(Math.floor(nextAt - now), () => this.#releaseDue());
+    // The timer must also be in time for a message that is held next.
+    const delayMs = Math.min(Math.floor(nextAt - now), HOLD_MS);
+    this.#cancelTimer = nextAt === Infinity ? undefined : this.#environment.timer(delayMs, () => this.#releaseDue());
   }
 
   #isPrompt(member: MemberId): boolean {
@@ -90,6 +117,7 @@ export class Outbox {
     const held = this.#held.get(to);
     if (held === undefined) return;
     this.#held.set(to, undefined);
+    if (this.#paced.has(to)) this.#paced.set(to, this.#environment.now());
     this.#transport.send(to, encodeMessage(GROUP_ID, held.message));
   }
 }
