@@ -39,6 +39,14 @@ export function fencedBlocks(path: string, language: string): readonly Example[]
   }));
 }
 
+/** Returns the first `sh` block of a document that contains `text`. It may be indented, as in a list. */
+export function shellBlock(path: string, text: string): string {
+  const blocks = [...textOf(path).matchAll(/^ *```sh\n([^]*?)^ *```$/gm)].map(([, block = ""]) => block);
+  const block = blocks.find((each) => each.includes(text));
+  if (block === undefined) throw new Error(`${path} has no shell block with "${text}"`);
+  return block;
+}
+
 /** Returns the TSDoc `@example` blocks of a source file. A block without a fence has no code. */
 export function commentExamples(path: string): readonly Example[] {
   const text = textOf(path);

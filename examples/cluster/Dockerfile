@@ -1,0 +1,7 @@
+# Build this in a copy of the folder, after installing concord-kv there. See docs/operate/joining.md.
+FROM node:24-bookworm-slim
+WORKDIR /app
+COPY . .
+RUN install -d -o 1000 -g 1000 data
+USER 1000:1000
+CMD ["node", "app.ts"]

@@ -1,0 +1,154 @@
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { promisify } from "node:util";
+import { expect, onTestFailed, onTestFinished, test } from "vitest";
+import { Concord, type JoinOptions } from "../../node/index.ts";
+import type { NodeInfo } from "../../node/runtime/node-api.ts";
+import { runCommand } from "../support/command.ts";
+import { RUNS_SLOW } from "../support/depth.ts";
+import { ExampleLoad, send } from "../support/example-load.ts";
+import { freePort } from "../support/free-port.ts";
+import { ROOT, shellBlock, textOf } from "./documents.ts";
+
+// These tests run the files and commands of docs/operate/joining.md. test/e2e/joining.test.ts runs its Deployment.
+
+const PAGE = "docs/operate/joining.md";
+const SECRET = "the secret of the manual's tests";
+const CONCORD = join(ROOT, "node/cli/concord.js");
+
+test.each(["serve.ts", "kubernetes.yaml", "compose.yaml", "pm2.json"])(
+  "the manual shows examples/cluster/%s",
+  (name) => {
+    expect(textOf(PAGE)).toContain(`\n${textOf(`examples/cluster/${name}`)}\`\`\`\n`);
+  },
+);
+
+function temporaryFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), "concord-recipe-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  return folder;
+}
+
+const freePorts = (count: number): Promise<number[]> => Promise.all(Array.from({ length: count }, freePort));
+
+/** A Node.js program in a process group of its own, which ends with the test. */
+class Program {
+  readonly process: ChildProcess;
+  readonly closed: Promise<unknown[]>;
+  output = "";
+
+  constructor(args: readonly string[], cwd: string, env: Readonly<Record<string, string>> = {}) {
+    this.process = spawn(process.execPath, args, { cwd, env: { ...process.env, ...env }, detached: true });
+    for (const stream of [this.process.stdout, this.process.stderr])
+      stream?.on("data", (chunk: Buffer) => (this.output += chunk.toString()));
+    this.closed = once(this.process, "close");
+    onTestFailed(() => console.error(this.output));
+    onTestFinished(() => this.crash());
+  }
+
+  async crash(): Promise<void> {
+    const { pid, exitCode, signalCode } = this.process;
+    if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, "SIGKILL");
+    await this.closed;
+  }
+}
+
+const votersOf = ({ members }: Pick<NodeInfo, "members">): string[] =>
+  members.filter(({ learner }) => !learner).map(({ name }) => name);
+
+test.runIf(RUNS_SLOW)("node:cluster reloads without a failed request, and keeps its data through a crash", async () => {
+  const [port, ...peerPorts] = await freePorts(6);
+  const env = { PORT: String(port), PEER_PORTS: peerPorts.join(), CLUSTER_SECRET: SECRET, DRAIN_MS: "1000" };
+  const [folder, url] = [temporaryFolder(), `http://127.0.0.1:${port}`];
+  const voters = async (): Promise<string[]> => votersOf(JSON.parse((await send(`${url}/status`)).body) as NodeInfo);
+  const start = async (): Promise<Program> => {
+    const primary = new Program([join(ROOT, "examples/cluster/primary.ts")], folder, env);
+    await expect.poll(() => primary.output).toContain("Started");
+    return primary;
+  };
+
+  const first = await start();
+  const before = await voters();
+  const load = new ExampleLoad(url, 100);
+  onTestFinished(() => load.stop());
+  first.process.kill("SIGHUP");
+  await expect.poll(() => first.output).toContain("Reloaded");
+  await load.stop();
+  expect(load.errors).toEqual({});
+  expect(load.figures.acknowledged).toBeGreaterThan(0);
+  await expect.poll(voters).toHaveLength(3);
+  expect(await voters()).not.toEqual(before);
+
+  await first.crash();
+  const second = await start();
+  expect(await load.lost()).toEqual([]);
+  second.process.kill("SIGTERM");
+  expect(await second.closed).toEqual([0, null]);
+});
+
+/** Runs the manual's shell block that contains `text`, with the given client URL. */
+async function runBlock(text: string, cwd: string, clientUrl = ""): Promise<void> {
+  const script = shellBlock(PAGE, text);
+  const bin = temporaryFolder();
+  symlinkSync(CONCORD, join(bin, "concord"));
+  const env = { ...process.env, PATH: bin + delimiter + (process.env["PATH"] ?? "") };
+  await promisify(execFile)("sh", ["-ec", script.replace("http://127.0.0.1:2379", clientUrl)], { cwd, env });
+}
+
+test.runIf(RUNS_SLOW)("the manual's commands recover `concord node` from a survivor's disk", async () => {
+  const [peerPorts, clientPorts] = [await freePorts(3), await freePorts(3)];
+  const command = (at: number, ...argv: string[]) => runCommand(argv, { endpoints: `127.0.0.1:${clientPorts[at]}` });
+  const start = (at: number, folder = temporaryFolder()): Program => {
+    writeFileSync(join(folder, "secret"), SECRET);
+    const seeds = peerPorts.map((port) => `127.0.0.1:${port}`).join();
+    const flags = [`--join=${seeds}`, "--size=3", "--cluster-secret-file=secret", "--data-dir=data"];
+    flags.push(`--listen-peer-urls=https://127.0.0.1:${peerPorts[at]}`);
+    return new Program([CONCORD, "node", ...flags, `--listen-client-urls=http://127.0.0.1:${clientPorts[at]}`], folder);
+  };
+  const healthy = () =>
+    expect.poll(async () => (await command(0, "status")).out).toContain("3 of 3 members are healthy");
+
+  const folder = temporaryFolder();
+  const replicas = [start(0, folder), start(1), start(2)];
+  await healthy();
+  await command(0, "put", "flag", "on");
+  await Promise.all(replicas.map((replica) => replica.crash()));
+
+  await runBlock("mv data data.old", folder);
+  replicas.push(start(0, folder), start(1), start(2));
+  await healthy();
+  expect((await command(2, "get", "flag")).out).toContain("on");
+});
+
+test.runIf(RUNS_SLOW)("the manual's commands recover an embedded cluster from a survivor in memory", async () => {
+  const ports = await freePorts(3);
+  const cluster = (at: number): JoinOptions => ({
+    join: ports.map((port) => `127.0.0.1:${port}`),
+    listenPeerUrls: [`https://127.0.0.1:${ports[at]}`],
+    secret: SECRET,
+  });
+  const open = async (at: number, dataDir?: string): Promise<Concord> => {
+    const storage = dataDir === undefined ? { memory: true as const } : { dataDir };
+    const store = await Concord.open({ ...storage, cluster: cluster(at), listenClientUrls: ["http://127.0.0.1:0"] });
+    onTestFinished(() => store.close());
+    return store;
+  };
+  const folder = temporaryFolder();
+  const [survivor, ...lost] = await Promise.all([open(0), open(1), open(2)]);
+  await survivor.put("flag", "on");
+  await Promise.all(lost.map((store) => store.close()));
+  await expect(survivor.put("flag", "off", { timeoutMs: 100 })).rejects.toThrow();
+
+  // This replica meets the old cluster, and must still accept the restored one.
+  const waiting = open(1);
+  mkdirSync(join(folder, "library"));
+  expect(await survivor.backup(join(folder, "library/survivor.snap"))).toMatchObject({ revision: 2 });
+  await runBlock("concord snapshot save", folder, survivor.clientUrls[0]);
+  await survivor.close();
+  const stores = await Promise.all([open(0, join(folder, "data")), waiting, open(2)]);
+  for (const store of stores) expect(await store.readText("flag")).toBe("on");
+  await expect.poll(() => votersOf(stores[0].status())).toHaveLength(3);
+});
