@@ -10,7 +10,7 @@ afterAll(() => store.close());
 
 const numbered = (count: number): string[] => Array.from({ length: count }, (_, n) => String(n).padStart(5, "0"));
 
-async function write(operations: readonly Operation[]): Promise<null> {
+async function write(operations: readonly Operation[]): Promise<void> {
   for (let at = 0; at < operations.length; at += 400) await store.txn({ then: operations.slice(at, at + 400) });
 }
 
