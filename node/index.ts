@@ -18,7 +18,7 @@ import {
 } from "./api/embed/options.ts";
 import { takeOverLeases } from "./api/embed/run-leases.ts";
 import { bootstrapList } from "./bootstrap-list.ts";
-import { lenientOptions } from "./client/store/lenient.ts";
+import { type Converters, ignored, lenientOptions } from "./client/store/lenient.ts";
 import { BRIEF_DEPART_MS, DEPART_MS } from "./leaving.ts";
 import { ByteArena } from "./machine/tables/byte-arena.ts";
 import { Opening } from "./opening.ts";
@@ -62,6 +62,9 @@ export type {
 export { ConcordError, ERROR_TABLE, type ErrorCode } from "../common/errors.ts";
 
 const POOL_BYTES = 64 * 1024;
+const CLOSE_CONVERTERS: Converters = {
+  leave: (name, value) => (typeof value === "boolean" ? value : ignored(name, "true or false")),
+};
 
 /** Options of {@link Concord.close}. */
 export interface CloseOptions {
@@ -128,7 +131,9 @@ export class Concord extends Store {
       clock: assembled.clock,
       nextLeaseId,
       arena: new ByteArena(pooledBuffers ? POOL_BYTES : 0),
-      close: async () => void (await (this.#closing ??= shutDown(running, this.#leaves, DEPART_MS))),
+      close: async () => {
+        await (this.#closing ??= shutDown(running, this.#leaves, DEPART_MS));
+      },
     });
     this.failed = failed;
     this.clientUrls = listeners.urls;
@@ -151,8 +156,8 @@ export class Concord extends Store {
    * @throws ConcordError if `leave` is set and the cluster did not confirm the removal. The store is closed anyway.
    */
   override async close(options?: CloseOptions): Promise<void> {
-    const { leave = false } = lenientOptions("close", options, { leave: true });
-    this.#leaves ||= leave === true;
+    const { leave = false } = lenientOptions("close", options, { leave: true }, CLOSE_CONVERTERS);
+    this.#leaves ||= leave;
     this.#running.assembled.member.joining?.drain();
     await super.close();
     const failure = await this.#closing;

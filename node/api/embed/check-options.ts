@@ -113,8 +113,12 @@ function checkJoin(name: string, cluster: Readonly<Record<string, unknown>>): vo
 function checkCluster(name: string, value: unknown): void {
   const form = '{ members: [{ name: "a", peerUrls: ["http://host:2380"] }] }';
   const cluster = objectFrom(name, value, `${form} or { join, secret }`);
-  if (isJoining(cluster)) return checkJoin(name, cluster);
-  const { members, listenPeerUrls, state, token } = cluster as unknown as ClusterOptions;
+  if (isJoining(cluster)) checkJoin(name, cluster);
+  else checkMembers(name, cluster as unknown as ClusterOptions);
+}
+
+function checkMembers(name: string, cluster: ClusterOptions): void {
+  const { members, listenPeerUrls, state, token } = cluster;
   if (listenPeerUrls !== undefined) texts(`${name}.listenPeerUrls`, listenPeerUrls);
   if (state !== undefined) oneOf(`${name}.state`, state, ["new", "existing"]);
   if (token !== undefined) textOf(`${name}.token`, token);

@@ -23,7 +23,9 @@ class Node {
     const addresses = [`--listen-peer-urls=${replicas.url(slot)}`, `--listen-client-urls=${url}`];
     this.#child = spawn(process.execPath, [CONCORD, "node", ...common, ...addresses, ...flags], { cwd });
     this.#child.stderr?.on("data", (chunk) => (this.log += String(chunk)));
-    onTestFinished(async () => void (await this.stop("SIGKILL")));
+    onTestFinished(async () => {
+      await this.stop("SIGKILL");
+    });
   }
 
   async ready(): Promise<void> {

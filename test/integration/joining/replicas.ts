@@ -106,7 +106,7 @@ export async function expectVoters(store: Concord, voters: readonly Concord[]): 
 export async function failureOf(opening: Promise<Concord>): Promise<string> {
   return opening.then(
     () => "The store opened",
-    (error: Error) => error.message,
+    (error: unknown) => (error as Error).message,
   );
 }
 
@@ -114,7 +114,8 @@ export async function failureOf(opening: Promise<Concord>): Promise<string> {
 export async function withTimeouts(attempt: (options: { readyTimeoutMs: number }) => Promise<void>): Promise<void> {
   for (let readyTimeoutMs = 1_500; ; readyTimeoutMs *= 2) {
     try {
-      return await attempt({ readyTimeoutMs });
+      await attempt({ readyTimeoutMs });
+      return;
     } catch (error) {
       if (readyTimeoutMs > 20_000 || String(error).includes("The store opened")) throw error;
     }

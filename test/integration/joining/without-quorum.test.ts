@@ -88,7 +88,7 @@ test.runIf(RUNS_SLOW)("the latest write is served without a quorum after a crash
 
 test("a replica with an empty disk still waits, also when it has waited before", async () => {
   const replicas = await Replicas.at(3);
-  for (const _ of [1, 2]) {
+  for (let attempt = 0; attempt < 2; attempt += 1) {
     const opening = replicas.open(0, { ...onDisk(0), options: { ...STALE, readyTimeoutMs: 200 } });
     expect(await failureOf(opening)).toContain("Timed out while the member's state is waiting");
   }
