@@ -13,13 +13,13 @@ const SENT = { sender: "a", url: "https://10.0.0.1:2380", sentAt: 1, asks: true 
 
 it("an announcement is read with either secret, and only with the same token", () => {
   const sealed = sealAnnouncement(SENT, BOTH, "token");
-  expect(sealed.map((each) => openAnnouncement(each, BOTH, "token"))).toEqual([SENT, SENT]);
-  expect(sealed.map((each) => openAnnouncement(each, OLD, "token"))).toEqual(["foreign", SENT]);
-  expect(sealed.map((each) => openAnnouncement(each, BOTH, "other"))).toEqual(["foreign", "foreign"]);
+  for (const secret of [OLD, NEW, BOTH]) expect(openAnnouncement(sealed, secret, "token")).toEqual(SENT);
+  expect(openAnnouncement(sealed, { keys: [keysOf("3")] }, "token")).toBe("foreign");
+  expect(openAnnouncement(sealed, BOTH, "other")).toBe("foreign");
 });
 
 it("an announcement with any byte changed, removed or added is not read", () => {
-  const sealed = sealAnnouncement(SENT, OLD, "")[0]!;
+  const sealed = sealAnnouncement(SENT, OLD, "");
   for (let at = 0; at < sealed.length; at += 1) {
     const changed = Buffer.from(sealed.with(at, sealed[at]! ^ 1));
     for (const datagram of [changed, sealed.subarray(0, at), Buffer.concat([sealed, Buffer.alloc(10 * at + 1, " ")])])

@@ -109,9 +109,10 @@ export class MulticastGroup {
       // Joining fails if the socket has joined already, and either call fails if the interface has just gone.
       succeeds(() => socket.addMembership(host, address));
       if (!succeeds(() => socket.setMulticastInterface(address))) continue;
-      for (const url of urlsAt(address))
-        for (const datagram of sealAnnouncement({ sender: this.#sender, url, sentAt: Date.now(), asks }, secret, token))
-          socket.send(datagram, port, host, () => undefined);
+      for (const url of urlsAt(address)) {
+        const datagram = sealAnnouncement({ sender: this.#sender, url, sentAt: Date.now(), asks }, secret, token);
+        socket.send(datagram, port, host, () => undefined);
+      }
     }
   }
 

@@ -80,7 +80,7 @@ const commands = {
     const secret = await deriveClusterSecret(text);
     const datagrams = Array.from({ length: count }, (_, index) => {
       const url = `https://${from}:${sentAt + (index % 1000)}`;
-      const sealed = sealAnnouncement({ sender: "other", url, sentAt, asks: true }, secret, TOKEN)[0]!;
+      const sealed = sealAnnouncement({ sender: "other", url, sentAt, asks: true }, secret, TOKEN);
       return isForged ? sealed.with(-1, 0) : sealed;
     });
     await multicast(from, datagrams);
