@@ -57,12 +57,13 @@ const statelessMember = (id: string, name: string): MemberHealth => ({
 });
 
 function ownInfo(info: NodeInfo, process: Partial<MemberHealth>): Partial<MemberHealth> {
-  const { state, databaseBytes, quotaBytes, autoCompaction, joining } = info;
-  const { problems = [], otherClusters = [] } = joining ?? {};
+  const { state, databaseBytes, quotaBytes, autoCompaction, joining, problems } = info;
+  const otherClusters = joining?.otherClusters ?? [];
   // Other clusters have a finding of their own.
   const others = problems.filter((text) => !otherClusters.some((id) => text.includes(id)));
   return {
     ...{ state, databaseBytes, historyBytes: historyBytesOf(info), quotaBytes, autoCompaction, ...process },
-    ...(joining && { problems: others, otherClusters: [...otherClusters] }),
+    ...((joining !== undefined || others.length > 0) && { problems: others }),
+    ...(joining && { otherClusters: [...otherClusters] }),
   };
 }

@@ -199,13 +199,13 @@ export interface NodeInfo {
   readonly awaited: readonly string[];
   /** The last members that the cluster has removed by itself, oldest first. */
   readonly departures: Machine["departures"];
+  /** Sentences on why the member is not in a working cluster, and on other clusters with its secret. */
+  readonly problems: readonly string[];
   /** Present if the member finds its cluster by itself. */
   readonly joining?: {
     /** The number of voters that it is configured with. */
     readonly size: number;
-    /** Sentences on why it is not in a working cluster, and on other clusters with its secret. */
-    readonly problems: readonly string[];
-    /** The IDs of those other clusters. */
+    /** The IDs of the other clusters with its secret that it has met lately. */
     readonly otherClusters: readonly string[];
   };
 }

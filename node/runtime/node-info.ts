@@ -14,8 +14,9 @@ export function infoOf(member: Member): NodeInfo {
     memberName: options.name,
     quotaBytes: options.machine.quotaBytes,
     autoCompaction: options.autoCompaction.mode !== "off",
+    problems: member.problems,
     ...(joining && {
-      joining: { size: joining.size, problems: joining.problems(), otherClusters: joining.otherClusters() },
+      joining: { size: joining.size, otherClusters: joining.otherClusters() },
     }),
   };
   if (replica === undefined) return { ...WAITING, ...base, clusterUid: options.clusterUid };

@@ -174,6 +174,7 @@ export class LocalNode implements NodeApi {
       autoCompaction: false,
       awaited: [],
       departures: [],
+      problems: [],
       keys: stats.keys,
       leases: stats.leases,
       rowsWithEnd: this.machine.rowsWithEnd,

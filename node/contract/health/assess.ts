@@ -72,15 +72,15 @@ function leadership(
   const waiting = here.filter(({ state }) => state === "waiting");
   if (waiting.length === here.length) {
     const which = waiting.length === 1 ? "has" : "have";
+    const bootstraps = size === undefined && waiting.every(({ problems = [] }) => problems.length === 0);
     return [
       {
         severity: "critical",
         code: "waiting",
-        message: `${labels(waiting)} ${which} not joined a cluster yet${size === undefined ? ": bootstrap completes when all members in --initial-cluster are running" : ""}`,
-        next:
-          size === undefined
-            ? "Start the missing members, which the log lists. To join a running cluster instead, run concord members add against it"
-            : "Resolve the problems that each replica reports; it then joins by itself",
+        message: `${labels(waiting)} ${which} not joined a cluster yet${bootstraps ? ": bootstrap completes when all members in --initial-cluster are running" : ""}`,
+        next: bootstraps
+          ? "Start the missing members, which the log lists. To join a running cluster instead, run concord members add against it"
+          : "Resolve the problems that each replica reports; it then joins by itself",
         members: namesOf(waiting),
       },
     ];
