@@ -176,14 +176,13 @@ function healthText(health: Health): string {
   return [head, listed, joiningText(health), ...others, compactionText(members)].join("");
 }
 
-/** Returns the size, the problems and the last departures of a cluster that uses `join`. */
+/** Returns the members' problems, and the size and the last departures of a cluster that uses `join`. */
 export function joiningText({ members, size, departures = [] }: Health): string {
-  if (size === undefined) return "";
   const section = (title: string, lines: readonly string[]): string =>
     lines.length === 0 ? "" : `\n${[title, ...lines].map(oneLine).join("\n  ")}\n`;
   const departed = departures.map(({ name, reason }) => departureText(name, reason));
   return [
-    members.every(({ state }) => state === "waiting") ? "" : `\n${sizeText(members, size)}\n`,
+    size === undefined || members.every(({ state }) => state === "waiting") ? "" : `\n${sizeText(members, size)}\n`,
     ...members.map(({ name, problems = [] }) => section(`${name} reports:`, problems)),
     section("Recent departures, oldest first:", departed),
   ].join("");

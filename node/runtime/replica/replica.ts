@@ -274,9 +274,9 @@ export class Replica {
 
   /** Gives the transport the current addresses of the other members. */
   setPeers(): void {
-    // A removed member is about to lose its connection, and a held message may carry the commit of its removal.
-    this.#outbox.flush();
     this.#peersOf = this.#machine.members();
+    // A removed member is about to lose its connection, and a held message may carry the commit of its removal.
+    this.#outbox.setMembers(this.#peersOf);
     this.transport.setPeers(this.options.locate(peersOf(this.memberId, this.#peersOf)));
   }
 
