@@ -78,6 +78,8 @@ export interface Assembled {
   readonly peerStatistics: () => readonly PeerStatistics[];
   readonly peers: Peers;
   readonly leaving: Leaving;
+  /** The peer listeners, with the assigned port in place of port 0. */
+  readonly listenPeerUrls: readonly string[];
   /** Only a standalone store in memory follows fake timers. */
   readonly clock: TestClock | undefined;
   /** Stops the member and releases its data directory. */
@@ -92,7 +94,8 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
   const environment = clock ?? systemEnvironment;
   let transport: TcpTransport | undefined;
   const secret = await secretOf(options);
-  const joining = joinOptionsOf(options, secret, () => transport?.urls ?? []);
+  const boundUrls = (): readonly string[] => transport?.urls ?? [];
+  const joining = joinOptionsOf(options, secret, boundUrls);
   const storage = dataDir === undefined ? memoryStorage(environment) : await diskStorage(dataDir, options, handle);
   const peers = new PeerQuestions((to, payload) => transport?.sendAside(to, payload) ?? "dropped");
   const member: Member = new Member({
@@ -163,6 +166,7 @@ export async function openMember(options: AssemblyOptions): Promise<Assembled> {
     clock,
     node,
     leaving,
+    listenPeerUrls: boundUrls(),
     purge: (done) => {
       if (member.replica === undefined) done(new ConcordError("CONCORD_STOPPED"));
       else member.replica.checkpointer.purger.purge(done);

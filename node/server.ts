@@ -121,7 +121,7 @@ export class NodeServer {
         event: "member.listening",
         clientUrls,
         metricsUrls,
-        peerUrls: configuration.listenPeerUrls,
+        peerUrls: (configuration.joining === undefined ? configuration : this.#assembled).listenPeerUrls,
         consoleUrl: consoleUrl({ ...configuration, listenClientUrls: [...clientUrls] }),
       });
     } catch (error) {
