@@ -156,12 +156,11 @@ export function checkOptions(options: AnyOpenOptions, list: BootstrapList): Chec
     throw invalidConfiguration(
       `heartbeatMs is ${heartbeatMs} and electionTimeoutMs is ${electionTimeoutMs}; heartbeatMs must be at least 10, and electionTimeoutMs at least three times heartbeatMs`,
     );
-  const isJoining = cluster !== undefined && cluster.members === undefined;
   const quotaBytes = options.quotaBytes ?? QUOTA_BYTES;
   return {
     name,
     dataDir: memory === true ? undefined : dataDir,
-    ...(isJoining ? joinMembership(cluster) : fixedMembership(cluster, list)),
+    ...(joins(cluster) ? joinMembership(cluster) : fixedMembership(cluster, list)),
     clientUrls: [],
     token: cluster?.token ?? "concord-cluster",
     clusterUid: "",
@@ -178,6 +177,10 @@ export function checkOptions(options: AnyOpenOptions, list: BootstrapList): Chec
     openWithoutQuorum: cluster !== undefined && options.openWithoutQuorum === true,
     readyTimeoutMs,
   };
+}
+
+function joins(cluster: AnyOpenOptions["cluster"]): cluster is JoinOptions {
+  return cluster !== undefined && cluster.members === undefined;
 }
 
 function fixedMembership(cluster: ClusterOptions | undefined, { name, members }: BootstrapList): Membership {
