@@ -341,7 +341,7 @@ export class Simulation {
         appended: (node: SimNode, entries: readonly Entry[]) =>
           this.#guard(() => {
             this.#invariantsOf(node).appended(node, entries);
-            for (const entry of entries) deployment?.referee.appended(node, entry, this.clock.now);
+            for (const entry of entries) deployment?.referee.appended(node, entry);
           }),
         ended: (node: SimNode, error: Error) => this.#onEnded(node, error),
         killed: (node: SimNode) => this.#invariantsOf(node).ended(node),

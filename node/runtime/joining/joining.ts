@@ -229,6 +229,9 @@ export class Joining {
       this.#listedAt = Math.min(this.#listedAt, now);
       this.#report.members(replica.machine);
     }
+    // The note outlasts a log that is too damaged to name its cluster.
+    if (this.#member.state === "running") this.#member.see(this.#member.clusterId);
+    if (this.#stopped) return;
     this.#search(now);
     if (replica === undefined) this.#arrive();
     const own = this.#card();

@@ -48,9 +48,9 @@ export class Deployment {
     this.plan = plan;
     this.#random = random;
     this.#earlyLosses = plan.earlyLosses;
-    this.referee = new Referee(simulation.nodes, (state) => simulation.reached(state));
+    this.referee = new Referee(simulation, plan.isGraceful);
     this.#directory = new Directory(simulation, plan);
-    this.#fleet = new Fleet(simulation, this.#directory, random.fork("fleet"));
+    this.#fleet = new Fleet(simulation, this.#directory, random.fork("fleet"), plan.drainMs);
     this.#changes = new Changes(simulation, this.#fleet, plan, random.fork("changes"));
   }
 

@@ -28,6 +28,7 @@ export class Directory {
   /** Returns the discovery of the node's current process, which learns its own address from its first search. */
   discoveryOf(node: SimNode): Discovery {
     const { process, address } = node;
+    this.found.delete(node);
     let isClosed = false;
     const discovery = {
       ownUrls: [] as readonly string[],

@@ -21,10 +21,12 @@ export class Fleet {
   readonly #simulation: Simulation;
   readonly #directory: Directory;
   readonly #random: Prng;
+  readonly #drainMs: number;
   readonly #ready = new WeakSet<object>();
   #serial = 0;
 
-  constructor(simulation: Simulation, directory: Directory, random: Prng) {
+  constructor(simulation: Simulation, directory: Directory, random: Prng, drainMs: number) {
+    this.#drainMs = drainMs;
     this.#simulation = simulation;
     this.#directory = directory;
     this.#random = random;
@@ -91,6 +93,7 @@ export class Fleet {
     const isGone = (): boolean => node.member !== member;
     let steps = 0;
     node.process.later(0, () => member.joining?.drain());
+    if (this.#drainMs > 0) yield this.after(this.#drainMs * this.#random.float());
     yield this.after(REQUESTS_MS, () => isGone() || (member.replica?.unresolved ?? 0) === 0);
     if (isGone()) return;
     node.process.later(0, () => member.joining?.depart({ forGood, timeoutMs: DEPART_MS }, () => (steps += 1)));

@@ -27,3 +27,15 @@ test.each(["surge", "stopFirst", "votersClose"] as const)("the graceful change %
     expect({ failed, unknown }).toEqual({ failed: 0, unknown: 0 });
   }
 });
+
+test("a member whose log is too damaged to name its cluster does not found another", () => {
+  const joining = { isGraceful: true, changes: ["surge"], size: 1, replicas: 1, laterMayFound: true } as const;
+  const simulation = new Simulation("1", { settings: { joining } });
+  simulation.run();
+  const [node = simulation.addNode("missing")] = simulation.serving;
+  const { clusterId } = node.member ?? {};
+  node.kill("kill");
+  for (const path of node.disk.paths().filter((each) => each.endsWith(".wal"))) node.disk.flipBit(path, 20, 0);
+  node.start();
+  expect(node.member).toMatchObject({ clusterId: "", seen: clusterId });
+});

@@ -8,7 +8,7 @@ const JOINING = "node/runtime/joining/joining.ts";
 const MEMBER = "node/runtime/member/member.ts";
 
 function only(isGraceful: boolean, changes: readonly Change[], plan: Partial<Plan> = {}): Partial<Settings> {
-  return { joining: { isGraceful, changes, size: 3, ...plan } };
+  return { joining: { isGraceful, changes, size: 3, drainMs: 0, ...plan } };
 }
 
 /** New replicas often restart before they are added, and one alone is enough to found a cluster. */
@@ -32,7 +32,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     file: ARRIVAL,
     find: `if (isSearching) return "searching";`,
     replace: "",
-    why: "A replica founds a cluster before it has called the addresses that it knows",
+    why: "A replica founds a cluster before it has searched for one",
     settings: only(true, ["surge"], { size: 1 }),
     seed: 1,
   },
@@ -92,16 +92,16 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     find: "member.learner && member.isCaughtUp && isStaying(member)",
     replace: "member.learner && member.isCaughtUp && member.isActive",
     why: "A closing voter gives its vote to a spare that is closing too",
-    settings: only(true, ["scaleDown"], { replicas: 7 }),
+    settings: only(true, ["scaleDown"], { replicas: 7, drainMs: 500 }),
     seed: 1,
   },
   {
     name: "all-spares-promoted",
     file: PLAN,
-    find: "(votersOf(view).length <= view.size ? promotion(view) : undefined)",
-    replace: "promotion(view)",
-    why: "Spares are promoted while a surplus voter cannot be removed yet",
-    settings: only(false, ["votersClose"], { replicas: 7 }),
+    find: "vacancies <= 0 || ",
+    replace: "",
+    why: "Spares are promoted although no vote is vacant",
+    settings: only(true, ["surge"], { replicas: 7 }),
     seed: 1,
   },
   {

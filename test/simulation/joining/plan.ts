@@ -22,6 +22,8 @@ export interface Plan {
   /** Whether the replicas that start after the founding may found a cluster. */
   readonly laterMayFound: boolean;
   readonly replaceAfterMs: number;
+  /** A replica drains for up to this long before it closes. */
+  readonly drainMs: number;
   /** No fault occurs and no process is killed, so no request may fail. */
   readonly isGraceful: boolean;
   /** The deployment picks its changes from these. */
@@ -42,6 +44,7 @@ export function drawPlan(random: Prng, overrides: Partial<Plan>): Plan {
     earlyLosses: ifFaulty(random.chance(0.1) ? 1 : 0),
     laterMayFound: random.chance(0.7),
     replaceAfterMs: random.pick([1_200, 1_200, 2_000]),
+    drainMs: random.pick([0, 0, 0, 500]),
     isGraceful,
     changes: (overrides.isGraceful ?? isGraceful) ? GRACEFUL_CHANGES : CHANGES,
     ...overrides,

@@ -6,9 +6,18 @@ import { quorumOf } from "../../../node/raft/quorum.ts";
 import type { Entry, MemberId } from "../../../node/raft/types.ts";
 import { InvariantViolation } from "../invariants.ts";
 import type { SimNode } from "../node.ts";
+import type { Simulation } from "../simulation.ts";
 
 /** A leader must have noticed a voter that has been down for this long. */
 const DEAD_MS = 500;
+
+/** Without faults, an entry reaches the log within this time after the leader's decision. */
+const APPEND_MS = 100;
+
+interface Heard {
+  readonly clusterId: string;
+  readonly departsSince: number;
+}
 
 /** The history of one disk, kept outside the member so that it does not depend on the member's own records. */
 interface Past {
@@ -39,17 +48,17 @@ export class Referee {
   readonly clusters = new Map<string, Cluster>();
   /** The first cluster to complete its founding. Clients use only this one. */
   main: Cluster | undefined;
-  readonly #nodes: readonly SimNode[];
-  readonly #reached: (state: string) => void;
+  readonly #simulation: Simulation;
+  readonly #isGraceful: boolean;
   readonly #pasts = new Map<SimNode["disk"], Past>();
-  /** The clusters on the cards that each process has received. */
-  readonly #memberships = new WeakMap<object, Map<MemberId, string>>();
+  /** The facts on the cards that each process has received. */
+  readonly #heard = new WeakMap<object, Map<MemberId, Heard>>();
   /** The replicas whose promise has reached the proposer of each cluster. */
   readonly #promises = new Map<string, Set<MemberId>>();
 
-  constructor(nodes: readonly SimNode[], reached: (state: string) => void) {
-    this.#nodes = nodes;
-    this.#reached = reached;
+  constructor(simulation: Simulation, isGraceful: boolean) {
+    this.#simulation = simulation;
+    this.#isGraceful = isGraceful;
   }
 
   pastOf({ disk }: SimNode): Past {
@@ -61,8 +70,10 @@ export class Referee {
   received(node: SimNode, card: Card): void {
     const { member } = node;
     if (member !== undefined && card.clusterId !== "") {
-      const known = this.#memberships.get(member) ?? new Map<MemberId, string>();
-      this.#memberships.set(member, known.set(card.id, card.clusterId));
+      const heard = this.#heard.get(member) ?? new Map<MemberId, Heard>();
+      const { departsSince = Infinity } = heard.get(card.id) ?? {};
+      const since = card.intent === "staying" ? Infinity : Math.min(departsSince, this.#simulation.clock.now);
+      this.#heard.set(member, heard.set(card.id, { clusterId: card.clusterId, departsSince: since }));
     }
     if (card.clusterId !== "" && !card.isFounding && member?.clusterId === "")
       this.pastOf(node).seen ||= card.clusterId;
@@ -76,13 +87,16 @@ export class Referee {
     const { seen } = this.pastOf(node);
     if (seen !== "") fail(`Founding: ${node.name} founds a cluster although it has seen ${seen}`);
     if (mayFound !== true) fail(`Founding: ${node.name} founds a cluster although that is forbidden`);
+    if (foundUrls.length === 0) fail(`Founding: ${node.name} founds a cluster although no search has succeeded`);
     const promises = this.#promises.get(id)?.size ?? 0;
     if (promises + 1 < size) fail(`Founding: ${node.name} founds a cluster of ${size} with ${promises} promises`);
-    const found = new Set(this.#nodes.filter((each) => each === node || (each.up && foundUrls.includes(each.address))));
+    const found = new Set(
+      this.#simulation.nodes.filter((each) => each === node || (each.up && foundUrls.includes(each.address))),
+    );
     for (const other of isUndisturbed ? this.clusters.values() : [])
       if ([...found].some((each) => other.found.has(each) || each.member?.clusterId === other.id))
         fail(`Founding: ${node.name} founds a second cluster although it could reach ${other.id}`);
-    if (this.clusters.size > 0) this.#reached("a second founding");
+    if (this.clusters.size > 0) this.#simulation.reached("a second founding");
     const membership = { voters: [node.memberId], learners: [], removed: new Set<MemberId>() };
     this.clusters.set(id, { id, found, ...membership, appliedIndex: 0, isComplete: false });
     this.entered(node, id);
@@ -96,11 +110,14 @@ export class Referee {
   }
 
   /** Checks a change when its leader proposes it. */
-  appended({ replica, member, name }: SimNode, entry: Entry, now: number): void {
+  appended({ replica, member, name }: SimNode, entry: Entry): void {
     if (entry.type !== "configuration" || replica?.core.role !== "leader" || entry.term !== replica.core.term) return;
-    const theirs = member && this.#memberships.get(member)?.get(entry.change.member);
-    if (entry.change.type === "addLearner" && theirs !== undefined && theirs !== member?.clusterId)
-      fail(`Two clusters: ${name} adds a member of ${theirs}`);
+    const { now } = this.#simulation.clock;
+    const heard = member && this.#heard.get(member)?.get(entry.change.member);
+    if (entry.change.type === "addLearner" && heard !== undefined && heard.clusterId !== member?.clusterId)
+      fail(`Two clusters: ${name} adds a member of ${heard.clusterId}`);
+    if (entry.change.type === "promote" && this.#isGraceful && now > (heard?.departsSince ?? Infinity) + APPEND_MS)
+      fail(`Membership: ${name} promotes a spare that it knows to be departing`);
     const { configuration, peers } = replica.status;
     const { voters } = applyChange(configuration, entry.change);
     if (voters.length === configuration.voters.length) return;
@@ -112,7 +129,7 @@ export class Referee {
       fail(`Membership: ${name} raises the voters to ${voters.length} with size ${size}`);
     const isDead = (id: MemberId): boolean =>
       peers.some((peer) => peer.id === id && !peer.active) &&
-      this.#nodes.some((each) => each.memberId === id && !each.up && now - each.killedAt > DEAD_MS);
+      this.#simulation.nodes.some((each) => each.memberId === id && !each.up && now - each.killedAt > DEAD_MS);
     const live = voters.filter((id) => !isDead(id)).length;
     if (live < quorumOf(voters.length)) fail(`Membership: ${name} leaves ${voters.length} voters with ${live} alive`);
   }
@@ -128,17 +145,19 @@ export class Referee {
     cluster.isComplete = true;
     if (cluster.voters.length < machine.founding.size) fail(`Founding: ${cluster.id} is complete with too few voters`);
     if (this.main !== undefined)
-      this.#reached(`two complete clusters, as the rules allow: size ${machine.founding.size}`);
+      this.#simulation.reached(`two complete clusters, as the rules allow: size ${machine.founding.size}`);
     this.main ??= cluster;
   }
 
   #changed(cluster: Cluster, entry: Extract<Entry, { type: "configuration" }>): void {
     const { type, member: id } = entry.change;
-    const node = this.#nodes.find(({ memberId }) => memberId === id);
+    const node = this.#simulation.nodes.find(({ memberId }) => memberId === id);
     const past = node && this.pastOf(node);
     if (type === "remove" && [...cluster.voters, ...cluster.learners].includes(id)) {
       const reason = decodeDeparture(entry.data);
-      this.#reached(`a ${cluster.voters.includes(id) ? "voter" : "learner"} removed: ${reason ?? "administrator"}`);
+      this.#simulation.reached(
+        `a ${cluster.voters.includes(id) ? "voter" : "learner"} removed: ${reason ?? "administrator"}`,
+      );
       cluster.removed.add(id);
       if (past !== undefined && reason === undefined && node?.damagedIn === undefined) past.isExpelled = true;
     } else if (type === "addLearner") {
