@@ -50,7 +50,7 @@ export class Deployment {
     this.#earlyLosses = plan.earlyLosses;
     this.referee = new Referee(simulation, plan.isGraceful);
     this.#directory = new Directory(simulation, plan);
-    this.#fleet = new Fleet(simulation, this.#directory, random.fork("fleet"), plan.drainMs);
+    this.#fleet = new Fleet(simulation, this.#directory, random.fork("fleet"), plan);
     this.#changes = new Changes(simulation, this.#fleet, plan, random.fork("changes"));
   }
 
@@ -108,7 +108,7 @@ export class Deployment {
   }
 
   requestFailed(node: SimNode | undefined, type: string): void {
-    if (!this.#isFlawless) return;
+    if (!this.#isFlawless || this.plan.changes.includes("killFirst")) return;
     // A smaller size removes running voters, which lose the responses to the writes that they have forwarded.
     const { size, previousSize = size } = this.#changes;
     const departures = this.serving.flatMap(({ replica }) => replica?.machine.departures ?? []);
@@ -145,10 +145,11 @@ export class Deployment {
     this.#changes.isEnding = true;
   }
 
-  logged(node: SimNode, { event, clusterId }: Readonly<Record<string, unknown>>): void {
+  logged(node: SimNode, { event, clusterId, formerId, memberId }: Readonly<Record<string, unknown>>): void {
     const state = LOGGED_STATES[String(event)];
     if (state !== undefined) this.#simulation.reached(state);
     if (event === "member.joined") this.referee.entered(node, String(clusterId));
+    if (event === "join.returning") this.referee.returned(node, String(formerId), String(memberId));
     if (event === "member.log_damaged") this.referee.pastOf(node).isExpelled = false;
     if (event !== "join.founding") return;
     const { isGraceful, splitMs, earlyLosses } = this.plan;

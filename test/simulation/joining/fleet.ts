@@ -3,6 +3,7 @@ import type { Prng } from "../../support/prng.ts";
 import { addressOf, type SimNode } from "../node.ts";
 import type { Simulation } from "../simulation.ts";
 import type { Directory } from "./discovery.ts";
+import type { Plan } from "./plan.ts";
 
 /** A sequence of actions that yields the conditions that it waits for. */
 export type Script = Generator<() => boolean, void, void>;
@@ -21,12 +22,12 @@ export class Fleet {
   readonly #simulation: Simulation;
   readonly #directory: Directory;
   readonly #random: Prng;
-  readonly #drainMs: number;
+  readonly #plan: Plan;
   readonly #ready = new WeakSet<object>();
   #serial = 0;
 
-  constructor(simulation: Simulation, directory: Directory, random: Prng, drainMs: number) {
-    this.#drainMs = drainMs;
+  constructor(simulation: Simulation, directory: Directory, random: Prng, plan: Plan) {
+    this.#plan = plan;
     this.#simulation = simulation;
     this.#directory = directory;
     this.#random = random;
@@ -82,7 +83,7 @@ export class Fleet {
   kill(node: SimNode): void {
     this.#simulation.note(`deployment: kills ${node.name}`);
     this.#retire(node);
-    if (node.up) node.kill(this.#random.chance(0.7) ? "kill" : "power");
+    if (node.up) node.kill(this.#random.chance(0.7) || this.#plan.isGraceful ? "kill" : "power");
   }
 
   *close(node: SimNode, forGood: boolean): Script {
@@ -93,7 +94,7 @@ export class Fleet {
     const isGone = (): boolean => node.member !== member;
     let steps = 0;
     node.process.later(0, () => member.joining?.drain());
-    if (this.#drainMs > 0) yield this.after(this.#drainMs * this.#random.float());
+    if (this.#plan.drainMs > 0) yield this.after(this.#plan.drainMs * this.#random.float());
     yield this.after(REQUESTS_MS, () => isGone() || (member.replica?.unresolved ?? 0) === 0);
     if (isGone()) return;
     node.process.later(0, () => member.joining?.depart({ forGood, timeoutMs: DEPART_MS }, () => (steps += 1)));

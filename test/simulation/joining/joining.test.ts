@@ -28,6 +28,14 @@ test.each(["surge", "stopFirst", "votersClose"] as const)("the graceful change %
   }
 });
 
+test("a deploy that kills each replica before it starts the next keeps the quorum", () => {
+  for (let seed = 1; seed <= GRACEFUL_SEEDS; seed += 1) {
+    const joining = { isGraceful: true, changes: ["killFirst"], size: 3, replicas: 3 + (seed % 3) } as const;
+    const { states } = new Simulation(String(seed), { settings: { joining, durationMs: 3_000 } }).run();
+    expect(states).not.toContain("a second founding");
+  }
+});
+
 test("a member whose log is too damaged to name its cluster does not found another", () => {
   const joining = { isGraceful: true, changes: ["surge"], size: 1, replicas: 1, laterMayFound: true } as const;
   const simulation = new Simulation("1", { settings: { joining } });

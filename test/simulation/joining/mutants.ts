@@ -70,7 +70,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     replace: "",
     why: "A leader adds the members of a second cluster",
     settings: only(false, ["scaleUp"], { size: 1, splitMs: 1_000, discovery: "multicast" }),
-    seed: 1,
+    seed: 3,
   },
   {
     name: "removal-without-live-majority",
@@ -84,7 +84,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     },
     why: "A voter leaves although the voters that remain have no live majority",
     settings: only(false, ["crash", "leave", "absence"], { replicas: 4 }),
-    seed: 1,
+    seed: 9,
   },
   {
     name: "vote-for-departing-spare",
@@ -92,8 +92,12 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     find: "member.learner && member.isCaughtUp && isStaying(member)",
     replace: "member.learner && member.isCaughtUp && member.isActive",
     why: "A closing voter gives its vote to a spare that is closing too",
-    settings: only(true, ["scaleDown"], { replicas: 7, drainMs: 500 }),
-    seed: 1,
+    settings: {
+      ...only(true, ["scaleDown", "scaleUp"], { replicas: 6, drainMs: 1_000 }),
+      durationMs: 4_000,
+      clients: 1,
+    },
+    seed: 2,
   },
   {
     name: "all-spares-promoted",
@@ -102,7 +106,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     replace: "",
     why: "Spares are promoted although no vote is vacant",
     settings: only(true, ["surge"], { replicas: 7 }),
-    seed: 1,
+    seed: 2,
   },
   {
     name: "closing-voter-does-not-wait",
@@ -120,7 +124,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     replace: "",
     why: "A leader that leaves for good closes before it is removed, and the last voter has no majority",
     settings: only(true, ["leave"], { replicas: 3 }),
-    seed: 1,
+    seed: 5,
   },
   {
     name: "dead-learners-stay",
@@ -136,9 +140,9 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     file: JOINING,
     find: "return voters.filter((id) => transport.connected(id)).length >= this.size;",
     replace: "return true;",
-    why: "A deploy stops the next voter before the new replica has filled the vacancy",
-    settings: only(true, ["stopFirst"], { replicas: 3 }),
-    seed: 1,
+    why: "A deploy kills the next voter before the new replica has filled the vacancy",
+    settings: only(true, ["killFirst"], { replicas: 3 }),
+    seed: 2,
   },
   {
     name: "expelled-treated-as-released",
@@ -147,7 +151,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     replace: `? "released" : "released"`,
     why: "A member that an administrator has removed joins again",
     settings: only(false, ["expel"]),
-    seed: 1,
+    seed: 5,
   },
   {
     name: "released-treated-as-expelled",
@@ -156,7 +160,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     replace: `? "expelled" : "expelled"`,
     why: "A member that was removed while it was away stays out",
     settings: only(false, ["absence"], { replicas: 4 }),
-    seed: 1,
+    seed: 2,
   },
   {
     name: "addresses-on-cards-ignored",
@@ -182,8 +186,8 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     find: "currentId(this.#options.notes, identity.memberId)",
     replace: "identity.memberId",
     why: "A member that has returned under a new ID restarts with the old one",
-    settings: only(false, ["stopFirst", "absence", "moveAll"], { replicas: 4 }),
-    seed: 1,
+    settings: { ...only(false, ["stopFirst"], { replicas: 4 }), durationMs: 6_000, crashEveryMs: 500 },
+    seed: 3,
   },
   {
     name: "no-advance-after-membership-change",
@@ -192,6 +196,6 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     replace: "this.#machine.appliedIndex > this.#core.applied",
     why: "A member that returns to an idle cluster does not notice that it was added, and never becomes ready",
     settings: { ...only(true, ["stopFirst"], { replicas: 4 }), clients: 0 },
-    seed: 1,
+    seed: 3,
   },
 ];

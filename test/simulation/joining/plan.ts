@@ -24,7 +24,7 @@ export interface Plan {
   readonly replaceAfterMs: number;
   /** A replica drains for up to this long before it closes. */
   readonly drainMs: number;
-  /** No fault occurs and no process is killed, so no request may fail. */
+  /** No fault occurs, so the quorum must last. No request may fail either, unless `changes` has "killFirst". */
   readonly isGraceful: boolean;
   /** The deployment picks its changes from these. */
   readonly changes: readonly Change[];

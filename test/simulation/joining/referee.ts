@@ -51,6 +51,7 @@ export class Referee {
   readonly #simulation: Simulation;
   readonly #isGraceful: boolean;
   readonly #pasts = new Map<SimNode["disk"], Past>();
+  readonly #formerIds = new Set<MemberId>();
   /** The facts on the cards that each process has received. */
   readonly #heard = new WeakMap<object, Map<MemberId, Heard>>();
   /** The replicas whose promise has reached the proposer of each cluster. */
@@ -107,6 +108,11 @@ export class Referee {
     if (past.seen !== "" && past.seen !== clusterId)
       fail(`Two clusters: ${node.name} has seen ${past.seen}, and enters ${clusterId}`);
     past.clusterId = clusterId;
+  }
+
+  returned({ name }: SimNode, formerId: MemberId, memberId: MemberId): void {
+    if (this.#formerIds.has(formerId)) fail(`Membership: ${name} has used the ID ${formerId} after giving it up`);
+    if (this.#formerIds.add(formerId).has(memberId)) fail(`Membership: ${name} returns under a removed ID`);
   }
 
   /** Checks a change when its leader proposes it. */
