@@ -47,7 +47,7 @@ async function ask<Name extends keyof Requests>(
   ...parameters: Parameters<Requests[Name]>
 ): Promise<Awaited<ReturnType<Requests[Name]>>> {
   replica.send([name, ...parameters]);
-  return responseOf(replica);
+  return responseOf<Awaited<ReturnType<Requests[Name]>>>(replica);
 }
 
 class Cluster {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { decodeMessage, type PeerMessage } from "../../codec/message.ts";
+import { CORE_DEFAULTS } from "../../raft/config.ts";
 import type { Message } from "../../raft/types.ts";
 import { Outbox } from "./outbox.ts";
 
@@ -148,6 +149,20 @@ test.each<PeerMessage>([
   expect(sent).toEqual([]);
   outbox.send("0", response);
   expect(sent.map(([, message]) => message)).toEqual([append(4, 1, 5), response]);
+});
+
+test("one of many learners is not kept so far behind that it could not be promoted", () => {
+  const { sent, hold } = withLearners(16);
+  for (let index = 4; index < CORE_DEFAULTS.promotionLagEntries / 2; index += 10) hold("0", append(index, 10, 4));
+  expect(sent).toHaveLength(1);
+});
+
+test("shares an encoding only among equal appends", () => {
+  const { outbox, sent } = setUp();
+  const laterTerm = append(5, 2, 5, { term: 2 });
+  const appends = [append(4, 1, 4), append(4, 1, 4), append(4, 2, 4), append(5, 2, 4), append(5, 2, 5), laterTerm];
+  for (const [at, message] of appends.entries()) outbox.post({ to: String(at), message });
+  expect(sent.map(([, message]) => message)).toEqual(appends);
 });
 
 test("a learner that catches up, or that was promoted, does not wait", () => {

@@ -12,8 +12,12 @@ const HOLD_MS = 4;
 const PACE_MS_PER_LEARNER = 2;
 /** A larger message is sent at once, because merging it would save little. */
 const HELD_BYTES_MAX = 256 << 10;
+/** A learner that lags by `promotionLagEntries` is not promoted, so it is never kept waiting for nearly that many. */
+const PACED_ENTRIES_MAX = 300;
 /** After a request from one of its clients, a member receives every message at once for this long. */
 const PROMPT_MS = 1_000;
+
+type Append = Extract<Message, { type: "appendRequest" }>;
 
 interface Held {
   readonly message: Message;
@@ -31,8 +35,9 @@ export class Outbox {
   readonly #environment: Pick<Environment, "now" | "timer">;
   readonly #held = new Map<MemberId, Held | undefined>();
   readonly #promptUntil = new Map<MemberId, number>();
-  /** The learners, if they are many, each with the monotonic time at which its held message was last sent. */
+  /** The learners, if they are many, each with the monotonic time at which it was last sent an append. */
   #paced = new Map<MemberId, number>();
+  #lastEncoded: { readonly append: Append; readonly chunks: readonly Uint8Array[] } | undefined;
   #cancelTimer: (() => void) | undefined;
 
   constructor(transport: Pick<Transport, "send">, environment: Pick<Environment, "now" | "timer">) {
@@ -49,8 +54,9 @@ export class Outbox {
     const continued = merged === undefined ? undefined : held;
     const entryBytes = (continued?.entryBytes ?? 0) + entryBytesOf(message);
     // No commit waits for a learner, and the response to a request of its own sends its held entries.
-    const isPaced = message.type === "appendRequest" && this.#paced.has(to);
-    if (entryBytes > HELD_BYTES_MAX || (!isPaced && (canWait !== true || this.#isPrompt(to)))) {
+    const isPaced = next.type === "appendRequest" && this.#paced.has(to);
+    const isUrgent = isPaced ? next.entries.length > PACED_ENTRIES_MAX : canWait !== true || this.#isPrompt(to);
+    if (isUrgent || entryBytes > HELD_BYTES_MAX) {
       this.send(to, next);
       return;
     }
@@ -62,7 +68,7 @@ export class Outbox {
   /** Sends a message at once, after the one that is held for the member. Returns false if it was dropped. */
   send(to: MemberId, message: PeerMessage): boolean {
     this.#release(to);
-    return this.#transport.send(to, encodeMessage(GROUP_ID, message));
+    return this.#transmit(to, message);
   }
 
   /** A member that forwards writes or reads has clients that wait for it to apply entries. */
@@ -117,9 +123,23 @@ export class Outbox {
     const held = this.#held.get(to);
     if (held === undefined) return;
     this.#held.set(to, undefined);
-    if (this.#paced.has(to)) this.#paced.set(to, this.#environment.now());
-    this.#transport.send(to, encodeMessage(GROUP_ID, held.message));
+    this.#transmit(to, held.message);
   }
+
+  /** Members at the same position receive the same append one after the other, so it is encoded once. */
+  #transmit(to: MemberId, message: PeerMessage): boolean {
+    if (message.type !== "appendRequest") return this.#transport.send(to, encodeMessage(GROUP_ID, message));
+    if (this.#paced.has(to)) this.#paced.set(to, this.#environment.now());
+    if (this.#lastEncoded === undefined || !isSame(this.#lastEncoded.append, message))
+      this.#lastEncoded = { append: message, chunks: encodeMessage(GROUP_ID, message) };
+    return this.#transport.send(to, this.#lastEncoded.chunks);
+  }
+}
+
+/** A leader never changes its log within a term, so the range identifies the entries. */
+function isSame(first: Append, second: Append): boolean {
+  const isSameRange = first.previousIndex === second.previousIndex && first.entries.length === second.entries.length;
+  return isSameRange && first.term === second.term && first.commit === second.commit;
 }
 
 /** Returns one message with the effect of both, if there is one. */
