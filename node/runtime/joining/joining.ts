@@ -156,9 +156,8 @@ export class Joining {
     this.#take(card);
     if (!this.#contacts.isReached(card)) this.#hurry(card.urls);
     const own = this.#card();
-    const members = this.#member.replica?.machine.members() ?? [];
     const isCandidate = card.clusterId === "" || card.clusterId === own.clusterId;
-    const obstacle = isCandidate ? obstacleTo(card, own, members, this.#contacts) : undefined;
+    const obstacle = isCandidate ? obstacleTo(card, own, this.#member.replica, this.#contacts) : undefined;
     return { ...own, standing: this.#standingOf(card, own), obstacle };
   }
 

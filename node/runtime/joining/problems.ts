@@ -1,5 +1,5 @@
 import { type Card, REPLICAS_MAX } from "../../codec/card.ts";
-import type { Member } from "../../machine/commands.ts";
+import type { Replica } from "../replica/replica.ts";
 import type { Contacts } from "./contacts.ts";
 import { agreeOnSize, type Obstacle } from "./rules/arrival.ts";
 
@@ -54,7 +54,13 @@ function otherSize(own: Card, other: Card): string {
 }
 
 /** Returns why the replica that sent `card` cannot be added, for that replica to report. */
-export function obstacleTo(card: Card, own: Card, members: readonly Member[], contacts: Contacts): string | undefined {
+export function obstacleTo(
+  card: Card,
+  own: Card,
+  replica: Replica | undefined,
+  contacts: Contacts,
+): string | undefined {
+  const members = replica?.machine.members() ?? [];
   if (members.some(({ id }) => id === card.id)) return undefined;
   const [url = ""] = card.urls;
   const meeting = contacts.meetingAt(url);
@@ -62,7 +68,9 @@ export function obstacleTo(card: Card, own: Card, members: readonly Member[], co
     const why = meeting === undefined || meeting.type === "met" ? "another replica responds there" : meeting.reason;
     return `"${own.name}" cannot reach this replica at its address ${url}: ${why}. Allow that connection, or set advertisePeerUrls (--initial-advertise-peer-urls)`;
   }
-  if (members.some(({ name }) => name === card.name))
+  // Another member's list may be stale, and still have the caller under its former ID.
+  if (replica?.inOffice !== true) return undefined;
+  if (members.some(({ id, name }) => name === card.name && (id === own.id || replica.transport.connected(id))))
     return `A running member already has the name "${card.name}". Give each replica its own name, or none`;
   return members.length >= REPLICAS_MAX ? `The cluster has ${REPLICAS_MAX} members, which is the limit` : undefined;
 }
@@ -102,10 +110,12 @@ export function waitingProblem(obstacle: Obstacle, own: Card, heard: readonly Ca
 
 /** Explains why a replica that has found its cluster is not a member yet. */
 export function joiningProblem(clusterId: string, heard: readonly Card[]): Problem {
-  const hasLeader = heard.some((card) => card.clusterId === clusterId && card.leaderUrls.length > 0);
+  const members = heard.filter((card) => card.clusterId === clusterId);
+  if (members.length === 0) return passing(`This replica has not reached a member of cluster ${clusterId} yet`);
+  const hasLeader = members.some(({ leaderUrls }) => leaderUrls.length > 0);
   return passing(
     hasLeader
       ? `This replica is waiting to be added to cluster ${clusterId}`
-      : `Cluster ${clusterId} has no leader, so it cannot add this replica. ${RECOVERY}`,
+      : `The members of cluster ${clusterId} that this replica reaches have no leader. If this lasts, they have lost their majority. ${RECOVERY}`,
   );
 }
