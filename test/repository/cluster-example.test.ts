@@ -7,9 +7,9 @@ import { promisify } from "node:util";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { Concord, type JoinOptions } from "../../node/index.ts";
 import type { NodeInfo } from "../../node/runtime/node-api.ts";
+import { ExampleLoad, send } from "../e2e/support/example-load.ts";
 import { runCommand } from "../support/command.ts";
 import { RUNS_SLOW } from "../support/depth.ts";
-import { ExampleLoad, send } from "../support/example-load.ts";
 import { freePort } from "../support/free-port.ts";
 import { ROOT, shellBlock, textOf } from "./documents.ts";
 

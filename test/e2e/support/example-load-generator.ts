@@ -6,7 +6,7 @@
  */
 import { existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ExampleLoad } from "../../support/example-load.ts";
+import { ExampleLoad } from "./example-load.ts";
 
 const load = new ExampleLoad(process.argv[2] ?? "", 50);
 const report = (type: string, more: object = {}): void =>
