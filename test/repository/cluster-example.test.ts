@@ -4,10 +4,12 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
+import { load as parseYaml } from "js-yaml";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { Concord, type JoinOptions } from "../../node/index.ts";
 import type { NodeInfo } from "../../node/runtime/node-api.ts";
 import { ExampleLoad, send } from "../e2e/support/example-load.ts";
+import { canIsolate } from "../integration/discovery/networks.ts";
 import { runCommand } from "../support/command.ts";
 import { RUNS_SLOW } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
@@ -34,14 +36,14 @@ function temporaryFolder(): string {
 
 const freePorts = (count: number): Promise<number[]> => Promise.all(Array.from({ length: count }, freePort));
 
-/** A Node.js program in a process group of its own, which ends with the test. */
+/** A program in a process group of its own, which ends with the test. */
 class Program {
   readonly process: ChildProcess;
   readonly closed: Promise<unknown[]>;
   output = "";
 
-  constructor(args: readonly string[], cwd: string, env: Readonly<Record<string, string>> = {}) {
-    this.process = spawn(process.execPath, args, { cwd, env: { ...process.env, ...env }, detached: true });
+  constructor([program = "", ...args]: readonly string[], cwd: string, env: Readonly<Record<string, string>> = {}) {
+    this.process = spawn(program, args, { cwd, env: { ...process.env, ...env }, detached: true });
     for (const stream of [this.process.stdout, this.process.stderr])
       stream?.on("data", (chunk: Buffer) => (this.output += chunk.toString()));
     this.closed = once(this.process, "close");
@@ -50,8 +52,9 @@ class Program {
   }
 
   async crash(): Promise<void> {
-    const { pid, exitCode, signalCode } = this.process;
-    if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, "SIGKILL");
+    const { pid, stdout } = this.process;
+    // Children keep the output open after their parent has exited.
+    if (pid !== undefined && stdout?.readable === true) process.kill(-pid, "SIGKILL");
     await this.closed;
   }
 }
@@ -65,7 +68,7 @@ test.runIf(RUNS_SLOW)("node:cluster reloads without a failed request, and keeps 
   const [folder, url] = [temporaryFolder(), `http://127.0.0.1:${port}`];
   const voters = async (): Promise<string[]> => votersOf(JSON.parse((await send(`${url}/status`)).body) as NodeInfo);
   const start = async (): Promise<Program> => {
-    const primary = new Program([join(ROOT, "examples/cluster/primary.ts")], folder, env);
+    const primary = new Program([process.execPath, join(ROOT, "examples/cluster/primary.ts")], folder, env);
     await expect.poll(() => primary.output).toContain("Started");
     return primary;
   };
@@ -89,6 +92,48 @@ test.runIf(RUNS_SLOW)("node:cluster reloads without a failed request, and keeps 
   expect(await second.closed).toEqual([0, null]);
 });
 
+/**
+ * Stands in for Compose: each replica gets an address that the service's name resolves to, and a directory that lasts.
+ * When all of them serve, it reads a key through one, writes it through another, and stops them.
+ */
+const COMPOSE_UP = `
+  mount -t tmpfs none /run && touch /run/hosts && mount --bind /run/hosts /etc/hosts
+  ip link add switch up type bridge && ip address add 10.0.0.1/24 dev switch
+  for host in $HOSTS; do echo "10.0.0.$host app" >>/etc/hosts; done
+  for host in $HOSTS; do
+    ip netns add h$host && ip link add to$host up master switch type veth peer name eth0 netns h$host
+    ip -n h$host address add 10.0.0.$host/24 dev eth0 && ip -n h$host link set eth0 up && ip -n h$host link set lo up
+    mkdir -p volume$((volume += 1))
+    (cd volume$volume && exec nsenter --net=/run/netns/h$host "$@") &
+    replicas="$replicas $!"
+  done
+  for host in $HOSTS; do until curl -so /dev/null --noproxy '*' 10.0.0.$host:3000/status; do sleep 0.2; done; done
+  echo "found [$(curl -s --noproxy '*' 10.0.0.$host:3000/flag)]"
+  curl -sf --noproxy '*' -X PUT -d on 10.0.0.\${HOSTS%% *}:3000/flag
+  kill $replicas
+  for replica in $replicas; do wait $replica; done`;
+
+test.runIf(RUNS_SLOW && canIsolate())("the Compose service keeps its data when all addresses change", async () => {
+  const compose = textOf("examples/cluster/compose.yaml").replace("${CLUSTER_SECRET:?}", SECRET);
+  const { services } = parseYaml(compose) as {
+    services: { app: { deploy: { replicas: number }; environment: Record<string, string> } };
+  };
+  const { deploy, environment } = services.app;
+  const [, cmd = ""] = /^CMD (.*)$/m.exec(textOf("examples/cluster/Dockerfile")) ?? [];
+  const [program = "", script = ""] = JSON.parse(cmd) as string[];
+  const shell = ["unshare", "--map-root-user", "--net", "--mount", "sh", "-ec", COMPOSE_UP, "sh"];
+  const folder = temporaryFolder();
+  const up = async (firstHost: number): Promise<string> => {
+    const HOSTS = Array.from({ length: deploy.replicas }, (_, at) => firstHost + at).join(" ");
+    const env = { ...environment, HOSTS, DRAIN_MS: "0" };
+    const project = new Program([...shell, program, join(ROOT, "examples/cluster", script)], folder, env);
+    expect(await project.closed).toEqual([0, null]);
+    return project.output;
+  };
+  expect(await up(10)).toContain("found []");
+  expect(await up(20)).toContain("found [on]");
+});
+
 /** Runs the manual's shell block that contains `text`, with the given client URL. */
 async function runBlock(text: string, cwd: string, clientUrl = ""): Promise<void> {
   const script = shellBlock(PAGE, text);
@@ -106,7 +151,8 @@ test.runIf(RUNS_SLOW)("the manual's commands recover `concord node` from a survi
     const seeds = peerPorts.map((port) => `127.0.0.1:${port}`).join();
     const flags = [`--join=${seeds}`, "--size=3", "--cluster-secret-file=secret", "--data-dir=data"];
     flags.push(`--listen-peer-urls=https://127.0.0.1:${peerPorts[at]}`);
-    return new Program([CONCORD, "node", ...flags, `--listen-client-urls=http://127.0.0.1:${clientPorts[at]}`], folder);
+    flags.push(`--listen-client-urls=http://127.0.0.1:${clientPorts[at]}`);
+    return new Program([process.execPath, CONCORD, "node", ...flags], folder);
   };
   const healthy = () =>
     expect.poll(async () => (await command(0, "status")).out).toContain("3 of 3 members are healthy");
