@@ -22,9 +22,9 @@ test("the same seed gives the same deployment", () => {
 
 test.each(["surge", "stopFirst", "votersClose"] as const)("the graceful change %s fails no request", (change) => {
   for (let seed = 1; seed <= GRACEFUL_SEEDS; seed += 1) {
-    const { states, failed, unknown } = run(seed, { isGraceful: true, changes: [change], size: 3, replicas: 3 });
+    // The run itself ends with a violation at the first request that fails or times out.
+    const { states } = run(seed, { isGraceful: true, changes: [change], size: 3, replicas: 3 });
     expect(states.join()).toContain("a voter removed");
-    expect({ failed, unknown }).toEqual({ failed: 0, unknown: 0 });
   }
 });
 
