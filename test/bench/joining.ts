@@ -210,15 +210,16 @@ async function slice(cluster: Cluster, load: (typeof LOADS)[string]): Promise<Sl
 }
 
 async function until<T>(what: string, find: () => Promise<T | undefined>): Promise<T> {
-  for (const deadline = now() + WAIT_MS; now() < deadline; await delay(POLL_MS)) {
+  for (const deadline = now() + WAIT_MS; now() < deadline;) {
     const found = await find();
     if (found !== undefined) return found;
+    await delay(POLL_MS);
   }
   throw new Error(`Waited ${WAIT_MS} ms for ${what}`);
 }
 
 function report(what: string, timesMs: readonly number[], goalSeconds?: number): void {
-  const [median = 0, min = 0, max = 0] = [quantile(timesMs, 0.5), Math.min(...timesMs), Math.max(...timesMs)];
+  const [median, min, max] = [quantile(timesMs, 0.5), Math.min(...timesMs), Math.max(...timesMs)];
   const seconds = (ms: number): string => (ms / 1000).toFixed(2);
   const range = timesMs.length > 1 ? ` (${seconds(min)} to ${seconds(max)})` : "";
   const goal = goalSeconds === undefined ? "" : verdict(median <= 1000 * goalSeconds, `${goalSeconds} s`);
