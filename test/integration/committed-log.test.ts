@@ -14,7 +14,7 @@ let cluster: ServerCluster;
 let admin: AdminClient;
 
 beforeEach(async () => {
-  cluster = await ServerCluster.start(SILENT_LOGGER, ["--snapshot-count=1000"]);
+  cluster = await ServerCluster.start(SILENT_LOGGER, ["--snapshot-count=1000", "--shutdown-timeout=1h"]);
   admin = new AdminClient(cluster.urls[0]!);
 });
 
@@ -49,6 +49,13 @@ test("any member streams the log after an entry, reports the cluster's progress,
   const commands = entries.filter(({ data }) => data.length > 0).map(({ data }) => decodeEntry(data).command);
   const keys = commands.flatMap((command) => (command.type === "put" ? Buffer.from(command.key).toString() : []));
   expect(keys).toEqual(["a", "b"]);
+});
+
+test.runIf(RUNS_SLOW)("a shutdown does not wait for the end of a stream that follows the log", async () => {
+  const stream = await admin.log((await admin.status()).appliedIndex);
+  stream.on("error", () => undefined).resume();
+  await cluster.servers[0]!.drain();
+  expect(stream.destroyed).toBe(false);
 });
 
 test.runIf(RUNS_SLOW)(

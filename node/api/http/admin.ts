@@ -265,7 +265,7 @@ const log = endpoint({
   problems: [...PROBLEMS_OF_CLUSTER, "CONCORD_COMPACTED"],
   async handle(exchange, { query: { after = 0, uncommitted = false } }, { streams }) {
     const entries = exchange.services.maintenance.log(exchange.principal(), after, { uncommitted });
-    const stream = { end: () => void exchange.response.destroy() };
+    const stream = { end: () => void exchange.response.destroy(), isEndless: !uncommitted };
     streams.add(stream);
     try {
       await sendStream(exchange, entries);

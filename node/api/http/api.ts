@@ -128,8 +128,9 @@ export class HttpApi {
     return count;
   }
 
+  /** The requests that a shutdown waits for. A continuous backup's stream is not among them, because it never ends. */
   get requestCount(): number {
-    return this.#pending.size;
+    return Math.max(0, this.#pending.size - [...this.#streams].filter(({ isEndless }) => isEndless).length);
   }
 
   /**

@@ -67,7 +67,7 @@ export interface ApiContext {
   readonly metrics: () => Promise<{ readonly text: string; readonly contentType: string }>;
   readonly configuration: Pick<Configuration, "maxRequestBytes" | "watchProgressNotifyIntervalMs">;
   /** Open streams, which the server ends on shutdown. */
-  readonly streams: Set<{ end(): void }>;
+  readonly streams: Set<{ end(): void; readonly isEndless?: boolean }>;
   readonly console: ConsoleContext;
   /** Returns the OpenAPI 3.1 document. */
   readonly openApiDocument: () => object;
