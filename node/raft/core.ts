@@ -294,6 +294,8 @@ export class RaftCore {
     // Abandon a snapshot transfer from a silent leader, unless the shell is already installing it.
     if (state.receiving?.finishing === false) state.receiving = undefined;
     state.restartElectionTimer();
+    // A learner never campaigns, and would otherwise keep a leader that has stepped down or is cut off.
+    if (!state.isVoter(state.id) && state.receiving === undefined) forgetLeader(state, state.leader, 1);
     campaign(state, "preVote");
   }
 

@@ -59,3 +59,16 @@ test("a read round leaves out a learner, which the next heartbeat reaches", () =
   cluster.tick("a", 2);
   expect(cluster.sent("a").map(({ to }) => to)).toEqual(["b", "c"]);
 });
+
+test("a learner forgets a silent leader, and follows it again at its next heartbeat", () => {
+  const disk = () => diskOf({ voters: ["a", "b"], learners: ["c"] });
+  const cluster = new Cluster(["a", "b", "c"], {}, { a: disk(), b: disk(), c: disk() });
+  const { core } = cluster.member("c");
+  cluster.elect("a");
+  expect(core.leader).toBe("a");
+  cluster.tick("c", 2 * core.electionTimeoutTicks);
+  expect([core.leader, cluster.sent("c")]).toEqual(["", []]);
+  cluster.tick("a", 2);
+  cluster.settle();
+  expect(core.leader).toBe("a");
+});

@@ -1,3 +1,4 @@
+import { ConcordError } from "../../../common/errors.ts";
 import { type Card, type Intent, REPLICAS_MAX, type Standing } from "../../codec/card.ts";
 import { Machine } from "../../machine/machine.ts";
 import { quorumOf } from "../../raft/quorum.ts";
@@ -11,11 +12,14 @@ import { Contacts } from "./contacts.ts";
 import type { JoinOptions } from "./options.ts";
 import {
   contactProblems,
+  foundingProblem,
   joiningProblem,
+  lookupProblem,
   LOST_MAJORITY,
   obstacleTo,
   type Problem,
   secondClusters,
+  twinProblem,
   waitingProblem,
 } from "./problems.ts";
 import { JoiningReport } from "./report.ts";
@@ -34,6 +38,8 @@ const LEADERLESS_MS = 1_000;
 const PROMOTION_MS = 3_000;
 /** Members with a fixed list report a removal without its reason. It is final if no card explains it in this time. */
 const UNEXPLAINED_MS = 30_000;
+/** A replica stops if it finds its own ID elsewhere this soon after its start. Later, the other may be the copy. */
+const STARTING_MS = 10_000;
 
 export interface DepartOptions {
   /** Whether to be removed even if no spare takes the vote. */
@@ -55,6 +61,7 @@ export class Joining {
   #intent: Intent = "staying";
   #found: Found | undefined;
   /** Monotonic times, in ms. */
+  #startedAt = 0;
   #searchedAt = -Infinity;
   #ledAt = -Infinity;
   #listedAt = Infinity;
@@ -96,6 +103,7 @@ export class Joining {
   }
 
   start(): void {
+    this.#startedAt = this.#now();
     this.#round();
   }
 
@@ -186,6 +194,10 @@ export class Joining {
     this.#schedule(SOON_MS);
     if (meeting.type !== "met" || meeting.card.run === this.#run) return;
     const { card } = meeting;
+    if (card.id === sent.id && this.#now() < this.#startedAt + STARTING_MS) {
+      this.#member.fail(new ConcordError("CONCORD_DATA_DIR_LOCKED", twinProblem(card).text));
+      return;
+    }
     if (card.standing === "restored" && this.#member.clusterId === "") this.#member.see(card.clusterId);
     this.#take(card);
     // A standing applies to the ID and the intent on the card that was sent.
@@ -343,15 +355,23 @@ export class Joining {
   #problems(own: Card): Problem[] {
     const contacts = this.#contacts;
     const { heard } = contacts;
-    const rivals = own.clusterId === "" ? [] : secondClusters(own, heard);
+    const met = contacts.meetings.flatMap(([, meeting]) => (meeting?.type === "met" ? meeting.card : []));
+    const twins = met.filter(({ id, run }) => id === own.id && run !== own.run).map(twinProblem);
+    const rivals = [...twins, ...(own.clusterId === "" ? [] : secondClusters(own, heard))];
     if (own.intent !== "staying" || (this.#isLed && !own.isFounding)) return rivals;
-    const searches = (this.#found?.problems ?? []).map((text): Problem => ({ text, kind: "mistake" }));
+    const failures = this.#found?.problems.map((text): Problem => ({ text, kind: "mistake" }));
+    const searches = failures ?? [lookupProblem(this.#options.sources)];
     return [...rivals, ...searches, ...contactProblems(own, contacts), ...this.#decisionProblems(own, heard)];
   }
 
   #decisionProblems(own: Card, heard: readonly Card[]): Problem[] {
     const arrival = this.#arrival;
-    if (this.#isListed) return this.#member.replica?.quorum.isCutOff === true ? [LOST_MAJORITY] : [];
+    const { replica } = this.#member;
+    if (replica !== undefined && this.#isListed) {
+      if (replica.quorum.isCutOff) return [LOST_MAJORITY];
+      const [size, members] = [replica.machine.founding.size, replica.machine.members().length];
+      return own.isFounding && members < size ? [foundingProblem(size, members)] : [];
+    }
     if (own.clusterId !== "") return [joiningProblem(own.clusterId, heard)];
     if (arrival.type === "join") return [joiningProblem(arrival.clusterId, heard)];
     const reached = heard.filter((card) => this.#contacts.isReached(card)).length;

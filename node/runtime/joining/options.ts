@@ -3,6 +3,8 @@ import type { Discovery } from "../../transport/discovery.ts";
 /** The settings of a replica that finds its cluster by itself. */
 export interface JoinOptions {
   readonly discovery: Discovery;
+  /** The entries that `discovery` looks up, for messages. */
+  readonly sources?: readonly string[];
   /** The number of voters. */
   readonly size: number;
   /** While the size is being changed: the size of the replicas that have not been restarted yet. */

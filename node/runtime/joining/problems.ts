@@ -21,6 +21,17 @@ const mistake = (text: string): Problem => ({ text, kind: "mistake" });
 
 export const LOST_MAJORITY: Problem = passing(`This member does not reach a majority of the voters. ${RECOVERY}`);
 
+export const EXPELLED =
+  "An administrator has removed this member from the cluster, so it stays out. To add it again, start it with an empty data directory";
+
+/** Two processes with one member ID vote twice, and the copies of a single voter each lead a cluster of their own. */
+export function twinProblem({ name, urls }: Card): Problem {
+  return {
+    text: `"${name}" at ${urls.join(", ")} has the same member ID as this replica, so one data directory is a copy of the other. Keep one, and start the other replicas with empty directories`,
+    kind: "secondCluster",
+  };
+}
+
 /** Reports each other cluster that a member has met. */
 export function secondClusters(own: Card, heard: readonly Card[]): Problem[] {
   const others = heard.filter(({ clusterId }) => clusterId !== "" && clusterId !== own.clusterId);
@@ -33,20 +44,26 @@ export function secondClusters(own: Card, heard: readonly Card[]): Problem[] {
   }));
 }
 
+/** Explains a first search that has not ended, as happens while a name server is silent. */
+export function lookupProblem(sources: readonly string[] = []): Problem {
+  return passing(`The lookup of ${sources.join(", ")} has not finished. If this lasts, check the name servers`);
+}
+
 /** Explains why the addresses that a replica calls have not led it to a cluster. */
 export function contactProblems(own: Card, contacts: Contacts): Problem[] {
   const refusals: Problem[] = [];
   const silent: Problem[] = [];
+  const awaited: Problem[] = [];
   const obstacles = new Set<string>();
   for (const [url, meeting] of contacts.meetings) {
-    if (meeting === undefined) continue;
-    if (meeting.type === "met") obstacles.add(meeting.card.obstacle ?? "");
+    if (meeting === undefined) awaited.push(passing(`No replica has responded at ${url} yet`));
+    else if (meeting.type === "met") obstacles.add(meeting.card.obstacle ?? "");
     else if (meeting.type === "unreachable") silent.push(passing(`No replica responds at ${url}: ${meeting.reason}`));
     else refusals.push(mistake(`The process at ${url} ${meeting.reason}`));
   }
   obstacles.delete("");
   const sizes = contacts.heard.filter((card) => !agreeOnSize(own, card)).map((card) => mistake(otherSize(own, card)));
-  return [refusals, sizes, [...obstacles].map(passing), silent].flatMap((each) => each.slice(0, NAMED_MAX));
+  return [refusals, sizes, [...obstacles].map(passing), silent, awaited].flatMap((each) => each.slice(0, NAMED_MAX));
 }
 
 function otherSize(own: Card, other: Card): string {
@@ -106,6 +123,12 @@ export function waitingProblem(obstacle: Obstacle, own: Card, heard: readonly Ca
     case "noProposal":
       return passing("The other replicas have not agreed to found a cluster yet; their logs say why");
   }
+}
+
+export function foundingProblem(size: number, members: number): Problem {
+  return passing(
+    `A new cluster takes no writes before it has ${size} voters, and only ${members} of them joined so far. Start the others, or see their logs for why they wait`,
+  );
 }
 
 /** Explains why a replica that has found its cluster is not a member yet. */

@@ -9,7 +9,7 @@ import { type MemberId, NONE } from "../../raft/types.ts";
 import type { LogIdentity, LogStore, OpenedLog } from "../../storage/log-store.ts";
 import type { Transport, TransportHandler, TransportIdentity } from "../../transport/transport.ts";
 import { Joining } from "../joining/joining.ts";
-import { lostCluster } from "../joining/problems.ts";
+import { EXPELLED, lostCluster } from "../joining/problems.ts";
 import { type Attendant, startAttendants } from "./attendants.ts";
 import { abandonDamagedLog } from "./damaged-log.ts";
 import { currentId, idsOf, type Note } from "./notes.ts";
@@ -225,7 +225,12 @@ export class Member {
 
   /** Stops this member because an administrator has removed it. */
   expel(): void {
-    this.#end("removed", new ConcordError("CONCORD_MEMBER_REMOVED"));
+    this.#end("removed", new ConcordError("CONCORD_MEMBER_REMOVED", this.joining && EXPELLED));
+  }
+
+  /** Stops this member because it cannot continue. */
+  fail(error: Error): void {
+    this.#end("failed", error);
   }
 
   close(done: () => void): void {
@@ -261,7 +266,7 @@ export class Member {
     const identity = { ...this.#identity, clusterId, memberId };
     this.#requireLog().append({ identity }, (error) => {
       if (error !== undefined) {
-        this.#fail(error);
+        this.fail(error);
         return;
       }
       this.#identity = identity;
@@ -349,7 +354,7 @@ export class Member {
         isFounding: () => this.state === "founding",
         random: (bound) => environment.random(bound),
       }),
-      onFatal: (error) => this.#fail(error),
+      onFatal: (error) => this.fail(error),
       onRemoved: () => this.expel(),
       mayReturn: () => this.joining !== undefined && replica.machine.departures.some(({ id }) => id === this.memberId),
       locate: (peers) => this.joining?.locate(peers) ?? peers,
@@ -407,13 +412,9 @@ export class Member {
       this.#options.notes.write(note, text);
       return true;
     } catch (cause) {
-      this.#fail(new ConcordError("CONCORD_STORAGE_FAILED", `Cannot write "${note}": ${String(cause)}`, { cause }));
+      this.fail(new ConcordError("CONCORD_STORAGE_FAILED", `Cannot write "${note}": ${String(cause)}`, { cause }));
       return false;
     }
-  }
-
-  #fail(error: Error): void {
-    this.#end("failed", error);
   }
 
   #end(state: "removed" | "failed", error: Error): void {

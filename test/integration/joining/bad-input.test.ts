@@ -1,10 +1,11 @@
+import { cpSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { Concord, type JoinOptions, type OpenOptions } from "../../../node/index.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { collectWarnings } from "../../support/warnings.ts";
-import { failureOf, nameOf, PATIENT, Replicas, SECRET, withTimeouts } from "./replicas.ts";
+import { failureOf, nameOf, onDisk, PATIENT, Replicas, SECRET, withTimeouts } from "./replicas.ts";
 
 const join = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
 const valid = { join, secret: SECRET, listenPeerUrls: ["https://127.0.0.1:0"] };
@@ -91,6 +92,29 @@ describe.runIf(RUNS_SLOW)("a replica that cannot join", () => {
     });
     expect(first.status().members.map(({ name }) => name)).toEqual([nameOf(first)]);
     await first.put("flag", "on", PATIENT);
+  });
+
+  test("stops if it has a copy of another replica's data directory, instead of leading beside it", async () => {
+    const replicas = await Replicas.at(2);
+    await (await Concord.open({ dataDir: replicas.path("disk-0") })).close();
+    cpSync(replicas.path("disk-0"), replicas.path("disk-1"), { recursive: true });
+    await replicas.open(0, onDisk(0));
+    const failure = await replicas.open(1, onDisk(1)).then(
+      (copy) => copy.failed,
+      (error: unknown) => error,
+    );
+    expect(failure).toMatchObject({
+      code: "CONCORD_DATA_DIR_LOCKED",
+      message: expect.stringContaining(`${replicas.url(0)} has the same member ID as this replica`) as string,
+    });
+  });
+
+  test("is missed by the founder, which says so", async () => {
+    const replicas = await Replicas.at(2);
+    await withTimeouts(async (options) => {
+      const twins = [0, 1].map((slot) => failureOf(replicas.open(slot, { size: 2, name: "app", options })));
+      expect((await Promise.all(twins)).join()).toContain("no writes before it has 2 voters, and only 1 of");
+    });
   });
 
   test("certificates take the place of the secret", async () => {

@@ -271,6 +271,7 @@ describe("repair", () => {
     const spare = await replicas.open(3, onDisk(3));
     await a.admin.remove(nameOf(spare), PATIENT);
     expect(await spare.failed).toMatchObject({ code: "CONCORD_MEMBER_REMOVED" });
+    expect((await spare.failed).message).toContain("start it with an empty data directory");
     await spare.close();
     await expect(replicas.open(3, onDisk(3))).rejects.toMatchObject({ code: "CONCORD_MEMBER_REMOVED" });
     expect(a.status().members).toHaveLength(3);

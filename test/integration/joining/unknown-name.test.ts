@@ -24,3 +24,10 @@ test.runIf(RUNS_SLOW)("a name that does not resolve is in the error and the log,
   addresses["app.test"] = "127.0.0.1";
   expect((await opening).status().role).toBe("leader");
 });
+
+test("a name whose lookup hangs is in the error", async () => {
+  using _silent = vi.spyOn(NameResolver.prototype, "resolve").mockReturnValue(undefined);
+  const replicas = await Replicas.at(1);
+  const opening = replicas.open(0, { join: ["dns://app.test:2380"], options: { readyTimeoutMs: 0 } });
+  expect(await failureOf(opening)).toContain("The lookup of dns://app.test:2380 has not finished");
+});
