@@ -3,6 +3,6 @@ FROM node:24-bookworm-slim
 WORKDIR /app
 COPY node_modules node_modules
 COPY app.ts serve.ts ./
-RUN install -d -o 1000 -g 1000 data
+RUN install -d -o 1000 -g 1000 -m 0700 data
 USER 1000:1000
 CMD ["node", "app.ts"]
