@@ -82,7 +82,7 @@ export const MUTANTS: readonly Mutant[] = [
     find: "mayVoteFor(state, from, message) && state.log.isUpToDate(message.lastIndex, message.lastTerm);",
     replace: "mayVoteFor(state, from, message);",
     why: "A candidate whose log lacks committed entries can win (paper, 5.4.1)",
-    seed: 32,
+    seed: 33,
   },
   {
     name: "commits-older-terms",
@@ -160,7 +160,8 @@ export const MUTANTS: readonly Mutant[] = [
     find: "if (waiting.term !== term || outcome === undefined)",
     replace: "if (outcome === undefined)",
     why: "A write gets the outcome of the entry that replaced it",
-    seed: 34,
+    seed: 5,
+    settings: SLEEPING_LEADERS,
   },
   {
     name: "request-numbers-restart",
