@@ -20,7 +20,7 @@ export interface Opened {
 export type Requests = typeof REQUESTS;
 
 const VALUE = Buffer.alloc(256, "v");
-const FILL_BATCH = 1000;
+const FILL_BATCH = 250;
 const WRITTEN_KEYS = 1024;
 
 const { checkout, dataDir, peerUrl, join } = JSON.parse(process.argv[2] ?? "") as Settings;
