@@ -151,7 +151,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     replace: `? "released" : "released"`,
     why: "A member that an administrator has removed joins again",
     settings: only(false, ["expel"]),
-    seed: 5,
+    seed: 7,
   },
   {
     name: "released-treated-as-expelled",
@@ -178,7 +178,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
     replace: "const memberId = formerId;",
     why: "A removed member asks to join under the ID that was removed",
     settings: only(false, ["absence"], { replicas: 4 }),
-    seed: 1,
+    seed: 2,
   },
   {
     name: "new-id-not-durable",
