@@ -301,11 +301,8 @@ export class RaftCore {
 
   #connectionLost(member: MemberId, delayTicks: number): void {
     const state = this.#state;
-    if (state.leadership !== undefined) {
-      handleUnreachable(state.leadership, member);
-      return;
-    }
-    forgetLeader(state, member, delayTicks);
+    if (state.leadership === undefined) forgetLeader(state, member, delayTicks);
+    else handleUnreachable(state.leadership, member);
   }
 
   #readIndex(context: number): void {

@@ -1,5 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Operation } from "../../contract/operations.ts";
+import { oneLine } from "../../contract/text.ts";
 import { backoffMs } from "../../../common/timing.ts";
 import { abandonAfterAbort } from "./abandon.ts";
 import { type Names, optionsOf, signalOf, unexpected, checkedInteger } from "./checks.ts";
@@ -267,7 +268,10 @@ function settingsOf(
 ): { readonly [Name in keyof WorkOptions]-?: NonNullable<WorkOptions[Name]> } {
   const warnOf = (error: unknown, id: string | undefined): void => {
     const subject = id === undefined ? "A worker" : `Job ${JSON.stringify(id)}`;
-    warn("CONCORD_JOB_FAILED", `${subject} of the queue ${JSON.stringify(prefix)} failed: ${messageOf(error)}`);
+    warn(
+      "CONCORD_JOB_FAILED",
+      `${subject} of the queue ${JSON.stringify(prefix)} failed: ${oneLine(messageOf(error))}`,
+    );
   };
   const given = optionsOf("work", options, WORK_OPTIONS);
   const { concurrency = 1, ttlSeconds = 15, maxAttempts = 5, retryDelayMs = 1000, onError = warnOf } = given;

@@ -219,6 +219,15 @@ describe("leaving", () => {
     await b.close({ leave: true });
   });
 
+  slow("a voter can leave after another has closed, and the last one keeps its quorum", async () => {
+    const replicas = await Replicas.at(3);
+    const [a, b, c] = await replicas.three();
+    await a.close();
+    await b.close({ leave: true });
+    await c.put("flag", "on", PATIENT);
+    await expectVoters(c, [c]);
+  });
+
   test("with members, leave removes the member, which is not a failure", async () => {
     const replicas = await Replicas.at(3);
     const members = replicas.seeds.map((seed, slot) => ({ name: `m${slot}`, peerUrls: [`http://${seed}`] }));

@@ -34,6 +34,7 @@ function describe(step: Step | undefined): string {
 const [A, B, C, S] = [voter("a"), voter("b"), voter("c"), spare("s")];
 const DEAD = silent(REPLACE_AFTER_MS);
 const CLOSING = { intent: "closing" } as const;
+const LEAVING = { intent: "leaving" } as const;
 const named = (name: string): Partial<ClusterView> => ({ newcomers: [{ id: "n", name, urls: [] }] });
 
 test.each<[string, ClusterView, string]>([
@@ -66,13 +67,19 @@ test.each<[string, ClusterView, string]>([
     "transfer c",
   ],
   ["a voter leaves without a spare", view([A, B, voter("c", { intent: "leaving" })]), "remove c: left"],
-  ["unless the majority needs it", view([A, voter("b", DEAD), voter("c", { intent: "leaving" })]), "nothing"],
+  ["after a dead one, if the majority needs it", view([A, voter("b", DEAD), voter("c", LEAVING)]), "remove b: silent"],
+  ["but not after one that may return", view([A, voter("b", silent(GRACE_MS)), voter("c", LEAVING)]), "nothing"],
   ["a smaller size removes an inactive voter first", view([A, B, C, voter("d", silent(0))]), "remove d: surplus"],
 ])("%s", (_name, cluster, step) => {
   expect(describe(planStep(cluster))).toBe(step);
 });
 
 test.each<[string, readonly Observed[], boolean]>([
+  [
+    "a voter that has just closed keeps another from leaving",
+    [A, voter("b", { ...silent(0), ...CLOSING }), voter("c", LEAVING)],
+    false,
+  ],
   ["no spare exists", [A, B, voter("c", CLOSING)], true],
   ["the only spare is dead", [A, B, voter("c", CLOSING), spare("s", silent(GRACE_MS))], true],
   ["a spare is catching up", [A, B, voter("c", CLOSING), spare("s", { isCaughtUp: false })], false],

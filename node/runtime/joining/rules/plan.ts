@@ -67,7 +67,7 @@ export function isAtRest(view: ClusterView): boolean {
   // A new leader has not heard from everyone yet, and a new voter is not yet fit to lead.
   const isUnclear = view.members.some(
     ({ isActive, isConnected, intent, silentMs }) =>
-      !isActive && silentMs < GRACE_MS && (isConnected || intent === "staying"),
+      !isActive && silentMs < GRACE_MS && (isConnected || intent === "staying" || isExitBlocked(view)),
   );
   const awaitsSuccessor = view.leader.intent === "leaving" && votersOf(view).some(isStaying);
   if (hasSpare || isUnclear || awaitsSuccessor) return false;
@@ -102,14 +102,14 @@ function fillVacancy(view: ClusterView): Step | undefined {
 }
 
 /**
- * Makes room for a spare or for the member's successor. Removing first never raises the quorum, whereas promoting first
- * would make it depend on the spare.
+ * Makes room for a spare or for the member's successor, or lets another voter leave. Removing first never raises the
+ * quorum, whereas promoting first would make it depend on the spare.
  */
 function removeAbsentVoter(view: ClusterView): Step | undefined {
-  const hasSpare = sparesOf(view).length > 0;
+  const isNeeded = sparesOf(view).length > 0 || isExitBlocked(view);
   return removal(removableVoters(view), (voter) => {
     const reason = absence(view, voter);
-    return hasSpare || reason === "restarted" || reason === "left" ? reason : undefined;
+    return isNeeded || reason === "restarted" || reason === "left" ? reason : undefined;
   });
 }
 
@@ -165,6 +165,13 @@ function removal(
 function promotion(view: ClusterView): Step | undefined {
   const [member] = sparesOf(view).sort((a, b) => a.knownMs - b.knownMs);
   return member && hasLiveMajority([...votersOf(view), member]) ? { type: "promote", member } : undefined;
+}
+
+/** Whether a voter is leaving for good, and the others would have no live majority without it. */
+function isExitBlocked(view: ClusterView): boolean {
+  const voters = votersOf(view);
+  const leaver = voters.find((voter) => departure(voter) === "left");
+  return leaver !== undefined && !hasLiveMajority(voters.filter((voter) => voter !== leaver));
 }
 
 function removableVoters(view: ClusterView): Observed[] {
