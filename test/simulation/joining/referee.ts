@@ -23,6 +23,7 @@ interface Heard {
 interface Past {
   /** The first cluster with a complete founding that it belonged to or heard from. */
   seen: string;
+  /** The cluster that it has entered. This stays empty if the process exited between its record and its report. */
   clusterId: string;
   isExpelled: boolean;
 }
@@ -169,7 +170,7 @@ export class Referee {
     } else if (type === "addLearner") {
       if (cluster.removed.has(id)) fail(`Membership: the removed ID ${id} is added again`);
       if (past?.isExpelled === true) fail(`Membership: ${node?.name} returns after an administrator has removed it`);
-    } else if (type === "promote" && past !== undefined && past.clusterId !== cluster.id)
+    } else if (type === "promote" && past !== undefined && ![cluster.id, ""].includes(past.clusterId))
       fail(`Two clusters: ${node?.name} of ${past.clusterId} becomes a voter of ${cluster.id}`);
     Object.assign(cluster, applyChange({ voters: cluster.voters, learners: cluster.learners }, entry.change));
   }
