@@ -108,7 +108,7 @@ test("holds nothing for a member while it serves clients", () => {
 function withLearners(count: number) {
   const parts = setUp();
   const learners = Array.from({ length: count }, (_, at) => ({ id: String(at), learner: true }));
-  parts.outbox.setMembers([{ id: "voter", learner: false }, ...learners]);
+  parts.outbox.setMembers([{ id: "voter", learner: false }, ...learners], 300);
   parts.hold("0", append(3, 1, 3));
   parts.expire();
   expect(parts.sent.splice(0)).toHaveLength(1);
@@ -117,8 +117,8 @@ function withLearners(count: number) {
 
 test.each([
   [2, 4],
-  [10, 20],
-  [16, 32],
+  [10, 60],
+  [30, 100],
 ])("with %i learners, each receives appends every %i ms, and a voter does not wait longer", (count, intervalMs) => {
   const { sent, hold, expire } = withLearners(count);
   let index = 4;
@@ -133,7 +133,7 @@ test.each([
 
 test("one of many learners receives an occasional write as soon as a voter does", () => {
   const { sent, clock, hold, expire } = withLearners(16);
-  clock.now += 32;
+  clock.now += 96;
   hold("0", append(4, 1, 4));
   expire();
   expect(sent).toHaveLength(1);
@@ -149,6 +149,16 @@ test.each<PeerMessage>([
   expect(sent).toEqual([]);
   outbox.send("0", response);
   expect(sent.map(([, message]) => message)).toEqual([append(4, 1, 5), response]);
+});
+
+test("one of many learners gets heartbeats only while it gets no appends", () => {
+  const { outbox, sent, clock } = withLearners(16);
+  const heartbeat = { to: "0", message: { type: "heartbeat", term: 1, commit: 3, round: 0 } } as const;
+  outbox.post(heartbeat);
+  expect(sent).toEqual([]);
+  clock.now += 48;
+  outbox.post(heartbeat);
+  expect(sent).toEqual([["0", heartbeat.message]]);
 });
 
 test("one of many learners is not kept so far behind that it could not be promoted", () => {
@@ -168,7 +178,10 @@ test("shares an encoding only among equal appends", () => {
 test("a learner that catches up, or that was promoted, does not wait", () => {
   const { outbox, sent } = withLearners(16);
   outbox.post({ to: "0", message: append(4, 3, 4, { bytes: 100_000 }) });
-  outbox.setMembers(Array.from({ length: 16 }, (_, at) => ({ id: String(at), learner: at > 0 })));
+  outbox.setMembers(
+    Array.from({ length: 16 }, (_, at) => ({ id: String(at), learner: at > 0 })),
+    300,
+  );
   outbox.post({ to: "0", message: append(7, 1, 4) });
   expect(sent).toHaveLength(2);
 });

@@ -9,7 +9,8 @@ import type { Environment } from "../environment.ts";
 /** The longest that a message is held back, unless it is for one of many learners. */
 const HOLD_MS = 4;
 /** Each learner adds this to the interval between appends to a learner, so that their total rate stays the same. */
-const PACE_MS_PER_LEARNER = 2;
+const PACE_MS_PER_LEARNER = 6;
+const PACED_LEARNERS_MIN = 3;
 /** A larger message is sent at once, because merging it would save little. */
 const HELD_BYTES_MAX = 256 << 10;
 /** A learner that lags by `promotionLagEntries` is not promoted, so it is never kept waiting for nearly that many. */
@@ -37,6 +38,7 @@ export class Outbox {
   readonly #promptUntil = new Map<MemberId, number>();
   /** The learners, if they are many, each with the monotonic time at which it was last sent an append. */
   #paced = new Map<MemberId, number>();
+  #paceMs = 0;
   #lastEncoded: { readonly append: Append; readonly chunks: readonly Uint8Array[] } | undefined;
   #cancelTimer: (() => void) | undefined;
 
@@ -48,6 +50,7 @@ export class Outbox {
   /** Takes a message of the Raft core. */
   post({ to, message, canWait }: Outgoing): void {
     const held = this.#held.get(to);
+    if (message.type === "heartbeat" && this.#receivesPacedAppends(to)) return;
     const merged = held === undefined ? undefined : merge(held.message, message);
     if (merged !== undefined) this.#held.set(to, undefined);
     const next = merged ?? message;
@@ -77,11 +80,16 @@ export class Outbox {
       this.#promptUntil.set(from, this.#environment.now() + PROMPT_MS);
   }
 
-  /** Sends all held messages, and forgets former members. */
-  setMembers(members: readonly Pick<Member, "id" | "learner">[]): void {
+  /**
+   * Sends all held messages, and forgets former members.
+   *
+   * @param electionTimeoutMs - a learner hears from its leader at least three times within it
+   */
+  setMembers(members: readonly Pick<Member, "id" | "learner">[], electionTimeoutMs: number): void {
     this.flush();
     const learners = members.filter(({ learner }) => learner);
-    const areMany = learners.length * PACE_MS_PER_LEARNER > HOLD_MS;
+    const areMany = learners.length >= PACED_LEARNERS_MIN;
+    this.#paceMs = Math.min(learners.length * PACE_MS_PER_LEARNER, electionTimeoutMs / 3);
     this.#paced = new Map(areMany ? learners.map(({ id }) => [id, -Infinity]) : []);
     for (const id of this.#promptUntil.keys())
       if (!members.some((member) => member.id === id)) this.#promptUntil.delete(id);
@@ -94,9 +102,16 @@ export class Outbox {
     this.#held.clear();
   }
 
+  /** Whether appends keep a learner in touch, so that it needs no heartbeat. */
+  #receivesPacedAppends(to: MemberId): boolean {
+    const sentAt = this.#paced.get(to);
+    if (sentAt === undefined) return false;
+    return this.#held.get(to)?.message.type === "appendRequest" || this.#environment.now() < sentAt + this.#paceMs / 2;
+  }
+
   /** A learner that has been sent nothing lately waits no longer than a voter, so an occasional write is prompt. */
   #dueAt(to: MemberId): number {
-    const pacedAt = (this.#paced.get(to) ?? -Infinity) + this.#paced.size * PACE_MS_PER_LEARNER;
+    const pacedAt = (this.#paced.get(to) ?? -Infinity) + this.#paceMs;
     return Math.max(this.#environment.now() + HOLD_MS, pacedAt);
   }
 

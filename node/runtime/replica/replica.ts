@@ -276,7 +276,7 @@ export class Replica {
   setPeers(): void {
     this.#peersOf = this.#machine.members();
     // A removed member is about to lose its connection, and a held message may carry the commit of its removal.
-    this.#outbox.setMembers(this.#peersOf);
+    this.#outbox.setMembers(this.#peersOf, this.#core.electionTimeoutTicks * TICK_MS);
     this.transport.setPeers(this.options.locate(peersOf(this.memberId, this.#peersOf)));
   }
 
