@@ -223,7 +223,7 @@ export class Deployment {
   /** A founding may be stuck if a voter is gone for good, or if two of them have divided the replicas. */
   #isStuck(clusters: readonly Cluster[]): boolean {
     const nodes = [...this.desired];
-    const begun = clusters.filter(({ id }) => nodes.some(({ member }) => member?.clusterId === id));
+    const begun = clusters.filter(({ id }) => nodes.some(({ member }) => (member?.clusterId || member?.seen) === id));
     return begun.length > 1 || begun.some(({ voters }) => this.#among(nodes, voters).length < voters.length);
   }
 
