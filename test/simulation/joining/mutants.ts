@@ -97,7 +97,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
       durationMs: 4_000,
       clients: 1,
     },
-    seed: 2,
+    seed: 4,
   },
   {
     name: "all-spares-promoted",

@@ -94,6 +94,11 @@ test.each<[string, readonly Observed[], boolean]>([
     [voter("a", { intent: "leaving" }), voter("b", { isCaughtUp: false })],
     false,
   ],
+  [
+    "the leader closes, and its successor is catching up",
+    [voter("a", CLOSING), voter("b", { isCaughtUp: false })],
+    false,
+  ],
 ])("whether a departing voter may go when %s", (_name, members, mayGo) => {
   expect(isAtRest(view(members))).toBe(mayGo);
 });

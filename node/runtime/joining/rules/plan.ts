@@ -69,7 +69,7 @@ export function isAtRest(view: ClusterView): boolean {
     ({ isActive, isConnected, intent, silentMs }) =>
       !isActive && silentMs < GRACE_MS && (isConnected || intent === "staying" || isExitBlocked(view)),
   );
-  const awaitsSuccessor = view.leader.intent === "leaving" && votersOf(view).some(isStaying);
+  const awaitsSuccessor = view.leader.intent !== "staying" && votersOf(view).some(isStaying);
   if (hasSpare || isUnclear || awaitsSuccessor) return false;
   return votersOf(view).length <= view.size && planStep(view) === undefined;
 }
