@@ -42,5 +42,6 @@ export async function untilReady(
 }
 
 function explained(error: ConcordError, problems: readonly string[]): ConcordError {
-  return problems.length === 0 ? error : new ConcordError(error.code, [error.message, ...problems].join(". "));
+  if (problems.length === 0) return error;
+  return new ConcordError(error.code, [error.message, ...problems].map((text) => text.replace(/\.$/, "")).join(". "));
 }
