@@ -185,7 +185,9 @@ const PARTS: Record<string, () => Promise<void>> = {
         return `${cpuUs.toFixed(0)} µs (${rate.toFixed(0)})`.padEnd(17);
       });
       const speed = median((pair) => pair.few.cpuUs / pair.many.cpuUs);
-      console.log(`  ${name.padEnd(32)}${costs.join("")}${speed.toFixed(2)} as fast  ${verdict(speed >= 0.5, "0.5")}`);
+      console.log(
+        `  ${name.padEnd(32)}${costs.join("")}${speed.toFixed(2)} as fast  ${comparisonText(speed >= 0.5, "0.5")}`,
+      );
     }
   },
 };
@@ -222,11 +224,11 @@ function report(what: string, timesMs: readonly number[], goalSeconds?: number):
   const [median, min, max] = [quantile(timesMs, 0.5), Math.min(...timesMs), Math.max(...timesMs)];
   const seconds = (ms: number): string => (ms / 1000).toFixed(2);
   const range = timesMs.length > 1 ? ` (${seconds(min)} to ${seconds(max)})` : "";
-  const goal = goalSeconds === undefined ? "" : verdict(median <= 1000 * goalSeconds, `${goalSeconds} s`);
+  const goal = goalSeconds === undefined ? "" : comparisonText(median <= 1000 * goalSeconds, `${goalSeconds} s`);
   console.log(`${what.padEnd(54)}${`${seconds(median)} s${range}`.padEnd(28)}${goal}`.trimEnd());
 }
 
-function verdict(isMet: boolean, goal: string): string {
+function comparisonText(isMet: boolean, goal: string): string {
   return `${isMet ? "meets" : "MISSES"} ${goal}`;
 }
 

@@ -1,3 +1,5 @@
+import { REPLICAS_MAX } from "../../node/codec/card.ts";
+import { SIZE_MAX } from "../../node/config/joining-settings.ts";
 import { RESPONSE_BYTES_MAX } from "../../node/api/calls.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, URL_BYTES_MAX } from "../../node/api/http/exchange.ts";
 import { STALLED_RESPONSE_MS } from "../../node/api/http/stalled-responses.ts";
@@ -433,6 +435,12 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
         bound: "3 to 7 are recommended",
         beyond: "More are possible, but every write waits for a majority of them.",
         metrics: ["concord_cluster_voters"],
+      },
+      {
+        what: "Replicas that [join by themselves](../operate/joining.md)",
+        bound: `${REPLICAS_MAX}, of which 1 to ${SIZE_MAX} vote`,
+        beyond: "Further replicas wait, and log why.",
+        metrics: ["concord_cluster_size"],
       },
     ],
   },

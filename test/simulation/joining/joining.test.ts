@@ -16,6 +16,10 @@ test(`replicas join, leave and repair their cluster under faults, seeds 1 to ${F
   for (let seed = 1; seed <= FIXED_SEEDS; seed += 1) run(seed);
 });
 
+test("a voter that leaves while another is about to close does not cost the last one its quorum", () => {
+  expect(run(3200).states).toContain("a voter removed: left");
+});
+
 test("the same seed gives the same deployment", () => {
   expect(run(4)).toEqual(run(4));
 });

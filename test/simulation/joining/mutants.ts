@@ -111,7 +111,7 @@ export const JOINING_MUTANTS: readonly Mutant[] = [
   {
     name: "closing-voter-does-not-wait",
     file: PLAN,
-    find: "if (hasSpare || isUnclear || awaitsSuccessor) return false;",
+    find: "if (hasSpare || isUnclear || awaitsSuccessor || awaitsDrain(view)) return false;",
     replace: "return true;",
     why: "A voter closes before a spare has taken its vote",
     settings: only(true, ["votersClose"]),

@@ -68,6 +68,8 @@ test.each<[string, ClusterView, string]>([
   ],
   ["a voter leaves without a spare", view([A, B, voter("c", { intent: "leaving" })]), "remove c: left"],
   ["after a dead one, if the majority needs it", view([A, voter("b", DEAD), voter("c", LEAVING)]), "remove b: silent"],
+  ["and after a closing one", view([A, voter("b", LEAVING), voter("c", CLOSING)]), "remove c: closed"],
+  ["and waits for a draining one", view([A, voter("b", LEAVING), voter("c", { intent: "draining" })]), "nothing"],
   ["but not after one that may return", view([A, voter("b", silent(GRACE_MS)), voter("c", LEAVING)]), "nothing"],
   ["a smaller size removes an inactive voter first", view([A, B, C, voter("d", silent(0))]), "remove d: surplus"],
 ])("%s", (_name, cluster, step) => {

@@ -70,7 +70,7 @@ export function isAtRest(view: ClusterView): boolean {
       !isActive && silentMs < GRACE_MS && (isConnected || intent === "staying" || isExitBlocked(view)),
   );
   const awaitsSuccessor = view.leader.intent !== "staying" && votersOf(view).some(isStaying);
-  if (hasSpare || isUnclear || awaitsSuccessor) return false;
+  if (hasSpare || isUnclear || awaitsSuccessor || awaitsDrain(view)) return false;
   return votersOf(view).length <= view.size && planStep(view) === undefined;
 }
 
@@ -113,11 +113,16 @@ function removeAbsentVoter(view: ClusterView): Step | undefined {
   });
 }
 
-/** Promotes a spare, which makes the departing voter the surplus. */
+/** Promotes a spare, which makes the departing voter the surplus. Without one, it removes those that must go. */
 function relieveDepartingVoter(view: ClusterView): Step | undefined {
   if (!votersOf(view).some((voter) => departure(voter) !== undefined)) return undefined;
-  const leaves = (voter: Observed): "left" | undefined => (departure(voter) === "left" ? "left" : undefined);
-  return (votersOf(view).length <= view.size ? promotion(view) : undefined) ?? removal(removableVoters(view), leaves);
+  const remove = (reason: DepartureReason): Step | undefined =>
+    removal(removableVoters(view), (voter) => (departure(voter) === reason ? reason : undefined));
+  return (
+    (votersOf(view).length <= view.size ? promotion(view) : undefined) ??
+    (isExitBlocked(view) ? remove("closed") : undefined) ??
+    (awaitsDrain(view) ? undefined : remove("left"))
+  );
 }
 
 function removeLearner(view: ClusterView): Step | undefined {
@@ -137,7 +142,7 @@ function absence(view: ClusterView, member: Observed): DepartureReason | undefin
   if (member.intent === "leaving") return "left";
   if (view.newcomers.some(({ name }) => name === member.name)) return "restarted";
   if (member.intent !== "staying") return "closed";
-  // A deploy that kills a replica and starts another goes on to kill the next, so this replacement cannot wait.
+  // A rolling deploy kills the next replica as soon as the new one is ready, so this replacement cannot wait.
   const hasSuccessor =
     !member.learner && !member.isConnected && sparesOf(view).some(({ knownMs }) => knownMs < member.silentMs);
   return hasSuccessor || member.silentMs >= view.replaceAfterMs ? "silent" : undefined;
@@ -167,11 +172,16 @@ function promotion(view: ClusterView): Step | undefined {
   return member && hasLiveMajority([...votersOf(view), member]) ? { type: "promote", member } : undefined;
 }
 
-/** Whether a voter is leaving for good, and the others would have no live majority without it. */
+/** Whether voters are leaving for good, and the others would have no majority once those that close are gone. */
 function isExitBlocked(view: ClusterView): boolean {
   const voters = votersOf(view);
-  const leaver = voters.find((voter) => departure(voter) === "left");
-  return leaver !== undefined && !hasLiveMajority(voters.filter((voter) => voter !== leaver));
+  const others = voters.filter((voter) => departure(voter) !== "left");
+  return others.length < voters.length && others.filter(isStaying).length < quorumOf(others.length);
+}
+
+/** Whether a leaving voter waits for a draining one, which has to be removed first but still serves its clients. */
+function awaitsDrain(view: ClusterView): boolean {
+  return isExitBlocked(view) && votersOf(view).some(({ isActive, intent }) => isActive && intent === "draining");
 }
 
 function removableVoters(view: ClusterView): Observed[] {
