@@ -28,7 +28,10 @@ const COMMANDS: Readonly<Record<string, Subcommands>> = {
     leases: ["chaos/leases.ts", "checks leases and locks under faults"],
     watches: ["chaos/watches.ts", "checks watches under faults"],
     consume: ["chaos/consume.ts", "checks durable watches under faults"],
+    faults: ["chaos/faults/faults.ts", "checks histories under network, clock and disk faults, compared with etcd"],
+    "power-cuts": ["chaos/power-cuts/power-cuts.ts", "opens the store after power cuts and with flipped bits"],
     hub: ["hub/delivery/chaos.ts", "checks that the hub loses no message under faults"],
+    "hub-power-cuts": ["hub/power-cuts/power-cuts.ts", "opens the hub after power cuts and with flipped bits"],
   },
 };
 
@@ -41,7 +44,7 @@ if (script === undefined || args.includes("--help")) {
   if (script === undefined) console.error(`Unknown subcommand "${name}".`);
   console.error(`Usage: npm run ${command} -- [subcommand] [flags]`);
   for (const [each, [path, description]] of subcommands)
-    console.error(`  ${each.padEnd(10)} ${description} (flags: test/${path})`);
+    console.error(`  ${each.padEnd(14)} ${description} (flags: test/${path})`);
   process.exitCode = script === undefined ? 2 : 0;
 } else {
   await buildIfStale();
