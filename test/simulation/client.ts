@@ -1,5 +1,5 @@
 import type { Prng } from "../support/prng.ts";
-import type { ClientOperation, ClientResult } from "../support/checkers/history.ts";
+import type { ClientOperation, ClientResult } from "../../node/verify/calls.ts";
 import type { Outcome } from "../../node/machine/commands.ts";
 import { WriteSession } from "../../node/client/session/write-session.ts";
 import type { Idempotency } from "../../node/machine/machine.ts";

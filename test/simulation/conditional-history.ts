@@ -1,5 +1,5 @@
 import { inspect, isDeepStrictEqual } from "node:util";
-import type { Change } from "../support/checkers/history.ts";
+import type { Change } from "../../node/verify/calls.ts";
 import { InvariantViolation } from "./invariants.ts";
 
 export const CONDITIONAL_PREFIX = "conditional/";

@@ -1,6 +1,7 @@
 import type { Entry } from "../../node/raft/types.ts";
 import type { Machine } from "../../node/machine/machine.ts";
-import { type Change, type ClientOperation, History } from "../support/checkers/history.ts";
+import type { Change, ClientOperation } from "../../node/verify/calls.ts";
+import { History } from "../../node/verify/history.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/simulated/clock.ts";
 import { SimNetwork } from "../support/simulated/network.ts";

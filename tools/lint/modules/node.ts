@@ -69,6 +69,12 @@ export const NODE: readonly Module[] = [
     packages: ["node:", "js-yaml"],
   },
   {
+    folder: "node/verify/",
+    purpose: "The workload of `concord verify`, and the checker of histories that the simulator also uses.",
+    imports: ["node/client/", "node/contract/"],
+    packages: [],
+  },
+  {
     folder: "node/observability/",
     purpose: "The member's diagnostics channels, metrics and traces.",
     imports: ["common/observability/"],

@@ -61,6 +61,7 @@ describe("revision-based checker", () => {
     const history = new History();
     put(history, "k", "a")({ type: "ok", revision: 2 });
     expect(() => history.check([])).toThrow("Lost");
+    put(history, "k", "b")({ type: "unknown" });
     expect(() => history.check([{ revision: 2, key: "k", value: "b" }])).toThrow("Lost");
   });
 
@@ -80,6 +81,7 @@ describe("revision-based checker", () => {
 
   test("detects a wrong value", () => {
     const history = new History();
+    put(history, "k", "a")({ type: "unknown" });
     get(history, "k")({ type: "ok", revision: 2, value: "b" });
     expect(() => history.check([one])).toThrow("Wrong read");
   });
