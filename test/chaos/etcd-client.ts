@@ -30,6 +30,8 @@ export interface EndpointStatus {
   readonly leader: string;
   readonly learner: boolean;
   readonly appliedIndex: number;
+  readonly term: number;
+  readonly revision: number;
 }
 
 interface PutResponse {
@@ -50,10 +52,11 @@ export interface Page extends Pick<RangeResponse, "kvs"> {
 }
 
 interface StatusResponse {
-  readonly header: { readonly member_id: string };
+  readonly header: { readonly member_id: string; readonly revision: string };
   readonly leader: string;
   readonly isLearner: boolean;
   readonly raftAppliedIndex: string;
+  readonly raftTerm: string;
 }
 
 const PAGE_KEYS = 10_000;
@@ -63,7 +66,7 @@ export class EtcdClient {
   readonly #client: Client;
 
   constructor(url: string) {
-    this.#client = new Client(new URL(url).host, credentials.createInsecure(), {
+    this.#client = new Client(url.startsWith("unix:") ? url : new URL(url).host, credentials.createInsecure(), {
       "grpc.use_local_subchannel_pool": 1,
       "grpc.enable_retries": 0,
       "grpc.initial_reconnect_backoff_ms": 50,
@@ -126,9 +129,10 @@ export class EtcdClient {
     return Number((await this.unary<{ readonly deleted: string }>("KV", "DeleteRange", request, timeoutMs)).deleted);
   }
 
-  /** Hashes all keys and their history at the latest revision. */
-  async hash(timeoutMs: number): Promise<number> {
-    return (await this.unary<{ readonly hash: number }>("Maintenance", "HashKV", { revision: "0" }, timeoutMs)).hash;
+  /** Hashes all keys and their history at a revision, by default the latest. */
+  async hash(timeoutMs: number, revision = 0): Promise<number> {
+    const request = { revision: String(revision) };
+    return (await this.unary<{ readonly hash: number }>("Maintenance", "HashKV", request, timeoutMs)).hash;
   }
 
   /** Downloads a snapshot and returns its size in bytes. */
@@ -188,6 +192,8 @@ export class EtcdClient {
       leader: response.leader,
       learner: response.isLearner,
       appliedIndex: Number(response.raftAppliedIndex),
+      term: Number(response.raftTerm),
+      revision: Number(response.header.revision),
     };
   }
 

@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import type { Commands } from "./host.child.ts";
 
 const CHILD = new URL("./host.child.ts", import.meta.url).pathname;
-const UNSHARE = ["--map-root-user", "--net", "--mount"];
+export const UNSHARE = ["--map-root-user", "--net", "--mount"];
 const PREPARE =
   "mount -t tmpfs none /run && ip netns add check && ip link add check type bridge && ip link add type veth";
 

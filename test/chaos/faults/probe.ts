@@ -1,0 +1,50 @@
+import { randomBytes } from "node:crypto";
+import { EtcdClient } from "../etcd-client.ts";
+
+const EVERY_MS = 20;
+const TIMEOUT_MS = 2_000;
+const KEY = Buffer.from("probe");
+/** The compare always fails, so the large value lengthens the log and causes checkpoints, but is never stored. */
+const WRITE = {
+  compare: [{ key: KEY, target: "VERSION", result: "LESS", version: "0" }],
+  success: [{ request_put: { key: KEY, value: randomBytes(16 << 10) } }],
+  failure: [{ request_put: { key: KEY } }],
+};
+
+/**
+ * Measures unavailability in the same way for both products. It writes to each member in turn without waiting for
+ * earlier responses, so the result depends on no client's timeouts or choice of a member.
+ */
+export class Probe {
+  readonly #clients: readonly EtcdClient[];
+  readonly #timer: NodeJS.Timeout;
+  #acknowledgedAt = performance.now();
+  #longestMs = 0;
+
+  /** @param onGap - called at the end of each time without an acknowledged write */
+  constructor(endpoints: readonly string[], onGap: (ms: number) => void) {
+    this.#clients = endpoints.map((url) => new EtcdClient(url));
+    let sent = 0;
+    this.#timer = setInterval(() => {
+      this.#clients[(sent += 1) % endpoints.length]?.unary("KV", "Txn", WRITE, TIMEOUT_MS).then(
+        () => onGap(this.#endGap()),
+        () => undefined,
+      );
+    }, EVERY_MS);
+  }
+
+  /** Returns the longest time in which no member acknowledged a write. */
+  stop(): number {
+    clearInterval(this.#timer);
+    for (const client of this.#clients) client.close();
+    this.#endGap();
+    return this.#longestMs;
+  }
+
+  #endGap(): number {
+    const gapMs = performance.now() - this.#acknowledgedAt;
+    this.#acknowledgedAt += gapMs;
+    this.#longestMs = Math.max(this.#longestMs, gapMs);
+    return gapMs;
+  }
+}
