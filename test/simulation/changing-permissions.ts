@@ -2,7 +2,7 @@ import { decodeEntry } from "../../node/codec/entry-data.ts";
 import { ACCESS_VERSION, type AccessObject } from "../../node/machine/access/objects.ts";
 import type { Machine } from "../../node/machine/machine.ts";
 import type { Entry, Index } from "../../node/raft/types.ts";
-import { allow, auth, AUTH_ON, login, role, user } from "../model/access/fixture.ts";
+import { allow, AUTH_ON, login, role, user } from "../model/access/fixture.ts";
 import { put } from "../model/machine-fixture.ts";
 import { InvariantViolation } from "./invariants.ts";
 import { LEASE_PREFIX } from "./lease-holder.ts";
@@ -25,7 +25,7 @@ export const changingPermissions: Scenario = {
     const { machine } = leader.replica;
     leader.replica.propose({ type: "raiseVersion", version: ACCESS_VERSION }, REQUEST_MS, () => undefined);
     yield* stage.until(() => machine.version >= ACCESS_VERSION);
-    yield* switchAuth(stage, "on", [...AUTH_ON, role("writer"), user("web", ["writer"])]);
+    yield* enableAuth(stage, [...AUTH_ON, role("writer"), user("web", ["writer"])]);
 
     const check = new Checker(machine);
     stage.onApplied = (entry, applier) => check.check(entry, applier);
@@ -42,8 +42,6 @@ export const changingPermissions: Scenario = {
     yield* stage.pause(2 * REQUEST_MS);
     yield* stage.steadyLeader(nodes);
     stage.onApplied = undefined;
-    // The client that ends every run has no credentials.
-    yield* switchAuth(stage, "off", [auth("off")]);
     return check.hasSeenBoth;
   },
 };
@@ -56,11 +54,11 @@ function change({ replica }: SimNode, puts: readonly AccessObject[]): void {
   );
 }
 
-function* switchAuth(stage: Stage, mode: string, puts: readonly AccessObject[]): Script<void> {
+function* enableAuth(stage: Stage, puts: readonly AccessObject[]): Script<void> {
   const leader = yield* stage.steadyLeader(stage.nodes);
   if (leader !== undefined) change(leader, puts);
-  if (!(yield* stage.until(() => stage.nodes.every(({ replica }) => replica?.machine.access.mode === mode))))
-    throw new InvariantViolation(`Liveness: auth is not ${mode} at every member`);
+  if (!(yield* stage.until(() => stage.nodes.every(({ replica }) => replica?.machine.access.mode === "on"))))
+    throw new InvariantViolation("Liveness: auth is not on at every member");
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { Prng } from "../support/prng.ts";
 import type { ClientOperation, ClientResult } from "../../node/verify/calls.ts";
+import { MEMBER } from "../../node/machine/access/objects.ts";
 import type { Outcome } from "../../node/machine/commands.ts";
 import { WriteSession } from "../../node/client/session/write-session.ts";
 import type { Idempotency } from "../../node/machine/machine.ts";
@@ -92,7 +93,7 @@ export class Client {
       done(result);
     };
     if (operation.type !== "put" || this.#retries === "never") this.#attempt(operation, undefined, finish);
-    else if (this.#retries === "keyed") this.#attemptKeyed(operation, idempotencyOf(operation), false, finish);
+    else if (this.#retries === "keyed") this.#attemptKeyed(operation, idempotencyOf(operation.value), false, finish);
     else this.#putNumbered(operation, finish);
   }
 
@@ -102,7 +103,7 @@ export class Client {
    */
   #putNumbered(operation: PutOperation, finish: (result: ClientResult) => void): void {
     const sequence = this.#session.begin();
-    const idempotency = idempotencyOf(operation);
+    const idempotency = idempotencyOf(operation.value);
     let open = true;
     const end = (result: ClientResult): void => {
       open = false;
@@ -182,7 +183,15 @@ export class Client {
             ignoreLease: false,
           } as const)
         : ({ type: "delete", key: bytes(operation.key), rangeEnd: EMPTY, previous: false } as const);
-    node.replica?.propose(command, TIMEOUT_MS, (result) => finish(writeResult(result)), { idempotency });
+    const responded = (settled: Settled<Outcome>): void => {
+      const result = writeResult(settled);
+      if (result.type !== "ok")
+        this.#simulation.count(result.type === "failed" ? "a write fails" : "a write has an unknown outcome");
+      else if (settled.ok && settled.value.ok && settled.value.replayed === true)
+        this.#simulation.count("a retry gets the response of an earlier attempt");
+      finish(result);
+    };
+    node.replica?.propose(command, TIMEOUT_MS, responded, { idempotency, actor: MEMBER });
   }
 
   #read(node: SimNode, key: string, finish: (result: ClientResult) => void): void {
@@ -205,7 +214,7 @@ export class Client {
 }
 
 /** Every value is unique, so it serves as the idempotency key of its own write. */
-function idempotencyOf({ value }: PutOperation): Idempotency {
+export function idempotencyOf(value: string): Idempotency {
   const digest = digestOf(value);
   return {
     key: digest,

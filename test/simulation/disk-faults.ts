@@ -25,6 +25,7 @@ export class DiskFaults {
     const { faults } = node.disk;
     const kind = this.#random.pick(["full", "failing", "slow"] as const);
     this.#simulation.note(`fault: ${kind} disk of ${node.name}`);
+    this.#simulation.count(`${kind} disk`);
     if (kind === "full") faults.spaceBytes = node.disk.usedBytes();
     else if (kind === "failing") faults.syncFails = this.#random.pick([0.05, 1]);
     else faults.slowSyncs = 0.5;
@@ -47,6 +48,7 @@ export class DiskFaults {
     const lost = this.#lose(node, kind);
     if (!lost) return node;
     this.#simulation.note(`fault: ${node.name} loses its ${kind}`);
+    this.#simulation.count(kind === "disk" ? "lost disk" : `damaged ${kind}`);
     node.damagedIn = node.incarnation;
     return node;
   }

@@ -21,7 +21,6 @@ export class Faults {
   readonly #random: Prng;
   readonly #disks: DiskFaults;
   #running = false;
-  crashes = 0;
 
   constructor(simulation: Simulation, random: Prng) {
     this.#simulation = simulation;
@@ -74,6 +73,7 @@ export class Faults {
   #strike(leader: SimNode): void {
     const { network, nodes } = this.#simulation;
     this.#simulation.note(`fault: strike against ${leader.name}`);
+    this.#simulation.count("a new leader is isolated");
     network.heal();
     this.#cutOff(leader, this.#exponential(PARTITION_MEAN_MS));
     for (const node of nodes) if (node !== leader && this.#random.chance(0.5)) this.#crash(node, "power");
@@ -110,11 +110,12 @@ export class Faults {
 
   #crash(node: SimNode | undefined, how: "kill" | "power"): void {
     if (node === undefined || !node.up) return;
-    this.crashes += 1;
+    this.#simulation.count(how === "kill" ? "kill" : "power loss");
     this.#simulation.note(`fault: ${how} ${node.name}`);
     node.kill(how);
     if (how === "kill" && this.#random.chance(POWER_AFTER_KILL)) {
       // The process restarts briefly, works with the data that it found, and then loses power.
+      this.#simulation.count("power loss just after a kill");
       node.start();
       this.#after(this.#random.float() * 100, () => this.#crash(node, "power"));
     }
@@ -134,6 +135,7 @@ export class Faults {
   #blackout(): void {
     const how = this.#random.chance(0.5) ? "kill" : "power";
     this.#simulation.note(`fault: all ${how}`);
+    this.#simulation.count("all members crash at once");
     for (const node of this.#simulation.nodes) this.#crash(node, how);
   }
 
@@ -142,6 +144,7 @@ export class Faults {
     const oneWay = this.#random.chance(0.3);
     const side = new Set(nodes.filter(() => this.#random.chance(0.5)).map(({ address }) => address));
     this.#simulation.note(`fault: partition ${[...side].join(" ")}${oneWay ? " (one way)" : ""}`);
+    if (side.size > 0 && side.size < nodes.length) this.#simulation.count(`${oneWay ? "one" : "two"}-way partition`);
     for (const { address: from } of nodes)
       for (const { address: to } of nodes) {
         if (side.has(from) === side.has(to)) continue;
@@ -155,6 +158,7 @@ export class Faults {
     if (node === undefined) return;
     const durationMs = this.#random.float() * PAUSE_MAX_MS;
     this.#simulation.note(`fault: pause ${node.name} for ${durationMs.toFixed(0)} ms`);
+    this.#simulation.count("pause");
     node.process.pause(durationMs);
     if (this.#random.chance(0.5)) this.#cutOff(node, durationMs + this.#exponential(PARTITION_MEAN_MS));
   }
@@ -177,7 +181,9 @@ export class Faults {
 
   #transfer(): void {
     const leader = this.#simulation.nodes.find((node) => node.leads)?.replica;
-    leader?.membership.request({ type: "transfer", to: "" }, 1_000, () => undefined);
+    if (leader === undefined) return;
+    this.#simulation.count("leadership transfer");
+    leader.membership.request({ type: "transfer", to: "" }, 1_000, () => undefined);
   }
 
   #problemDisk(): void {
@@ -216,6 +222,8 @@ export class Faults {
 
   #jumpWallClock(): void {
     const node = this.#anyUp();
-    if (node !== undefined) node.process.wallOffset = (this.#random.float() * 2 - 1) * WALL_JUMP_MAX_MS;
+    if (node === undefined) return;
+    this.#simulation.count("wall-clock jump");
+    node.process.wallOffset = (this.#random.float() * 2 - 1) * WALL_JUMP_MAX_MS;
   }
 }

@@ -16,6 +16,7 @@ import { type SimClock, SimProcess } from "../support/simulated/clock.ts";
 import { SimDisk } from "../support/simulated/disk.ts";
 import { type SimNetwork, SimTransport } from "../support/simulated/network.ts";
 import { SessionTransport } from "../support/simulated/sessions.ts";
+import type { Occurrence } from "./coverage.ts";
 import type { Deployment } from "./joining/deployment.ts";
 import type { Settings } from "./settings.ts";
 import { LogWitness, witnessed } from "./witness.ts";
@@ -29,6 +30,7 @@ export interface NodeEvents {
   appended(node: SimNode, entries: readonly Entry[]): void;
   /** The process is about to be killed. */
   killed(node: SimNode): void;
+  reached(state: Occurrence): void;
   log(node: SimNode, message: string, fields: Readonly<Record<string, unknown>>): void;
 }
 
@@ -263,11 +265,15 @@ export class SimNode {
     }
     this.#memberId = currentId(this.#notes, opened.recovered.identity.memberId);
     this.witness.recovered(opened.recovered);
+    if (opened.recovered.tail.type === "torn") this.#events.reached("a torn tail is discarded");
     return { ...opened, begin: () => this.#witnessed(opened.begin()) };
   }
 
   #witnessed(store: LogStore): LogStore {
-    return witnessed(store, this.witness, (entries) => this.#events.appended(this, entries));
+    return witnessed(store, this.witness, (entries) => {
+      if (store.full) this.#events.reached("a log is full");
+      this.#events.appended(this, entries);
+    });
   }
 
   #newProcess(): SimProcess {

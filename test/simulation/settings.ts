@@ -57,6 +57,8 @@ export interface Settings {
   readonly numberingClients: number;
   /** Clients that count, merge and delete with conditions. */
   readonly conditionalClients: number;
+  /** Clients that write as the users of tenants, while an administrator changes the tenants. */
+  readonly tenantClients: number;
   /** Probability that a new member is added before it starts, as with etcd's clients. */
   readonly addedFirstProbability: number;
   /** Clients send requests, and processes are paused and killed, while the cluster is still bootstrapping. */
@@ -97,6 +99,29 @@ export const SPLIT_PAGES: Partial<Settings> = {
   checkpointLogBytes: 32 << 20,
   logEntriesKept: 20,
   durationMs: 5_000,
+};
+
+/** Tenants are added, limited and deleted under load. Compactions free their history, and checkpoints are frequent. */
+export const TENANTS: Partial<Settings> = {
+  clients: 0,
+  tenantClients: 3,
+  compactEveryMs: 1_000,
+  checkpointEntries: 50,
+  logEntriesKept: 20,
+  durationMs: 3_000,
+};
+
+/** The kinds of run that `--mixed` takes in turn. Each has the faults that its seed draws, unless it overrides them. */
+export const KINDS: Readonly<Record<string, Partial<Settings>>> = {
+  plain: {},
+  tenants: TENANTS,
+  joining: { joining: {} },
+  bootstrap: RESTLESS_BOOTSTRAP,
+  "conditional writes": CONDITIONAL_WRITES,
+  "split pages": SPLIT_PAGES,
+  "replaced checkpoints": { checkpointLogBytes: 2048, durationMs: 5_000 },
+  // A full log requests a checkpoint long before one would be due, and waits for it.
+  "small volumes": { segmentBytes: 16 << 10, segmentsMax: 4, checkpointEntries: 1_000_000, logEntriesKept: 10_000 },
 };
 
 export function drawSettings(random: Prng): Settings {
@@ -153,6 +178,7 @@ export function drawSettings(random: Prng): Settings {
     numberingClients: random.pick([0, 0, 0, 1, 2]),
     addedFirstProbability: random.fork("added first").pick([0, 0.5, 1]),
     conditionalClients: 0,
+    tenantClients: 0,
     restlessFounding: false,
   };
 }

@@ -1,10 +1,11 @@
 import { parseArgs } from "node:util";
 import { availableParallelism } from "node:os";
 import { Worker, isMainThread, parentPort, workerData } from "node:worker_threads";
+import { type Counts, Coverage } from "./coverage.ts";
 import { MUTANTS } from "./mutants.ts";
 import { hunt } from "./mutation.ts";
 import { SCENARIOS } from "./scenarios.ts";
-import type { Settings } from "./settings.ts";
+import { KINDS, type Settings } from "./settings.ts";
 import { type RunOptions, Simulation, SimulationFailure } from "./simulation.ts";
 
 /**
@@ -18,36 +19,39 @@ interface Job {
   readonly count: number;
   readonly step: number;
   readonly settings: Partial<Settings>;
+  readonly isMixed: boolean;
 }
 
 interface Report {
   readonly seed: string;
   readonly simulatedMs: number;
   readonly acknowledged: number;
-  readonly crashes: number;
-  readonly states: readonly string[];
+  readonly settings: Partial<Settings>;
+  readonly counts: Counts;
   readonly failure: { readonly message: string; readonly stack: string; readonly trace: readonly string[] } | undefined;
 }
 
 if (isMainThread) await main();
 else work(workerData as Job);
 
-function runOne(seed: string, options: RunOptions = {}): Report {
+function runOne(number: number, options: RunOptions, isMixed: boolean): Report {
+  const seed = String(number);
+  const kinds = Object.values(KINDS);
+  const settings = { ...(isMixed && kinds[number % kinds.length]), ...options.settings };
   try {
-    const result = new Simulation(seed, options).run();
-    const { simulatedMs, acknowledged, crashes, states } = result;
-    return { seed, simulatedMs, acknowledged, crashes, states, failure: undefined };
+    const { simulatedMs, acknowledged, counts } = new Simulation(seed, { ...options, settings }).run();
+    return { seed, simulatedMs, acknowledged, settings, counts, failure: undefined };
   } catch (error) {
     const trace = error instanceof SimulationFailure ? error.trace : [];
     const cause = error instanceof Error && error.cause instanceof Error ? error.cause.stack : undefined;
     const failure = { message: String(error), stack: cause ?? (error as Error).stack ?? "", trace };
-    return { seed, simulatedMs: 0, acknowledged: 0, crashes: 0, states: [], failure };
+    return { seed, simulatedMs: 0, acknowledged: 0, settings, counts: {}, failure };
   }
 }
 
 function work(job: Job): void {
   for (let at = 0; at < job.count; at += 1)
-    parentPort?.postMessage(runOne(String(job.first + at * job.step), { settings: job.settings }));
+    parentPort?.postMessage(runOne(job.first + at * job.step, { settings: job.settings }, job.isMixed));
 }
 
 async function main(): Promise<void> {
@@ -62,6 +66,7 @@ async function main(): Promise<void> {
       mutant: { type: "string" },
       settings: { type: "string", default: "{}" },
       scenario: { type: "string" },
+      mixed: { type: "boolean", default: false },
       joining: { type: "boolean", default: false },
     },
   });
@@ -81,18 +86,18 @@ async function main(): Promise<void> {
   const reports: Report[] = [];
   const take = (report: Report): void => {
     reports.push(report);
-    if (report.failure !== undefined) describeFailure(report, settings);
+    if (report.failure !== undefined) describeFailure(report);
     if (reports.length % 100 === 0) process.stdout.write(`${summary(reports, started, workers)}\n`);
   };
   if (seeds === 1 || workers === 1 || scenario !== undefined) {
     const ends = (): boolean => values["first-violation"] && reports.at(-1)?.failure !== undefined;
-    for (let at = 0; at < seeds && !ends(); at += 1) take(runOne(String(first + at), options));
+    for (let at = 0; at < seeds && !ends(); at += 1) take(runOne(first + at, options, values.mixed));
   } else {
     await Promise.all(
       Array.from({ length: workers }, async (_, position) => {
         const count = Math.ceil((seeds - position) / workers);
         const worker = new Worker(new URL(import.meta.url), {
-          workerData: { first: first + position, count, step: workers, settings },
+          workerData: { first: first + position, count, step: workers, settings, isMixed: values.mixed },
         });
         worker.on("message", take);
         await new Promise<void>((resolve, reject) => {
@@ -102,8 +107,9 @@ async function main(): Promise<void> {
       }),
     );
   }
-  const states = Map.groupBy(reports.flatMap((report) => report.states).sort(), (state) => state);
-  for (const [state, { length }] of states) process.stdout.write(`${String(length).padStart(6)} seeds: ${state}\n`);
+  const coverage = new Coverage();
+  for (const { counts } of reports) coverage.add(counts);
+  if (seeds > 1) process.stdout.write(`${coverage.toString()}\n\n`);
   process.stdout.write(`${summary(reports, started, workers)}\n`);
   if (reports.some((report) => report.failure !== undefined)) process.exitCode = 1;
 }
@@ -126,7 +132,7 @@ function summary(reports: readonly Report[], started: number, workers: number): 
   const simulated = reports.reduce((sum, report) => sum + report.simulatedMs, 0) / 1000;
   const violations = reports.filter((report) => report.failure !== undefined).length;
   const acknowledged = reports.reduce((sum, report) => sum + report.acknowledged, 0);
-  const crashes = reports.reduce((sum, report) => sum + report.crashes, 0);
+  const crashes = reports.reduce((sum, { counts }) => sum + (counts.kill ?? 0) + (counts["power loss"] ?? 0), 0);
   return (
     `${reports.length} seeds, ${violations} violations, ${acknowledged} calls acknowledged, ${crashes} crashes, ` +
     `${(reports.length / seconds).toFixed(2)} seeds/s, ${simulated.toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ` +
@@ -134,7 +140,7 @@ function summary(reports: readonly Report[], started: number, workers: number): 
   );
 }
 
-function describeFailure({ seed, failure }: Report, settings: Partial<Settings>): void {
+function describeFailure({ seed, settings, failure }: Report): void {
   if (failure === undefined) return;
   const overrides = Object.keys(settings).length === 0 ? "" : ` --settings '${JSON.stringify(settings)}'`;
   process.stdout.write(

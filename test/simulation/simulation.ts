@@ -1,3 +1,5 @@
+import { ConcordError } from "../../common/errors.ts";
+import { decompressValue } from "../../node/codec/value.ts";
 import type { Entry } from "../../node/raft/types.ts";
 import type { Machine } from "../../node/machine/machine.ts";
 import type { Change, ClientOperation } from "../../node/verify/calls.ts";
@@ -6,18 +8,23 @@ import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/simulated/clock.ts";
 import { SimNetwork } from "../support/simulated/network.ts";
 import { Administrator } from "./administrator.ts";
+import { agree, describeProgress } from "./agreement.ts";
 import { Client } from "./client.ts";
 import { ConditionalClient } from "./conditional-client.ts";
 import { CONDITIONAL_PREFIX, ConditionalHistory } from "./conditional-history.ts";
+import type { Counts, Occurrence } from "./coverage.ts";
 import { Faults } from "./faults.ts";
 import { Invariants, InvariantViolation } from "./invariants.ts";
 import { Deployment } from "./joining/deployment.ts";
 import { drawPlan, settingsFor } from "./joining/plan.ts";
 import { LEASE_PREFIX, LeaseHolder } from "./lease-holder.ts";
 import { addressOf, SimNode } from "./node.ts";
+import { RareStates } from "./rare-states.ts";
 import { RowHolder } from "./row-holder.ts";
 import { CALM, drawSettings, type Settings } from "./settings.ts";
 import { type Scenario, Stage } from "./stage.ts";
+import { TenantClients } from "./tenants/clients.ts";
+import { TENANT_PREFIX, TenantModel } from "./tenants/model.ts";
 
 export const ALL = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
 const EVERYTHING = { previous: false, units: 1e9, bytes: 1e9 };
@@ -30,12 +37,10 @@ interface RunResult {
   readonly acknowledged: number;
   readonly failed: number;
   readonly unknown: number;
-  readonly crashes: number;
   readonly entries: number;
   /** Whether the scenario reached its target state. */
   readonly played: boolean;
-  /** The rare states that the run has reached. */
-  readonly states: readonly string[];
+  readonly counts: Counts;
   /** Two runs have the same hash if the same events happened at the same times. */
   readonly traceHash: string;
 }
@@ -88,14 +93,16 @@ export class Simulation {
   readonly nodes: SimNode[] = [];
   readonly history = new History();
   readonly conditional = new ConditionalHistory();
+  readonly tenants: TenantModel | undefined;
   readonly administrator: Administrator | Deployment;
   readonly #deployment: Deployment | undefined;
   /** The invariants hold within each cluster. Only replicas that join by themselves can make more than one. */
   readonly #invariants = new Map<string, Invariants>();
-  readonly #states = new Set<string>();
+  readonly #counts: Counts = {};
+  readonly #rareStates = new RareStates(this.nodes, (state) => this.count(state));
   readonly #changes: Change[] = [];
   readonly #trace: string[] = [];
-  readonly #clients: (Client | ConditionalClient)[];
+  readonly #clients: (Client | ConditionalClient | TenantClients)[];
   readonly #holders: readonly (LeaseHolder | RowHolder)[];
   readonly #faults: Faults;
   readonly #verbose: boolean;
@@ -117,6 +124,7 @@ export class Simulation {
     const adapted = plan === undefined ? drawn : settingsFor(plan, drawn, this.random.fork("adapted"));
     this.settings = { ...adapted, ...directed, ...options.settings };
     this.network = new SimNetwork(this.clock, this.random.fork("network"), this.settings.network);
+    this.network.onFault = (kind) => this.count(`${kind} frame`);
     this.#deployment = plan && new Deployment(this, plan, this.random.fork("deployment"));
     for (const name of namesOf(this.settings.nodes + this.settings.spares)) this.addNode(name);
     const founders = this.nodes.slice(0, this.settings.nodes);
@@ -129,6 +137,10 @@ export class Simulation {
     });
     for (let position = 0; position < this.settings.conditionalClients; position += 1)
       this.#clients.push(new ConditionalClient(this, `w${position}`, this.random.fork(`conditional-${position}`)));
+    if (this.settings.tenantClients > 0) {
+      this.tenants = new TenantModel((state) => this.count(state));
+      this.#clients.push(new TenantClients(this, this.random.fork("tenants")));
+    }
     this.#holders = [
       ...Array.from(
         { length: this.settings.leaseHolders },
@@ -179,9 +191,8 @@ export class Simulation {
       acknowledged: this.history.count("ok") + this.conditional.outcomes.length,
       failed: this.history.count("failed"),
       unknown: this.history.count("unknown"),
-      crashes: this.#faults.crashes,
       entries: Math.max(0, ...[...this.#invariants.values()].map(({ appliedCount }) => appliedCount)),
-      states: [...this.#states],
+      counts: this.#counts,
       played: this.#played,
       traceHash: this.#traceHash.toString(16),
     };
@@ -195,8 +206,8 @@ export class Simulation {
     if (this.#trace.length > TRACE_LINES) this.#trace.shift();
   }
 
-  reached(state: string): void {
-    this.#states.add(state);
+  count(occurrence: Occurrence): void {
+    this.#counts[occurrence] = (this.#counts[occurrence] ?? 0) + 1;
   }
 
   requestFailed(node: SimNode | undefined, { type }: ClientOperation): void {
@@ -259,7 +270,11 @@ export class Simulation {
     });
     this.#eventually("a write succeeds", () => written);
     this.#eventually("no lease is left", () => this.#withoutLeases());
-    this.#eventually("all members agree", () => this.#agree());
+    const { administrator } = this;
+    this.#eventually(
+      "all members agree",
+      () => administrator.isSettled && agree([...administrator.desired], this.#lastRevision),
+    );
   }
 
   #eventually(what: string, condition: () => boolean): void {
@@ -273,24 +288,6 @@ export class Simulation {
     return replicas.every((replica) => replica?.machine.leases.count === 0);
   }
 
-  #agree(): boolean {
-    const hashes = new Set<string>();
-    const { administrator } = this;
-    if (!administrator.isSettled) return false;
-    const replicas = [...administrator.desired].map(({ replica }) => replica);
-    for (const replica of replicas) {
-      if (replica === undefined || replica.machine.clusterId === "") return false;
-      const { machine, core } = replica;
-      if (core.applied !== core.commit || !replica.betweenEntries) return false;
-      // Compactions and membership changes do not advance the revision.
-      if (machine.revision !== this.#lastRevision || core.applied !== replicas[0]?.core.applied) return false;
-    }
-    for (const replica of replicas) hashes.add(replica === undefined ? "" : hashOf(replica.machine));
-    if (hashes.size !== 1)
-      throw new InvariantViolation(`Members with equal revisions differ: ${[...hashes].join(", ")}`);
-    return true;
-  }
-
   /** Checks the condition every `lookMs`, or after every event if that is 0. */
   #until(what: string, withinMs: number, condition: () => boolean, lookMs = 1): void {
     const deadline = this.clock.now + withinMs;
@@ -302,7 +299,7 @@ export class Simulation {
       }
       if (this.clock.now > deadline)
         throw new InvariantViolation(
-          `Liveness: timed out after ${withinMs} ms waiting until ${what} (${this.#describe()})`,
+          `Liveness: timed out after ${withinMs} ms waiting until ${what} (${describeProgress(this.nodes)})`,
         );
       if (!this.clock.step()) throw new InvariantViolation(`Liveness: no events are left while waiting until ${what}`);
       if (this.#failure !== undefined) throw this.#failure;
@@ -318,8 +315,13 @@ export class Simulation {
   #invariantsOf({ member }: SimNode, machine?: Machine): Invariants {
     const clusterId = this.#deployment === undefined ? "" : (member?.clusterId ?? machine?.clusterId ?? "");
     let invariants = this.#invariants.get(clusterId);
-    if (invariants === undefined)
-      this.#invariants.set(clusterId, (invariants = new Invariants((node) => this.#faults.leaderBegan(node))));
+    if (invariants === undefined) {
+      invariants = new Invariants((node) => {
+        this.#rareStates.leaderBegan(node);
+        this.#faults.leaderBegan(node);
+      });
+      this.#invariants.set(clusterId, invariants);
+    }
     return invariants;
   }
 
@@ -342,12 +344,18 @@ export class Simulation {
         appended: (node: SimNode, entries: readonly Entry[]) =>
           this.#guard(() => {
             this.#invariantsOf(node).appended(node, entries);
+            this.#rareStates.appended(node, entries);
             for (const entry of entries) deployment?.referee.appended(node, entry);
           }),
         ended: (node: SimNode, error: Error) => this.#onEnded(node, error),
-        killed: (node: SimNode) => this.#invariantsOf(node).ended(node),
+        killed: (node: SimNode) => {
+          this.#rareStates.killed(node);
+          this.#invariantsOf(node).ended(node);
+        },
+        reached: (state: Occurrence) => this.count(state),
         log: (node: SimNode, message: string, fields: Readonly<Record<string, unknown>>) => {
           this.note(`${node.name}: ${message} ${JSON.stringify(fields)}`);
+          this.#rareStates.logged(node, String(fields["event"]));
           this.#guard(() => deployment?.logged(node, fields));
         },
       },
@@ -377,57 +385,33 @@ export class Simulation {
       if (referee !== undefined && machine.clusterId !== referee.main?.id) return;
       this.#stage?.onApplied?.(entry, machine);
       if (first) for (const holder of this.#holders) holder.check(machine);
-      if (machine.revision <= this.#lastRevision) return;
-      const { changes } = machine;
-      const { events } = changes.read(ALL, changes.positionOf(this.#lastRevision + 1), EVERYTHING);
-      for (const { type, row } of events) {
-        const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
-        const change = {
-          revision: row.modRevision,
-          key: text(row.key),
-          value: type === "put" ? text(row.value) : undefined,
-        };
-        if (change.key.startsWith(CONDITIONAL_PREFIX)) this.conditional.changed(change);
-        else if (!change.key.startsWith(LEASE_PREFIX)) this.#changes.push(change);
-      }
-      this.#lastRevision = machine.revision;
+      if (first) this.#rareStates.applied(node, entry);
+      if (machine.revision > this.#lastRevision) this.#recordChanges(machine);
+      this.tenants?.applied(entry, machine);
     });
+  }
+
+  #recordChanges({ changes, revision }: Machine): void {
+    const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
+    for (const { type, row } of changes.read(ALL, changes.positionOf(this.#lastRevision + 1), EVERYTHING).events) {
+      const value = (row.compressed && decompressValue(row.value)) ?? row.value;
+      const change = { revision: row.modRevision, key: text(row.key), value: type === "put" ? text(value) : undefined };
+      if (change.key.startsWith(CONDITIONAL_PREFIX)) this.conditional.changed(change);
+      else if (change.key.startsWith(TENANT_PREFIX)) this.tenants?.changed(change);
+      else if (!change.key.startsWith(LEASE_PREFIX)) this.#changes.push(change);
+    }
+    this.#lastRevision = revision;
   }
 
   #onEnded(node: SimNode, error: Error): void {
     this.note(`${node.name} exited: ${error.message}`);
+    if (ConcordError.is(error) && error.code === "CONCORD_STORAGE_FAILED") this.count("a member stops after a disk error");
     if (error.name === "InvariantError") this.#failure ??= error;
     this.#guard(() => this.#deployment?.exited(node, error));
     this.#faults.ended(node);
-  }
-
-  #describe(): string {
-    return this.nodes
-      .filter(({ up, isRetired }) => up || !isRetired)
-      .map((node) => {
-        const status = node.replica?.status;
-        if (status === undefined) {
-          const state = node.up ? (node.member?.state ?? "") : "down";
-          return `${node.name} ${state}${node.lostData ? ", lost its data" : ""}${node.removed ? ", removed" : ""}`;
-        }
-        return `${node.name} ${status.role} term ${status.term} commit ${status.commit} applied ${status.applied} last ${status.lastIndex} voters ${status.configuration.voters.length}`;
-      })
-      .join("; ");
   }
 }
 
 function namesOf(count: number): string[] {
   return Array.from({ length: count }, (_, position) => `n${position + 1}`);
-}
-
-function hashOf(machine: Machine): string {
-  const task = machine.hash();
-  try {
-    for (;;) {
-      const result = task.advance(1000);
-      if (result !== undefined) return `${result.hash}@${result.revision}`;
-    }
-  } finally {
-    task.close();
-  }
 }

@@ -63,7 +63,7 @@ export class Changes {
       case "votersClose":
         if (2 * this.size > REPLICAS_MAX) return;
         yield* this.#grow(voters.length + this.size);
-        this.#simulation.reached("all voters close at once");
+        this.#simulation.count("all voters close at once");
         return yield* this.#closeAll(voters, false);
       case "resize":
         return yield* this.#resize();
@@ -97,7 +97,7 @@ export class Changes {
       next.address = keepsAddress ? old.address : fleet.newAddress();
       yield this.#ready(fleet.start(next));
     }
-    this.#simulation.reached(`a complete deploy: ${order}`);
+    this.#simulation.count(`a complete deploy: ${order}`);
   }
 
   *#grow(replicas: number): Script {
@@ -126,7 +126,7 @@ export class Changes {
       fleet.kill(node);
       fleet.start(node);
     }
-    this.#simulation.reached("a change of size");
+    this.#simulation.count("a change of size");
   }
 
   /** Restarts all replicas with their disks, at new addresses or at each other's. */
@@ -139,7 +139,7 @@ export class Changes {
     const addresses = random.shuffle(nodes.map(({ address }) => (swaps ? address : fleet.newAddress())));
     for (const node of nodes) node.address = addresses.pop() ?? "";
     for (const node of nodes) fleet.start(node);
-    this.#simulation.reached(`all restart at ${swaps ? "swapped" : "new"} addresses`);
+    this.#simulation.count(`all restart at ${swaps ? "swapped" : "new"} addresses`);
     yield this.#ready(...nodes);
   }
 

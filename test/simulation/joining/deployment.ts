@@ -19,12 +19,6 @@ const STUCK_MS = 12_000;
 /** A founding takes up to about this long, so an early loss comes within this time after its start. */
 const FOUNDING_MS = 300;
 
-const LOGGED_STATES: Readonly<Record<string, string>> = {
-  "join.returning": "a removed replica returns under a new ID",
-  "join.second_cluster": "a second cluster is reported",
-  "member.log_damaged": "a damaged log is abandoned",
-};
-
 /**
  * Takes the place of the administrator in a run whose replicas join by themselves. It never adds or promotes a member.
  * It starts and stops processes, and otherwise does only what the error messages tell an operator to do.
@@ -113,7 +107,7 @@ export class Deployment {
     const { size, previousSize = size } = this.#changes;
     const departures = this.serving.flatMap(({ replica }) => replica?.machine.departures ?? []);
     if (size < previousSize && departures.some(({ name, reason }) => name === node?.name && reason === "surplus"))
-      this.#simulation.reached("a smaller size fails a request at a surplus voter");
+      this.#simulation.count("a smaller size fails a request at a surplus voter");
     else throw new InvariantViolation(`A graceful change has failed a ${type} at ${node?.name ?? "no node"}`);
   }
 
@@ -146,8 +140,6 @@ export class Deployment {
   }
 
   logged(node: SimNode, { event, clusterId, formerId, memberId }: Readonly<Record<string, unknown>>): void {
-    const state = LOGGED_STATES[String(event)];
-    if (state !== undefined) this.#simulation.reached(state);
     if (event === "member.joined") this.referee.entered(node, String(clusterId));
     if (event === "join.returning") this.referee.returned(node, String(formerId), String(memberId));
     if (event === "member.log_damaged") this.referee.pastOf(node).isExpelled = false;
@@ -159,7 +151,7 @@ export class Deployment {
     this.#earlyLosses -= 1;
     const lost = this.#random.chance(0.5) ? node : this.#random.pick([...this.desired]);
     this.#simulation.clock.schedule(FOUNDING_MS * this.#random.float(), () => {
-      if (this.referee.main === undefined) this.#simulation.reached("a replica is lost during the founding");
+      if (this.referee.main === undefined) this.#simulation.count("a replica is lost during the founding");
       this.#replace(lost);
     });
   }
@@ -174,13 +166,13 @@ export class Deployment {
         if (!past.isExpelled && !isDamaged)
           throw new InvariantViolation(`Membership: ${node.name} stays out although no administrator has removed it`);
       });
-      this.#simulation.reached("an expelled replica stays out");
+      this.#simulation.count("an expelled replica stays out");
       // A supervisor may start it again with its disk, which must change nothing.
       node.removed = this.#random.chance(0.5);
       if (!node.removed) return;
     } else if (error.code === "CONCORD_STORAGE_DAMAGED" || error.code === "CONCORD_MEMBER_LOST_DATA") {
       if (node.damagedIn === undefined) throw error;
-      this.#simulation.reached("a damaged replica refuses to start");
+      this.#simulation.count("a damaged replica refuses to start");
       node.lostData = true;
     } else return;
     this.#simulation.clock.schedule(0, () => this.#replace(node));
@@ -229,7 +221,7 @@ export class Deployment {
 
   #startAgain(): void {
     const why = this.referee.clusters.size > 1 ? "two foundings" : "a lost founder";
-    this.#simulation.reached(`stuck until the disks are emptied: ${why}`);
+    this.#simulation.count(`stuck until the disks are emptied: ${why}`);
     const nodes = [...this.desired];
     for (const node of nodes) this.#fleet.kill(node);
     for (const node of nodes) this.#fleet.start(Object.assign(this.#fleet.create(), { address: node.address }));
@@ -253,10 +245,10 @@ export class Deployment {
     const retired = this.#among(this.#simulation.nodes, this.#missingVoters(main).missing);
     const node = retired.find(({ lostData, removed }) => !lostData && !removed);
     if (node !== undefined) {
-      this.#simulation.reached("a majority is missing until a retired voter is started again");
+      this.#simulation.count("a majority is missing until a retired voter is started again");
       this.#fleet.start(node);
     } else if (this.#changes.isEnding && (this.#hasLostDisk || this.#simulation.nodes.some(({ removed }) => removed))) {
-      this.#simulation.reached("a majority of disks is lost");
+      this.#simulation.count("a majority of disks is lost");
       this.isLost = true;
     }
   }
@@ -269,7 +261,7 @@ export class Deployment {
       const other = clusterId || seen;
       if (other === "" || other === main.id || (clusterId !== "" && reported.size === 0)) continue;
       if (this.referee.clusters.get(other)?.isComplete !== true)
-        this.#simulation.reached("replicas are stuck in an incomplete second cluster");
+        this.#simulation.count("replicas are stuck in an incomplete second cluster");
       this.#replace(node);
     }
   }

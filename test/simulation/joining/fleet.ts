@@ -100,7 +100,7 @@ export class Fleet {
     node.process.later(0, () => member.joining?.depart({ forGood, timeoutMs: DEPART_MS }, () => (steps += 1)));
     const isLate = this.after(DEPART_MS);
     yield () => isGone() || steps === 1;
-    if (isLate()) this.#simulation.reached("a departure that timed out");
+    if (isLate()) this.#simulation.count("a departure that timed out");
     if (!isGone() && node.leads && member.replica?.core.configuration.voters.length !== 1) {
       node.process.later(0, () =>
         member.replica?.membership.request({ type: "transfer", to: "" }, 1_000, () => undefined),

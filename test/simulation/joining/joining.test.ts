@@ -17,7 +17,7 @@ test(`replicas join, leave and repair their cluster under faults, seeds 1 to ${F
 });
 
 test("a voter that leaves while another is about to close does not cost the last one its quorum", () => {
-  expect(run(3200).states).toContain("a voter removed: left");
+  expect(run(3200).counts).toHaveProperty("a voter removed: left");
 });
 
 test("the same seed gives the same deployment", () => {
@@ -27,16 +27,16 @@ test("the same seed gives the same deployment", () => {
 test.each(["surge", "stopFirst", "votersClose"] as const)("the graceful change %s fails no request", (change) => {
   for (let seed = 1; seed <= GRACEFUL_SEEDS; seed += 1) {
     // The run itself ends with a violation at the first request that fails or times out.
-    const { states } = run(seed, { isGraceful: true, changes: [change], size: 3, replicas: 3 });
-    expect(states.join()).toContain("a voter removed");
+    const { counts } = run(seed, { isGraceful: true, changes: [change], size: 3, replicas: 3 });
+    expect(Object.keys(counts).join()).toContain("a voter removed");
   }
 });
 
 test("a deploy that kills each replica before it starts the next keeps the quorum", () => {
   for (let seed = 1; seed <= GRACEFUL_SEEDS; seed += 1) {
     const joining = { isGraceful: true, changes: ["killFirst"], size: 3, replicas: 3 + (seed % 3) } as const;
-    const { states } = new Simulation(String(seed), { settings: { joining, durationMs: 3_000 } }).run();
-    expect(states).not.toContain("a second founding");
+    const { counts } = new Simulation(String(seed), { settings: { joining, durationMs: 3_000 } }).run();
+    expect(counts).not.toHaveProperty("a second founding");
   }
 });
 

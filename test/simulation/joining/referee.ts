@@ -98,7 +98,7 @@ export class Referee {
     for (const other of isUndisturbed ? this.clusters.values() : [])
       if ([...found].some((each) => other.found.has(each) || each.member?.clusterId === other.id))
         fail(`Founding: ${node.name} founds a second cluster although it could reach ${other.id}`);
-    if (this.clusters.size > 0) this.#simulation.reached("a second founding");
+    if (this.clusters.size > 0) this.#simulation.count("a second founding");
     const membership = { voters: [node.memberId], learners: [], removed: new Set<MemberId>() };
     this.clusters.set(id, { id, found, ...membership, appliedIndex: 0, isComplete: false });
     this.entered(node, id);
@@ -152,7 +152,7 @@ export class Referee {
     cluster.isComplete = true;
     if (cluster.voters.length < machine.founding.size) fail(`Founding: ${cluster.id} is complete with too few voters`);
     if (this.main !== undefined)
-      this.#simulation.reached(`two complete clusters, as the rules allow: size ${machine.founding.size}`);
+      this.#simulation.count("two complete clusters, as the rules allow");
     this.main ??= cluster;
   }
 
@@ -162,8 +162,8 @@ export class Referee {
     const past = node && this.pastOf(node);
     if (type === "remove" && [...cluster.voters, ...cluster.learners].includes(id)) {
       const reason = decodeDeparture(entry.data);
-      this.#simulation.reached(
-        `a ${cluster.voters.includes(id) ? "voter" : "learner"} removed: ${reason ?? "administrator"}`,
+      this.#simulation.count(
+        cluster.voters.includes(id) ? `a voter removed: ${reason ?? "administrator"}` : "a learner removed",
       );
       cluster.removed.add(id);
       if (past !== undefined && reason === undefined && node?.damagedIn === undefined) past.isExpelled = true;

@@ -49,6 +49,7 @@ export class SimNetwork {
   readonly clock: SimClock;
   readonly random: Prng;
   faults: NetworkFaults;
+  onFault: ((kind: "lost" | "corrupt" | "replayed") => void) | undefined;
   readonly #listening = new Map<string, SimTransport>();
   readonly #links = new Map<string, Map<string, Link>>();
 
@@ -87,10 +88,15 @@ export class SimNetwork {
   carry(from: string, to: string, deliver: (receiver: SimTransport) => void, mayRepeat: () => boolean = never): void {
     const link = this.#link(from, to);
     const { lossProbability, replayProbability, corruptProbability } = this.faults;
-    if (link.blocked || this.random.chance(lossProbability)) return;
+    if (link.blocked) return;
+    if (this.random.chance(lossProbability)) {
+      this.onFault?.("lost");
+      return;
+    }
     const arrival = Math.max(this.clock.now + this.delay(), link.lastArrival);
     link.lastArrival = arrival;
     if (this.random.chance(corruptProbability)) {
+      this.onFault?.("corrupt");
       this.clock.schedule(arrival - this.clock.now, () => this.#reset(from, to));
       return;
     }
@@ -99,8 +105,9 @@ export class SimNetwork {
       if (receiver !== undefined && !link.blocked) deliver(receiver);
     };
     this.clock.schedule(arrival - this.clock.now, arrive);
-    if (this.random.chance(replayProbability) && mayRepeat())
-      this.clock.schedule(arrival - this.clock.now + this.random.float() * REPLAY_DELAY_MS, arrive);
+    if (!this.random.chance(replayProbability) || !mayRepeat()) return;
+    this.onFault?.("replayed");
+    this.clock.schedule(arrival - this.clock.now + this.random.float() * REPLAY_DELAY_MS, arrive);
   }
 
   /** Resets the connection between two running processes. */

@@ -1,0 +1,159 @@
+/**
+ * The faults and rare states that runs count. The report lists all of them, so that one that never occurs shows. A
+ * fault is counted when it is injected, and a state when a member or client has observed it.
+ */
+const FAULTS = [
+  "kill",
+  "power loss",
+  "power loss just after a kill",
+  "all members crash at once",
+  "pause",
+  "two-way partition",
+  "one-way partition",
+  "a new leader is isolated",
+  "lost frame",
+  "replayed frame",
+  "corrupt frame",
+  "full disk",
+  "failing disk",
+  "slow disk",
+  "damaged log",
+  "damaged checkpoint",
+  "lost disk",
+  "wall-clock jump",
+  "leadership transfer",
+] as const;
+
+const CONSENSUS = [
+  "a leader is elected",
+  "a term ends without a leader",
+  "two members lead at once, in different terms",
+  "a leader commits an entry of an earlier term",
+  "a conflicting tail is replaced",
+  "an uncommitted membership change is replaced",
+  "a learner is promoted",
+  "a member is removed",
+  "a leader removes itself",
+  "a leader crashes with an uncommitted membership change",
+] as const;
+
+const STORAGE = [
+  "a torn tail is discarded",
+  "a member stops after a disk error",
+  "a log is full",
+  "a damaged log is abandoned",
+  "a damaged checkpoint is rewritten",
+  "a member is removed and added again for repair",
+  "a snapshot is installed",
+  "a snapshot is not installed",
+  "a member crashes while it receives a snapshot",
+  "history is compacted",
+] as const;
+
+const CLIENTS = [
+  "a write fails",
+  "a write has an unknown outcome",
+  "a retry gets the response of an earlier attempt",
+  "a lease expires",
+  "a key expires",
+] as const;
+
+const TENANTS = [
+  "a tenant is added over existing keys",
+  "a tenant is deleted",
+  "a limit is lowered below the usage",
+  "a write exceeds a quota",
+  "a write fits only because it also deletes",
+  "a write exceeds the history limit",
+  "a write to another tenant's keys is denied",
+  "a write by a deleted tenant's user is denied",
+  "a retry is not applied again",
+] as const;
+
+const JOINING = [
+  "a complete deploy: surge",
+  "a complete deploy: stopFirst",
+  "a complete deploy: killFirst",
+  "a change of size",
+  "all voters close at once",
+  "all restart at new addresses",
+  "all restart at swapped addresses",
+  "a voter removed: closed",
+  "a voter removed: left",
+  "a voter removed: silent",
+  "a voter removed: restarted",
+  "a voter removed: surplus",
+  "a voter removed: administrator",
+  "a learner removed",
+  "a departure that timed out",
+  "a removed replica returns under a new ID",
+  "an expelled replica stays out",
+  "a damaged replica refuses to start",
+  "a smaller size fails a request at a surplus voter",
+  "a majority is missing until a retired voter is started again",
+  "a majority of disks is lost",
+  "a replica is lost during the founding",
+  "a second founding",
+  "a second cluster is reported",
+  "two complete clusters, as the rules allow",
+  "replicas are stuck in an incomplete second cluster",
+  "stuck until the disks are emptied: a lost founder",
+  "stuck until the disks are emptied: two foundings",
+] as const;
+
+const GROUPS = {
+  Faults: FAULTS,
+  Consensus: CONSENSUS,
+  Storage: STORAGE,
+  Clients: CLIENTS,
+  Tenants: TENANTS,
+  Joining: JOINING,
+};
+
+export type Occurrence = (typeof GROUPS)[keyof typeof GROUPS][number];
+/** How often each fault and state occurred in one run. */
+export type Counts = Partial<Record<Occurrence, number>>;
+
+/** The states that members report themselves, by the `event` of the log line. */
+export const LOGGED: Readonly<Record<string, Occurrence>> = {
+  "checkpoint.damaged": "a damaged checkpoint is rewritten",
+  "join.returning": "a removed replica returns under a new ID",
+  "join.second_cluster": "a second cluster is reported",
+  "member.log_damaged": "a damaged log is abandoned",
+  "repair.started": "a member is removed and added again for repair",
+  "snapshot.install_failed": "a snapshot is not installed",
+  "snapshot.installed": "a snapshot is installed",
+};
+
+/** Adds up the counts of many runs. */
+export class Coverage {
+  readonly #totals = new Map<string, { seeds: number; times: number }>();
+
+  add(counts: Counts): void {
+    for (const [name, count] of Object.entries(counts)) {
+      const { seeds, times } = this.#totals.get(name) ?? { seeds: 0, times: 0 };
+      this.#totals.set(name, { seeds: seeds + 1, times: times + count });
+    }
+  }
+
+  get missing(): Occurrence[] {
+    return Object.values(GROUPS)
+      .flat()
+      .filter((name) => !this.#totals.has(name));
+  }
+
+  toString(): string {
+    const row = (seeds: number | string, times: number | string, name: string): string =>
+      `${String(seeds).padStart(8)} ${String(times).padStart(10)}  ${name}`;
+    const lines: string[] = [];
+    for (const [title, names] of Object.entries(GROUPS)) {
+      const isAbsent = !names.some((name) => this.#totals.has(name));
+      lines.push("", isAbsent ? row("NEVER", 0, `${title}: all`) : row("seeds", "times", title));
+      for (const name of isAbsent ? [] : names) {
+        const { seeds = "NEVER", times = 0 } = this.#totals.get(name) ?? {};
+        lines.push(row(seeds, times, name));
+      }
+    }
+    return lines.join("\n");
+  }
+}
