@@ -42,7 +42,9 @@ const STORAGE = [
   "a member stops after a disk error",
   "a log is full",
   "a damaged log is abandoned",
+  "a checkpoint cannot be written",
   "a damaged checkpoint is rewritten",
+  "a damaged checkpoint is replaced by a snapshot",
   "a member is removed and added again for repair",
   "a snapshot is installed",
   "a snapshot is not installed",
@@ -117,6 +119,8 @@ export type Counts = Partial<Record<Occurrence, number>>;
 /** The states that members report themselves, by the `event` of the log line. */
 export const LOGGED: Readonly<Record<string, Occurrence>> = {
   "checkpoint.damaged": "a damaged checkpoint is rewritten",
+  "checkpoint.failed": "a checkpoint cannot be written",
+  "checkpoint.set_aside": "a damaged checkpoint is replaced by a snapshot",
   "join.returning": "a removed replica returns under a new ID",
   "join.second_cluster": "a second cluster is reported",
   "member.log_damaged": "a damaged log is abandoned",

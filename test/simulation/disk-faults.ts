@@ -40,11 +40,20 @@ export class DiskFaults {
 
   /** Causes a loss and returns the node to restart, or undefined if the cluster cannot tolerate a loss now. */
   loss(): SimNode | undefined {
-    const { administrator } = this.#simulation;
+    const { administrator, clock, settings } = this.#simulation;
     if (administrator.desired.size < 3 || !administrator.isCalm) return undefined;
     const node = this.#random.pick([...administrator.desired]);
     const kind = this.#random.pick<Loss>(["log", "log", "checkpoint", "disk"]);
-    if (node.up) node.kill(this.#random.chance(0.5) ? "kill" : "power");
+    const crash = (): void => {
+      if (node.up) node.kill(this.#random.chance(0.5) ? "kill" : "power");
+    };
+    if (kind === "checkpoint" && settings.checkpointFaults && node.up) {
+      // The running member may find the damage and rewrite the checkpoint before it crashes.
+      clock.schedule(this.troubleMs, () => {
+        crash();
+        if (!node.lostData && !node.removed) node.start();
+      });
+    } else crash();
     const lost = this.#lose(node, kind);
     if (!lost) return node;
     this.#simulation.note(`fault: ${node.name} loses its ${kind}`);

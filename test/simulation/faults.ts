@@ -82,7 +82,7 @@ export class Faults {
   #every(meanMs: number, fault: () => void): void {
     if (!Number.isFinite(meanMs)) return;
     const next = (): void => {
-      this.#after(this.#exponential(meanMs), () => {
+      this.#after(this.#exponential(meanMs / this.#simulation.settings.faultPace), () => {
         fault();
         next();
       });

@@ -8,6 +8,7 @@ import type { Replica } from "../../node/runtime/replica/replica.ts";
 import { type MemberId, NONE } from "../../node/raft/types.ts";
 import { ConcordError } from "../../common/errors.ts";
 import { MemoryCheckpoints } from "../../node/storage/memory/checkpoint-store.ts";
+import type { CheckpointFactory } from "../../node/storage/checkpoint-store.ts";
 import type { LogStore, OpenedLog } from "../../node/storage/log-store.ts";
 import { createLog, openLog } from "../../node/storage/wal/open.ts";
 import type { TransportIdentity } from "../../node/transport/transport.ts";
@@ -17,6 +18,7 @@ import { SimDisk } from "../support/simulated/disk.ts";
 import { type SimNetwork, SimTransport } from "../support/simulated/network.ts";
 import { SessionTransport } from "../support/simulated/sessions.ts";
 import type { Occurrence } from "./coverage.ts";
+import { failingCheckpoints } from "./failing-checkpoints.ts";
 import type { Deployment } from "./joining/deployment.ts";
 import type { Settings } from "./settings.ts";
 import { LogWitness, witnessed } from "./witness.ts";
@@ -172,7 +174,7 @@ export class SimNode {
         return `damaged-${this.incarnation}`;
       },
       notes: this.#notes,
-      checkpoints: this.#checkpoints.factory(),
+      checkpoints: this.#checkpointFactory(process),
       transport: (identity) => this.#newTransport(identity),
       name: this.name,
       get peerUrls() {
@@ -256,6 +258,16 @@ export class SimNode {
 
   #newCheckpoints(): MemoryCheckpoints {
     return new MemoryCheckpoints((run) => this.#process.later(this.#random.float(), run));
+  }
+
+  #checkpointFactory(process: SimProcess): CheckpointFactory {
+    const factory = this.#checkpoints.factory();
+    if (!this.#settings.checkpointFaults) return factory;
+    const fails = (): boolean => {
+      const { spaceBytes, syncFails } = this.#disk.faults;
+      return (spaceBytes < Infinity || syncFails > 0) && this.#random.chance(0.5);
+    };
+    return failingCheckpoints(factory, { fails, later: (run) => process.defer(run) });
   }
 
   #witness(opened: OpenedLog): OpenedLog {

@@ -40,6 +40,10 @@ export interface Settings {
   /** A member joins, leaves or is replaced. */
   readonly membershipEveryMs: number;
   readonly wallClockEveryMs: number;
+  /** Multiplies the frequency of all these faults. */
+  readonly faultPace: number;
+  /** Full and failing disks also fail checkpoints, and a checkpoint can be damaged while its member runs. */
+  readonly checkpointFaults: boolean;
   /** Probability that a new leader is isolated, and that members that may have voted for it crash. */
   readonly strikeProbability: number;
   /** With 1, every entry is sent in its own message. */
@@ -108,20 +112,41 @@ export const TENANTS: Partial<Settings> = {
   compactEveryMs: 1_000,
   checkpointEntries: 50,
   logEntriesKept: 20,
+  checkpointFaults: true,
+  faultPace: 2,
   durationMs: 3_000,
 };
 
-/** The kinds of run that `--mixed` takes in turn. Each has the faults that its seed draws, unless it overrides them. */
+/** A short run with few requests and three times the faults, which reaches rare states for the least CPU time. */
+export const STORM: Partial<Settings> = {
+  clients: 2,
+  thinkMs: 50,
+  leaseHolders: 0,
+  rowHolders: 0,
+  checkpointEntries: 10,
+  checkpointFaults: true,
+  faultPace: 3,
+  durationMs: 2_000,
+};
+
+/** The kinds of run. Each has the faults that its seed draws, unless it overrides them. */
 export const KINDS: Readonly<Record<string, Partial<Settings>>> = {
   plain: {},
+  storm: STORM,
   tenants: TENANTS,
   joining: { joining: {} },
   bootstrap: RESTLESS_BOOTSTRAP,
-  "conditional writes": CONDITIONAL_WRITES,
-  "split pages": SPLIT_PAGES,
-  "replaced checkpoints": { checkpointLogBytes: 2048, durationMs: 5_000 },
+  conditional: CONDITIONAL_WRITES,
+  "split-pages": SPLIT_PAGES,
+  "replaced-checkpoints": { checkpointLogBytes: 2048, checkpointFaults: true, durationMs: 5_000 },
   // A full log requests a checkpoint long before one would be due, and waits for it.
-  "small volumes": { segmentBytes: 16 << 10, segmentsMax: 4, checkpointEntries: 1_000_000, logEntriesKept: 10_000 },
+  "small-volumes": {
+    segmentBytes: 16 << 10,
+    segmentsMax: 4,
+    checkpointEntries: 1_000_000,
+    logEntriesKept: 10_000,
+    durationMs: 5_000,
+  },
 };
 
 export function drawSettings(random: Prng): Settings {
@@ -180,5 +205,7 @@ export function drawSettings(random: Prng): Settings {
     conditionalClients: 0,
     tenantClients: 0,
     restlessFounding: false,
+    faultPace: 1,
+    checkpointFaults: false,
   };
 }

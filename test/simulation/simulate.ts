@@ -9,7 +9,7 @@ import { KINDS, type Settings } from "./settings.ts";
 import { type RunOptions, Simulation, SimulationFailure } from "./simulation.ts";
 
 /**
- * `npm run simulate -- --seeds 2000 [--seed 7] [--workers 2] [--verbose]` runs seeds, starting at `--seed`, on all
+ * `npm run simulate -- --seeds 2000 [--seed 7] [--kind all] [--workers 2] [--verbose]` runs seeds, starting at `--seed`, on all
  * cores. It prints each failing seed with its last events and the command that reproduces it.
  *
  * `npm run simulate -- --mutants [--mutant name] --seeds 500` runs the mutants, and reports the seed that detects each.
@@ -19,7 +19,7 @@ interface Job {
   readonly count: number;
   readonly step: number;
   readonly settings: Partial<Settings>;
-  readonly isMixed: boolean;
+  readonly kind: string;
 }
 
 interface Report {
@@ -34,10 +34,10 @@ interface Report {
 if (isMainThread) await main();
 else work(workerData as Job);
 
-function runOne(number: number, options: RunOptions, isMixed: boolean): Report {
+function runOne(number: number, options: RunOptions, kind: string): Report {
   const seed = String(number);
   const kinds = Object.values(KINDS);
-  const settings = { ...(isMixed && kinds[number % kinds.length]), ...options.settings };
+  const settings = { ...(kind === "all" ? kinds[number % kinds.length] : KINDS[kind]), ...options.settings };
   try {
     const { simulatedMs, acknowledged, counts } = new Simulation(seed, { ...options, settings }).run();
     return { seed, simulatedMs, acknowledged, settings, counts, failure: undefined };
@@ -51,7 +51,7 @@ function runOne(number: number, options: RunOptions, isMixed: boolean): Report {
 
 function work(job: Job): void {
   for (let at = 0; at < job.count; at += 1)
-    parentPort?.postMessage(runOne(job.first + at * job.step, { settings: job.settings }, job.isMixed));
+    parentPort?.postMessage(runOne(job.first + at * job.step, { settings: job.settings }, job.kind));
 }
 
 async function main(): Promise<void> {
@@ -66,8 +66,7 @@ async function main(): Promise<void> {
       mutant: { type: "string" },
       settings: { type: "string", default: "{}" },
       scenario: { type: "string" },
-      mixed: { type: "boolean", default: false },
-      joining: { type: "boolean", default: false },
+      kind: { type: "string", default: "plain" },
     },
   });
   const [seeds, first, workers] = [Number(values.seeds), Number(values.seed), Number(values.workers)];
@@ -75,7 +74,10 @@ async function main(): Promise<void> {
     await huntMutants(first, seeds, workers, values.mutant);
     return;
   }
-  const settings = { ...(values.joining && { joining: {} }), ...(JSON.parse(values.settings) as Partial<Settings>) };
+  const { kind } = values;
+  if (kind !== "all" && !Object.hasOwn(KINDS, kind))
+    throw new Error(`Unknown kind "${kind}": expected all, or one of ${Object.keys(KINDS).join(", ")}`);
+  const settings = JSON.parse(values.settings) as Partial<Settings>;
   const scenario = SCENARIOS.find(({ name }) => name === values.scenario);
   if (values.scenario !== undefined && scenario === undefined)
     throw new Error(
@@ -87,17 +89,18 @@ async function main(): Promise<void> {
   const take = (report: Report): void => {
     reports.push(report);
     if (report.failure !== undefined) describeFailure(report);
-    if (reports.length % 100 === 0) process.stdout.write(`${summary(reports, started, workers)}\n`);
+    if (reports.length % (seeds > 2_000 ? 1_000 : 100) === 0)
+      process.stdout.write(`${summary(reports, started, workers)}\n`);
   };
   if (seeds === 1 || workers === 1 || scenario !== undefined) {
     const ends = (): boolean => values["first-violation"] && reports.at(-1)?.failure !== undefined;
-    for (let at = 0; at < seeds && !ends(); at += 1) take(runOne(first + at, options, values.mixed));
+    for (let at = 0; at < seeds && !ends(); at += 1) take(runOne(first + at, options, kind));
   } else {
     await Promise.all(
       Array.from({ length: workers }, async (_, position) => {
         const count = Math.ceil((seeds - position) / workers);
         const worker = new Worker(new URL(import.meta.url), {
-          workerData: { first: first + position, count, step: workers, settings, isMixed: values.mixed },
+          workerData: { first: first + position, count, step: workers, settings, kind },
         });
         worker.on("message", take);
         await new Promise<void>((resolve, reject) => {

@@ -405,7 +405,8 @@ export class Simulation {
 
   #onEnded(node: SimNode, error: Error): void {
     this.note(`${node.name} exited: ${error.message}`);
-    if (ConcordError.is(error) && error.code === "CONCORD_STORAGE_FAILED") this.count("a member stops after a disk error");
+    if (ConcordError.is(error) && error.code === "CONCORD_STORAGE_FAILED")
+      this.count("a member stops after a disk error");
     if (error.name === "InvariantError") this.#failure ??= error;
     this.#guard(() => this.#deployment?.exited(node, error));
     this.#faults.ended(node);

@@ -151,8 +151,7 @@ export class Referee {
     if (cluster.isComplete || !machine.founding.complete) return;
     cluster.isComplete = true;
     if (cluster.voters.length < machine.founding.size) fail(`Founding: ${cluster.id} is complete with too few voters`);
-    if (this.main !== undefined)
-      this.#simulation.count("two complete clusters, as the rules allow");
+    if (this.main !== undefined) this.#simulation.count("two complete clusters, as the rules allow");
     this.main ??= cluster;
   }
 

@@ -57,7 +57,11 @@ export class TenantClients {
     const name = random.pick(TENANT_NAMES);
     if (random.chance(0.15)) return { puts: [], deletes: [{ kind: "tenant", name }] };
     const limits = { keys: random.pick([0, 2, 4, 6]), bytes: random.pick([0, 300, 600]) };
-    const history = { kind: "setting", name: historyLimitName(name), value: random.pick(["0", "1000", "4000"]) } as const;
+    const history = {
+      kind: "setting",
+      name: historyLimitName(name),
+      value: random.pick(["0", "1000", "4000"]),
+    } as const;
     const puts = [tenant(name, prefixOf(name), limits), user(`${name}/web`, [name]), history];
     return { puts: random.chance(0.5) ? [...puts, ...AUTH_ON] : puts, deletes: [] };
   }
