@@ -74,7 +74,8 @@ export class Client {
   }
 
   #put(): PutOperation {
-    return { type: "put", key: this.#key(), value: `${this.#name}-${this.#serial++}` };
+    const value = `${this.#name}-${this.#serial++}`.padEnd(this.#simulation.settings.valueBytes, ".");
+    return { type: "put", key: this.#key(), value };
   }
 
   #key(): string {

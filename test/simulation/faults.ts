@@ -1,3 +1,4 @@
+import type { Entry } from "../../node/raft/types.ts";
 import type { Prng } from "../support/prng.ts";
 import { DiskFaults } from "./disk-faults.ts";
 import type { SimNode } from "./node.ts";
@@ -13,6 +14,10 @@ const PARTITION_MEAN_MS = 800;
 const PAUSE_MAX_MS = 1_500;
 /** Probability that a power loss follows a kill, while the killed process's writes are still unsynced. */
 const POWER_AFTER_KILL = 0.3;
+/** Appends are frequent, so only this share of them is a target for an aimed power loss. */
+const APPEND_SHARE = 0.1;
+/** Receiving and installing a snapshot takes about this long. */
+const SNAPSHOT_MS = 8;
 const WALL_JUMP_MAX_MS = 86_400_000;
 
 /** Injects faults into the cluster, drawn from the seed. */
@@ -68,6 +73,23 @@ export class Faults {
     if (!this.#running || !this.#random.chance(settings.strikeProbability)) return;
     const delayMs = this.#random.chance(0.5) ? 0 : this.#random.float() * STRIKE_DELAY_MAX_MS;
     this.#after(delayMs, () => this.#strike(leader));
+  }
+
+  /** Cuts the power of a member that is writing entries. A crash at a random time rarely interrupts a write. */
+  appended(node: SimNode, entries: readonly Entry[]): void {
+    const isChange = entries.some(({ type }) => type === "configuration");
+    this.#aim(node, isChange ? 1 : APPEND_SHARE, this.#simulation.settings.syncDelayMs[1]);
+  }
+
+  /** Cuts the power of a member that is receiving a snapshot. */
+  logged(node: SimNode, event: string): void {
+    if (event === "snapshot.receiving") this.#aim(node, 1, SNAPSHOT_MS);
+  }
+
+  #aim(node: SimNode, share: number, withinMs: number): void {
+    const probability = share * this.#simulation.settings.aimProbability;
+    if (!this.#running || probability === 0 || !this.#random.chance(probability)) return;
+    this.#after(this.#random.float() * withinMs, () => this.#crash(node, "power"));
   }
 
   #strike(leader: SimNode): void {

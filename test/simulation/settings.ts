@@ -10,6 +10,8 @@ export interface Settings {
   readonly spares: number;
   readonly clients: number;
   readonly keys: number;
+  /** Values are padded to this length. A write can be torn only if it spans sectors. */
+  readonly valueBytes: number;
   /** Mean pause of a client between two calls. */
   readonly thinkMs: number;
   /** Length of the safety phase, in simulated ms. */
@@ -46,6 +48,8 @@ export interface Settings {
   readonly checkpointFaults: boolean;
   /** Probability that a new leader is isolated, and that members that may have voted for it crash. */
   readonly strikeProbability: number;
+  /** Probability that a member loses power while it receives a snapshot or writes a membership change. */
+  readonly aimProbability: number;
   /** With 1, every entry is sent in its own message. */
   readonly appendBytesMax: number;
   /** Maximum number of concurrent membership requests. */
@@ -113,7 +117,7 @@ export const TENANTS: Partial<Settings> = {
   checkpointEntries: 50,
   logEntriesKept: 20,
   checkpointFaults: true,
-  faultPace: 2,
+  aimProbability: 0.05,
   durationMs: 3_000,
 };
 
@@ -126,6 +130,9 @@ export const STORM: Partial<Settings> = {
   checkpointEntries: 10,
   checkpointFaults: true,
   faultPace: 3,
+  aimProbability: 0.2,
+  valueBytes: 700,
+  logEntriesKept: 3,
   durationMs: 2_000,
 };
 
@@ -145,6 +152,7 @@ export const KINDS: Readonly<Record<string, Partial<Settings>>> = {
     segmentsMax: 4,
     checkpointEntries: 1_000_000,
     logEntriesKept: 10_000,
+    valueBytes: 700,
     durationMs: 5_000,
   },
 };
@@ -205,6 +213,8 @@ export function drawSettings(random: Prng): Settings {
     conditionalClients: 0,
     tenantClients: 0,
     restlessFounding: false,
+    valueBytes: 0,
+    aimProbability: 0,
     faultPace: 1,
     checkpointFaults: false,
   };

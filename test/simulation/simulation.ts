@@ -345,6 +345,7 @@ export class Simulation {
           this.#guard(() => {
             this.#invariantsOf(node).appended(node, entries);
             this.#rareStates.appended(node, entries);
+            this.#faults.appended(node, entries);
             for (const entry of entries) deployment?.referee.appended(node, entry);
           }),
         ended: (node: SimNode, error: Error) => this.#onEnded(node, error),
@@ -355,7 +356,7 @@ export class Simulation {
         reached: (state: Occurrence) => this.count(state),
         log: (node: SimNode, message: string, fields: Readonly<Record<string, unknown>>) => {
           this.note(`${node.name}: ${message} ${JSON.stringify(fields)}`);
-          this.#rareStates.logged(node, String(fields["event"]));
+          for (const each of [this.#rareStates, this.#faults]) each.logged(node, String(fields["event"]));
           this.#guard(() => deployment?.logged(node, fields));
         },
       },
