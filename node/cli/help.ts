@@ -11,7 +11,7 @@ export const COMMAND_TOPICS: readonly (readonly [title: string, commands: readon
   ["Access control", ["login", "logout", "whoami", "user", "role", "token", "tenant", "issuer", "auth", "audit"]],
   ["Running members", ["dev", "node", "operator", "config", "cert"]],
   ["The hub", ["hub"]],
-  ["Tools", ["report", "bench", "completion"]],
+  ["Tools", ["report", "bench", "verify", "completion"]],
 ];
 
 /** Other names for commands, as other tools spell them. */

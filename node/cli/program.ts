@@ -74,6 +74,7 @@ const CLIENT_GROUPS: readonly CommandGroup[] = [
   { names: ["config"], load: async () => (await import("./commands/config.ts")).registerConfig },
   { names: ["cert"], load: async () => (await import("./commands/cert.ts")).registerCert },
   { names: ["bench"], load: async () => (await import("./commands/bench.ts")).registerBench },
+  { names: ["verify"], load: async () => (await import("./commands/verify.ts")).registerVerify },
   // Completion needs all other commands to be loaded.
   { names: [], load: async () => (await import("./commands/completion.ts")).registerCompletion },
 ];

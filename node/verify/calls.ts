@@ -92,6 +92,9 @@ export interface Watch {
 export const isLock = (operation: Operation): operation is LockOperation =>
   operation.type === "lock" || operation.type === "unlock";
 
+export const keysOf = (operation: Operation): readonly string[] =>
+  "puts" in operation ? [...operation.reads, ...operation.puts.map(({ key }) => key)] : [operation.key];
+
 export const successOf = (call: Call | undefined): Success | undefined =>
   call?.result?.type === "ok" ? call.result : undefined;
 

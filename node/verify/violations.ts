@@ -6,6 +6,7 @@ import {
   type Delivery,
   type Entry,
   isLock,
+  keysOf,
   type Operation,
   rowsOf,
   type Watch,
@@ -39,6 +40,7 @@ export interface Step extends Client {
   readonly startedAt: number;
   /** Infinity if the call has no result. */
   readonly endedAt: number;
+  readonly keys: readonly string[];
   readonly text: string;
 }
 
@@ -79,8 +81,10 @@ export class Violations {
 const TEXT_BYTES_MAX = 80;
 
 /** Makes a key or value from the cluster safe to print on one line. */
-export const shown = (text: string | undefined): string =>
+const shown = (text: string | undefined): string =>
   text === undefined ? "(absent)" : oneLine(truncateText(text, TEXT_BYTES_MAX));
+
+export const secondsText = (ms: number): string => `${(ms / 1000).toFixed(4)} s`;
 
 export const entryText = ({ key, value }: Entry): string => `${shown(key)}=${shown(value)}`;
 
@@ -109,14 +113,20 @@ function resultText(call: Call): string {
 
 export function stepOf(call: Call): Step {
   const { client, startedAt, endedAt, operation } = call;
-  return { ...client, startedAt, endedAt, text: `${operationText(operation)} → ${resultText(call)}` };
+  return {
+    ...client,
+    startedAt,
+    endedAt,
+    keys: keysOf(operation),
+    text: `${operationText(operation)} → ${resultText(call)}`,
+  };
 }
 
 /** Describes an event of a watch, or the start of the watch if no event is given. */
 export function watchStep({ client, startedAt, fromRevision }: Watch, delivery: Delivery | undefined): Step {
   if (delivery === undefined)
-    return { ...client, startedAt, endedAt: startedAt, text: `watch from revision ${fromRevision}` };
+    return { ...client, startedAt, endedAt: startedAt, keys: [], text: `watch from revision ${fromRevision}` };
   const { at, revision, changes } = delivery;
   const text = `event: ${changes.slice(0, 8).map(changeText).join(", ")}, revision ${revision}`;
-  return { ...client, startedAt: at, endedAt: at, text };
+  return { ...client, startedAt: at, endedAt: at, keys: changes.map(({ key }) => key), text };
 }

@@ -41,6 +41,8 @@ const BURST = 2;
 const LOCK_HOLD_MS = 20;
 const LOCK_PERIOD_MS = 250;
 const WATCH_MOVE_MS = 500;
+/** The wait for calls in flight after the load, and for the cluster after an interruption. */
+const GRACE_MS = 1_000;
 
 const pick = <T>(list: readonly T[]): T => list[Math.floor(Math.random() * list.length)] as T;
 
@@ -61,6 +63,7 @@ class Workload {
   readonly #seen = new Map<string, string | undefined>();
   /** The revision that each watch continues at. */
   readonly #positions = new Map<string, number>();
+  #lastWritten = FIRST_KEY;
   #values = 0;
   #coldKeysWritten = 0;
   #compactions = 0;
@@ -88,10 +91,11 @@ class Workload {
     await pause(durationMs, signal);
     load.abort();
     const loadEndedAt = this.#history.now();
-    await Promise.all(working);
+    // Calls to an endpoint that is down time out during the final reads.
+    await Promise.race([Promise.all(working), pause(GRACE_MS, watches.signal)]);
     const settled = await this.#settle();
     watches.abort();
-    await Promise.all(watching);
+    await Promise.all([...working, ...watching]);
     return { history: this.#history, origin: this.#origin, loadEndedAt, settled, compactions: this.#compactions };
   }
 
@@ -160,6 +164,8 @@ class Workload {
     const [key, txnKey, draw] = [pick(REGISTERS), pick(TXN_KEYS), Math.random()];
     const unchanged = (key: string) => ({ key, value: this.#seen.get(key) });
     if (draw < 0.05) return { type: "get", key: pick(COLD_KEYS) };
+    // A member that lags shows best on the newest write.
+    if (draw < 0.25) return { type: "get", key: this.#lastWritten };
     if (draw < 0.35) return { type: "get", key };
     if (draw < 0.55) return this.#put(key);
     if (draw < 0.6) return { type: "delete", key };
@@ -172,6 +178,7 @@ class Workload {
   #remember(operation: KeyOperation, result: Success): void {
     if (operation.type === "get") this.#seen.set(operation.key, result.value);
     const written = result.succeeded === false ? [] : intendedWrites(operation);
+    if (operation.type !== "txn") this.#lastWritten = written[0]?.key ?? this.#lastWritten;
     for (const { key, value } of [...(result.rows ?? []), ...written]) this.#seen.set(key, value);
   }
 
@@ -209,7 +216,7 @@ class Workload {
       const oldest = await target.watch(next, signal, deliver).catch(() => undefined);
       clearTimeout(timer);
       if (oldest !== undefined && oldest > next) [next, this.#compactions] = [oldest, this.#compactions + 1];
-      else await pause(RETRY_MS, signal);
+      else await pause(WATCH_MOVE_MS / targets.length, signal);
     }
   }
 
@@ -218,17 +225,18 @@ class Workload {
    * watch must deliver that write, so that a missing event at the end shows as a gap.
    */
   async #settle(): Promise<Map<string, boolean>> {
-    const { targets, settleMs } = this.#options;
+    const { targets, settleMs, signal } = this.#options;
     const settled = new Map<string, boolean>();
-    const deadline = this.#history.now() + settleMs;
-    const mayRetry = async (): Promise<boolean> => this.#history.now() < deadline && pause(RETRY_MS);
+    const startedAt = this.#history.now();
+    const mayRetry = async (): Promise<boolean> =>
+      this.#history.now() - startedAt < (signal?.aborted === true ? GRACE_MS : settleMs) && pause(RETRY_MS);
     let lastRevision = 0;
     const finish = async (target: Target, at: number): Promise<void> => {
       const client = clientOf(`final-${at + 1}`, target);
       for (let result; result === undefined;) {
         result = await this.#execute(client, target, this.#put("last"));
         if (result !== undefined) lastRevision ||= result.revision;
-        else if (lastRevision > 0 || !(await mayRetry())) break;
+        else if (lastRevision > 0 || !(await mayRetry())) return;
       }
       for (const key of [FIRST_KEY, ...REGISTERS, ...COLD_KEYS])
         if ((await this.#execute(client, target, { type: "get", key })) === undefined) return;

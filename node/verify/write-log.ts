@@ -1,6 +1,7 @@
 import {
   type Call,
   type Change,
+  type Delivery,
   type Entry,
   hasWritten,
   intendedWrites,
@@ -10,6 +11,8 @@ import {
 } from "./calls.ts";
 import { changeText, entryText, operationText, type Step, type Violations, watchStep } from "./violations.ts";
 
+type Witness = Call | { readonly watch: Watch; readonly delivery: Delivery };
+
 /** The changes of one revision. */
 export interface Write {
   readonly revision: number;
@@ -17,19 +20,14 @@ export interface Write {
   /** Undefined for a delete that only a watch has reported. */
   readonly call: Call | undefined;
   /** The first call that read one of the values, or else the first watch that delivered the write. */
-  witness: Call | Watch | undefined;
+  witness: Witness | undefined;
 }
 
 export const isSame = (a: Entry, b: Entry): boolean => a.key === b.key && a.value === b.value;
 
 /** Returns the step that shows that a write took effect. */
-export function witnessOf({ witness, revision }: Write): Call | Step | undefined {
-  if (witness === undefined || "operation" in witness) return witness;
-  return watchStep(
-    witness,
-    witness.deliveries.find((each) => each.revision === revision),
-  );
-}
+export const witnessOf = ({ witness }: Write): Call | Step | undefined =>
+  witness === undefined || "operation" in witness ? witness : watchStep(witness.watch, witness.delivery);
 
 /**
  * The writes that are known to have taken effect. They are collected from three sources, which must agree:
@@ -53,7 +51,8 @@ export class WriteLog {
       for (const { key, value, modRevision } of rowsOf(call))
         if (value !== undefined && modRevision !== undefined) this.#see({ key, value, revision: modRevision }, call);
     for (const watch of watches)
-      for (const { changes } of watch.deliveries) for (const change of changes) this.#see(change, watch);
+      for (const delivery of watch.deliveries)
+        for (const change of delivery.changes) this.#see(change, { watch, delivery });
     this.writes = [...new Set([...this.#byRevision.values(), ...this.#byCall.values()])].sort(
       (a, b) => a.revision - b.revision,
     );
@@ -82,7 +81,7 @@ export class WriteLog {
     this.#violations.add("sameRevision", message, [other.call ?? witnessOf(other), write.call, witnessOf(write)]);
   }
 
-  #see(change: Change, witness: Call | Watch): void {
+  #see(change: Change, witness: Witness): void {
     const { revision } = change;
     const known = this.#byRevision.get(revision);
     if (known?.entries.some((entry) => isSame(entry, change)) === true) return void (known.witness ??= witness);

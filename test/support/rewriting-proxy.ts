@@ -34,16 +34,23 @@ export interface RewritingProxy extends AsyncDisposable {
  * A reverse proxy on loopback, without WebSockets.
  *
  * @param rewrite - returns the target to forward, from the path and the query (with its `?`)
+ * @param rewriteResponse - edits each piece of a response's text
  */
 export async function rewritingProxy(
   port: number,
   rewrite: (path: string, query: string) => string,
+  rewriteResponse?: (text: string) => string,
 ): Promise<RewritingProxy> {
   const server = createServer((incoming, outgoing) => {
     const { method, headers, url = "" } = incoming;
+    delete headers.upgrade;
     const [, path = "", query = ""] = /^([^?]*)(.*)$/.exec(url) ?? [];
     const forwarded = request({ host: "127.0.0.1", port, method, headers, path: rewrite(path, query) });
-    forwarded.on("response", (response) => response.pipe(outgoing.writeHead(response.statusCode!, response.headers)));
+    forwarded.on("response", (response) => {
+      if (rewriteResponse !== undefined) delete response.headers["content-length"];
+      const body = rewriteResponse === undefined ? response : response.setEncoding("utf8").map(rewriteResponse);
+      body.on("error", () => outgoing.destroy()).pipe(outgoing.writeHead(response.statusCode!, response.headers));
+    });
     forwarded.on("error", () => outgoing.destroy());
     incoming.pipe(forwarded);
   });
