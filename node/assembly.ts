@@ -12,7 +12,7 @@ import type { MachineLimits } from "./machine/machine.ts";
 import type { Environment, RuntimeLogger } from "./runtime/environment.ts";
 import { Member } from "./runtime/member/member.ts";
 import type { BootstrapPeer, MemberOptions } from "./runtime/member/member-options.ts";
-import { memoryNotes, type Notes } from "./runtime/member/notes.ts";
+import { memoryNotes } from "./runtime/member/notes.ts";
 import { ConcordNode } from "./runtime/node.ts";
 import { ValueCompression } from "./runtime/value-compression.ts";
 import { GROUP_ID, TICK_MS } from "./runtime/constants.ts";
@@ -26,9 +26,11 @@ import { MemoryLogStore } from "./storage/memory/log-store.ts";
 import { LevelCheckpoints } from "./storage/level/checkpoints.ts";
 import { keepName } from "./storage/replica-name.ts";
 import { NodeDisk } from "./storage/node-disk.ts";
+import { NoteFiles } from "./storage/note-files.ts";
 import type { Disk } from "./storage/disk.ts";
 import { logSizes, capacityAt } from "./storage/volume.ts";
 import { createLog, openLog } from "./storage/wal/open.ts";
+import type { WalOptions } from "./storage/wal/options.ts";
 import type { PeerCredentials, PeerSecret } from "./transport/credentials.ts";
 import { NetworkDiscovery } from "./transport/discovery/network-discovery.ts";
 import { PeerQuestions } from "./transport/questions.ts";
@@ -64,6 +66,8 @@ export interface AssemblyOptions {
   /** Values longer than this many bytes are compressed. With 0, only writes that request it are. */
   readonly compressValuesOver: number;
   readonly autoCompaction: AutoCompaction;
+  /** Tests use tiny logs. @default derived from the size of the volume */
+  readonly logSizes?: WalOptions & { readonly checkpointLogBytes: number };
   readonly peerTls: PeerCredentials | undefined;
   readonly logger: RuntimeLogger;
   readonly onFatal: (error: Error) => void;
@@ -223,7 +227,7 @@ interface Storage extends Pick<MemberOptions, "openLog" | "createLog" | "setAsid
 
 async function diskStorage(
   dataDir: string,
-  { logger, name, join: joins }: AssemblyOptions,
+  { logger, name, join: joins, logSizes: given }: AssemblyOptions,
   node: NodeHandle,
 ): Promise<Storage> {
   const directory = await openDataDirectory(dataDir);
@@ -232,7 +236,7 @@ async function diskStorage(
   const disk = new NodeDisk();
   const logDirectory = join(directory.path, "log");
   const checkpoints = new LevelCheckpoints(directory.path);
-  const { checkpointLogBytes, ...sizes } = logSizes(capacityAt(directory.path));
+  const { checkpointLogBytes, ...sizes } = given ?? logSizes(capacityAt(directory.path));
   const walOptions = { groupId: GROUP_ID, ...sizes, onWriting: (bytes: number) => syncing(node, bytes) };
   return {
     openLog: () => {
@@ -241,7 +245,7 @@ async function diskStorage(
     },
     createLog: (identity) => createLog(disk, logDirectory, identity, walOptions),
     setAside: () => setAside(disk, directory.path, systemEnvironment),
-    notes: noteFiles(disk, directory.path),
+    notes: new NoteFiles(disk, directory.path),
     checkpoints,
     replica: { checkpointLogBytes, capacity: () => capacityAt(directory.path) },
     close: () => directory.close(),
@@ -268,17 +272,6 @@ function memoryStorage(environment: Environment): Storage {
     checkpoints: checkpoints.factory(),
     replica: {},
     close: () => undefined,
-  };
-}
-
-/** Each note is a file of one line. */
-function noteFiles(disk: Disk, dataDir: string): Notes {
-  return {
-    read(note) {
-      const path = join(dataDir, note);
-      return disk.exists(path) ? Buffer.from(disk.readFile(path)).toString("latin1").trim() : "";
-    },
-    write: (note, text) => disk.writeFileDurably(join(dataDir, note), Buffer.from(`${text}\n`, "latin1")),
   };
 }
 

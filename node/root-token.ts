@@ -18,6 +18,17 @@ const OWNER: Principal = { kind: "admin", name: "data directory" };
 
 type Cluster = Pick<Services, "access" | "authorizer">;
 
+/** Returns an error if the file holds no token, or one of root's tokens with a changed ID or secret. */
+export function tokenDamage(file: RootTokenFile, access: Cluster["authorizer"]["access"]): ConcordError | undefined {
+  const text = file.read();
+  const digest = digestOf(text);
+  const isChanged = ({ name, hash }: { readonly name: string; readonly hash: string }): boolean =>
+    (name === digest?.id) !== (hash === digestOf(text.replace(digest?.id ?? "", name))?.hash);
+  if (text === "" || (digest !== undefined && !access.tokensOf(ROOT).some(isChanged))) return undefined;
+  const message = `The token in "${file.path}" is damaged. If you have no copy of it, run "concord auth recover"`;
+  return new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { path: file.path } });
+}
+
 /** Writes the token file at bootstrap and after `concord auth recover`, and deletes it when the token is revoked. */
 export class RootToken {
   readonly #file: RootTokenFile;
@@ -79,10 +90,8 @@ export class RootToken {
     } catch (error) {
       if (!ConcordError.is(error)) throw error;
       if (this.#isClosed) return;
-      const { code, message: reason } = error;
-      if (code !== this.#lastFailure)
-        this.#logger.warn("Cannot update the root token file", { event: "auth.root_token_file_failed", code, reason });
-      this.#lastFailure = code;
+      const { code } = error;
+      this.#warn(error);
       // Each retry would add a log entry and fail again, so this waits for the next start.
       if (code === "CONCORD_STORAGE_FAILED" || code === "CONCORD_ACCESS_FULL") return;
     }
@@ -122,6 +131,11 @@ export class RootToken {
 
   /** Deletes the file if its token was revoked. Returns whether the file still holds a token. */
   async #review({ access, authorizer }: Cluster): Promise<boolean> {
+    const damage = tokenDamage(this.#file, authorizer.access);
+    if (damage !== undefined) {
+      this.#warn(damage);
+      return false;
+    }
     const text = this.#file.read();
     const id = digestOf(text)?.id;
     if (id === undefined) return false;
@@ -136,6 +150,12 @@ export class RootToken {
       file: this.#file.path,
     });
     return false;
+  }
+
+  #warn({ code, message: reason }: ConcordError): void {
+    if (code !== this.#lastFailure)
+      this.#logger.warn("Cannot update the root token file", { event: "auth.root_token_file_failed", code, reason });
+    this.#lastFailure = code;
   }
 
   #announce({ authorizer }: Cluster, hasFile: boolean, endpoint: string): void {

@@ -6,6 +6,7 @@ import { DatabaseSync } from "node:sqlite";
 import { ConcordError } from "../../common/errors.ts";
 import type { LogIdentity, OpenedLog } from "./log-store.ts";
 import { NodeDisk } from "./node-disk.ts";
+import { NOTE_DRAFT } from "./note-files.ts";
 import { ROOT_TOKEN_NAME, ROOT_TOKEN_REQUESTED_NAME, RootTokenFile } from "./root-token-file.ts";
 import { openLog } from "./wal/open.ts";
 
@@ -32,7 +33,7 @@ export const AUDIT_NAME = "audit";
 /** The name that a replica with `join` runs under. */
 export const NAME_NOTE = "name";
 /** The small files of a replica, which it writes even while it waits for a cluster. A restore removes them. */
-const NOTES: readonly string[] = [NAME_NOTE, "seen-cluster", "member-id"];
+const NOTES: readonly string[] = [NAME_NOTE, "seen-cluster", "member-id", NOTE_DRAFT];
 const LOCK_NAME = "lock";
 const HOLDER_NAME = "lock-holder";
 /** Marker file that exists from before a restore's first write until all of its data is durable. */
@@ -169,10 +170,13 @@ export function requestRootToken(path: string): string {
 }
 
 async function lockDirectory(directory: string): Promise<DataDirectory> {
+  const disk = new NodeDisk();
   const warnings: string[] = [];
   try {
-    new NodeDisk().makeDirectory(directory);
+    disk.makeDirectory(directory);
     warnings.push(...(await repairMode(directory)));
+    // The member acts on the names that it finds, and a killed process may have left them unsynced.
+    disk.syncDirectory(directory);
   } catch (error) {
     throw unusable(directory, error as Error);
   }

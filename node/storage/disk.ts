@@ -9,7 +9,7 @@ export interface Disk {
   list(directory: string): string[];
   exists(path: string): boolean;
   readFile(path: string): Uint8Array;
-  /** Creates the directory and its parents, durably. */
+  /** Creates the directory and its parents if they are missing, and makes its whole path durable. */
   makeDirectory(path: string): void;
   /** Writes a new file and makes its contents and directory entry durable. */
   writeFileDurably(path: string, bytes: Uint8Array): void;

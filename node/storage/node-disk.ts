@@ -48,9 +48,15 @@ export class NodeDisk implements Disk {
 
   makeDirectory(path: string): void {
     const topmost = mkdirSync(path, { recursive: true, mode: 0o700 });
-    if (topmost === undefined) return;
-    // Each new name is durable once the directory that holds it is.
-    for (let made = path; made.length >= topmost.length; made = dirname(made)) this.syncDirectory(dirname(made));
+    // Each name is durable once the directory that holds it is. A killed process may have left any of them unsynced.
+    for (let named = path; named !== dirname(named); named = dirname(named)) {
+      try {
+        this.syncDirectory(dirname(named));
+      } catch (error) {
+        // A directory that was there before may be unreadable, or on a file system without syncs.
+        if (topmost !== undefined && named.length >= topmost.length) throw error;
+      }
+    }
   }
 
   writeFileDurably(path: string, bytes: Uint8Array): void {

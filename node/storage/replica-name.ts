@@ -1,10 +1,11 @@
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { ConcordError } from "../../common/errors.ts";
 import { loggedIdentity, NAME_NOTE } from "./data-directory.ts";
 import type { Disk } from "./disk.ts";
+import { NodeDisk } from "./node-disk.ts";
+import { NoteFiles } from "./note-files.ts";
 
 /** A DNS label has at most 63 characters, which leaves room for the suffix. */
 const HOST_LENGTH_MAX = 56;
@@ -31,8 +32,9 @@ export function replicaName(dataDir: string | undefined): string {
 export function keepName(disk: Disk, dataDir: string, name: string): void {
   const path = join(dataDir, NAME_NOTE);
   try {
-    if (notedName(dataDir) !== name) disk.writeFileDurably(path, Buffer.from(`${name}\n`));
+    if (notedName(dataDir) !== name) new NoteFiles(disk, dataDir).write(NAME_NOTE, name);
   } catch (cause) {
+    if (ConcordError.is(cause)) throw cause;
     throw new ConcordError("CONCORD_STORAGE_FAILED", `Cannot write "${path}": ${(cause as Error).message}`, { cause });
   }
 }
@@ -45,8 +47,9 @@ function storedName(dataDir: string): string {
 function notedName(dataDir: string): string {
   const path = join(dataDir, NAME_NOTE);
   try {
-    return existsSync(path) ? readFileSync(path, "utf8").trim() : "";
+    return new NoteFiles(new NodeDisk(), dataDir).read(NAME_NOTE);
   } catch (cause) {
+    if (ConcordError.is(cause)) throw cause;
     throw new ConcordError("CONCORD_STORAGE_FAILED", `Cannot read "${path}": ${(cause as Error).message}`, { cause });
   }
 }

@@ -22,7 +22,7 @@ export function startAttendants(replica: Replica, options: MemberOptions): reado
     new Publisher(replica, options),
     new AutoCompaction(replica, options),
     new QuotaGuard(replica),
-    ...(hasList ? [new Repair(replica)] : []),
+    ...(hasList ? [new Repair(replica, options.initialCluster)] : []),
     new PendingMembers(replica),
     ...(hasList && notes.read("former-id") !== NONE ? [new Rejoin(replica, () => notes.write("former-id", NONE))] : []),
   ];

@@ -1,6 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { NONE } from "../../raft/types.ts";
 import type { LogDamage } from "../../storage/log-store.ts";
+import { UNKNOWN_ID } from "../../storage/note-files.ts";
 import type { MemberOptions } from "./member-options.ts";
 import { idsOf } from "./notes.ts";
 import { RESTORE_ADVICE } from "./recovery.ts";
@@ -20,7 +21,7 @@ export function abandonDamagedLog(options: MemberOptions, damage: LogDamage): Co
     const message = `${what}. Nothing was changed or removed. ${others}; otherwise no other copy of its data exists. ${RESTORE_ADVICE}`;
     return new ConcordError("CONCORD_STORAGE_DAMAGED", message, { details: { segment, offset } });
   }
-  const formerId = identity?.memberId ?? NONE;
+  const formerId = identity?.memberId ?? UNKNOWN_ID;
   // Record these first, so that the old ID can never be used again, and no empty cluster takes the old one's place.
   notes.write("former-id", formerId);
   if (identity !== undefined && identity.clusterId !== "") notes.write("seen-cluster", identity.clusterId);
@@ -36,9 +37,10 @@ export function abandonDamagedLog(options: MemberOptions, damage: LogDamage): Co
   return undefined;
 }
 
-/** Whether no other member has the damaged log's data, judging by the initial member list or the readable part. */
-function isAlone({ initialCluster, notes }: MemberOptions, { identity, configuration }: LogDamage): boolean {
+/** Whether no other member has the damaged log's data, judging by the readable part or by the settings. */
+function isAlone({ initialCluster, join, notes }: MemberOptions, { identity, configuration }: LogDamage): boolean {
   if (initialCluster.length > 0) return initialCluster.length === 1;
+  if (configuration.voters.length === 0) return join?.size === 1;
   const [voter = NONE, ...others] = configuration.voters;
   return identity !== undefined && others.length === 0 && idsOf(notes, identity.memberId).includes(voter);
 }

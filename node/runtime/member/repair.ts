@@ -1,5 +1,7 @@
+import { encodeDeparture } from "../../codec/command.ts";
 import type { Member } from "../../machine/commands.ts";
-import type { MemberId } from "../../raft/types.ts";
+import { type MemberId, NONE } from "../../raft/types.ts";
+import type { BootstrapPeer } from "./member-options.ts";
 import { checkPeriodically } from "./periodic.ts";
 import type { Replica } from "../replica/replica.ts";
 
@@ -9,63 +11,75 @@ const REQUEST_TIMEOUT_MS = 5_000;
 
 /**
  * The leader's side of recovering from a damaged log. A member whose log is damaged gives up its ID and waits, empty,
- * under the same name, reporting its former ID. The leader probes unreachable voters; one that reports this is removed
- * and re-added as a learner. Both changes are rejected while the rest lacks a healthy majority.
+ * under the same name, reporting that it had an ID. The leader probes unreachable voters; one that reports this is
+ * removed and re-added as a learner. Both changes are rejected while the rest lacks a healthy majority. The removal is
+ * recorded as a departure, so that a later leader adds the member if this one does not get that far.
  */
 export class Repair {
   readonly #replica: Replica;
+  /** The last known peer URLs of each name. */
+  readonly #urls: Map<string, readonly string[]>;
   readonly stop: () => void;
   #busy = false;
 
-  constructor(replica: Replica) {
+  constructor(replica: Replica, initialCluster: readonly BootstrapPeer[]) {
     this.#replica = replica;
+    this.#urls = new Map(initialCluster.map(({ name, peerUrls }) => [name, peerUrls]));
     this.stop = checkPeriodically(replica, PERIOD_MS, () => this.#check());
   }
 
   #check(): void {
     const { inOffice, status, machine, memberId } = this.#replica;
+    const members = machine.members();
+    for (const { name, peerUrls } of members) this.#urls.set(name, peerUrls);
     if (!inOffice || this.#busy) return;
     for (const peer of status.peers) {
-      const member = machine.members().find(({ id }) => id === peer.id);
+      const member = members.find(({ id }) => id === peer.id);
       if (peer.id === memberId || peer.learner || peer.active || member === undefined) continue;
-      this.#request(member);
+      this.#ifWaiting(member.name, () => this.#remove(member));
+    }
+    for (const { id, name } of new Map(machine.departures.map((each) => [each.name, each])).values()) {
+      if (members.some((member) => member.name === name)) continue;
+      this.#ifWaiting(name, (formerId, peerUrls) => {
+        // An administrator may have removed the name's later ID.
+        if (formerId === id || !machine.isRemoved(formerId)) this.#add(name, peerUrls);
+      });
     }
   }
 
-  #request({ id, name, peerUrls }: Member): void {
+  /** The damage may have hidden or changed the former ID, so the name and the address identify the member. */
+  #ifWaiting(name: string, then: (formerId: MemberId, peerUrls: readonly string[]) => void): void {
+    const peerUrls = this.#urls.get(name);
+    if (peerUrls === undefined) return;
     this.#replica.transport.probe(peerUrls, (_error, response) => {
-      if (this.#replica.stopped || this.#busy || response?.state !== "empty") return;
-      if (response.memberName === name && response.formerId === id) this.#replace(id, name, peerUrls);
+      if (this.#replica.stopped || !this.#replica.inOffice || this.#busy || response?.state !== "empty") return;
+      if (response.memberName === name && response.formerId !== NONE) then(response.formerId, peerUrls);
     });
   }
 
-  #replace(formerId: MemberId, name: string, peerUrls: readonly string[]): void {
-    const { membership, logger } = this.#replica;
+  #remove({ id: formerId, name }: Member): void {
+    const { core, logger } = this.#replica;
     logger.warn("A member discarded its damaged log; removing it and adding it again", {
       event: "repair.started",
       name,
       formerId,
     });
+    const proposed = core.proposeChange({ type: "remove", member: formerId }, encodeDeparture("restarted"));
+    if (proposed.ok) this.#replica.schedule();
+    else logger.warn("Cannot remove the member yet", { event: "repair.removal_failed", name, reason: proposed.reason });
+  }
+
+  #add(name: string, peerUrls: readonly string[]): void {
+    const { membership, logger } = this.#replica;
     this.#busy = true;
-    membership.request({ type: "remove", id: formerId }, REQUEST_TIMEOUT_MS, (removed) => {
-      if (!removed.ok) {
-        this.#busy = false;
-        logger.warn("Cannot remove the member yet", {
-          event: "repair.removal_failed",
+    membership.request({ type: "addLearner", name, peerUrls }, REQUEST_TIMEOUT_MS, (added) => {
+      this.#busy = false;
+      if (!added.ok)
+        logger.warn("Cannot add the member yet", {
+          event: "repair.addition_failed",
           name,
-          reason: removed.error.message,
+          reason: added.error.message,
         });
-        return;
-      }
-      membership.request({ type: "addLearner", name, peerUrls }, REQUEST_TIMEOUT_MS, (added) => {
-        this.#busy = false;
-        if (!added.ok)
-          logger.warn("Cannot add the member yet", {
-            event: "repair.addition_failed",
-            name,
-            reason: added.error.message,
-          });
-      });
     });
   }
 }

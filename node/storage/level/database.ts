@@ -5,6 +5,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { requireInstalled } from "../../../common/package.ts";
 import type { Pace } from "../checkpoint-store.ts";
 import type { JobQueue } from "./job-queue.ts";
+import { settleManifest } from "./manifest.ts";
 import type { Row } from "./scan.ts";
 
 type Level = classic.ClassicLevel<Uint8Array, Uint8Array>;
@@ -45,6 +46,7 @@ export class DamagedFilesError extends Error {
  * - Some corruption aborts the process. See `OpenGuard`.
  * - A synced write makes earlier writes durable only within the same log file. After a log switch, the older file is
  *   not synced until its table is written. Call `flush` before a write that commits earlier ones.
+ * - A power cut can leave a list of files that is torn or outdated. See `settleManifest`.
  * - After a failed write, the state is unreliable until the directory is reopened.
  */
 export class Database {
@@ -62,7 +64,7 @@ export class Database {
    * full, or permissions are missing.
    */
   async open(): Promise<void> {
-    await this.#checkCurrent();
+    await this.#checkFiles();
     const { ClassicLevel } = requireInstalled("classic-level") as typeof classic;
     const level: Level = new ClassicLevel(this.#path, { keyEncoding: "view", valueEncoding: "view" });
     try {
@@ -134,7 +136,7 @@ export class Database {
   }
 
   /** LevelDB creates a new store if CURRENT is missing, even when other files exist. */
-  async #checkCurrent(): Promise<void> {
+  async #checkFiles(): Promise<void> {
     const names = await readdir(this.#path).catch((error: unknown): string[] => {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
       throw error;
@@ -142,6 +144,10 @@ export class Database {
     const data = names.find((name) => /\.(?:ldb|sst|log)$/.test(name));
     if (data !== undefined && !names.includes("CURRENT"))
       throw new DamagedFilesError(`The CURRENT file is missing, although ${data} exists`);
+    await settleManifest(this.#path, names).catch((error: unknown) => {
+      // LevelDB runs into the same unreadable file, and `openError` classifies that.
+      if ((error as NodeJS.ErrnoException).syscall !== "read") throw error;
+    });
   }
 }
 

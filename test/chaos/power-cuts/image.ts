@@ -53,12 +53,15 @@ export function differences(one: Image, other: Image): string[] {
   });
 }
 
-/** Flips a random bit of a file that is not empty. Nine flips in ten avoid the sectors that hold only zeros. */
-export function flipBit(image: Image, path: string, prng: Prng): Flip {
+/** Flips a random bit in a file's first `within` bytes. Nine flips in ten avoid the sectors that hold only zeros. */
+export function flipBit(image: Image, path: string, prng: Prng, within = Infinity): Flip {
   const content = image.get(path);
   if (typeof content !== "object" || content.length === 0) throw new Error(`"${path}" has no bit to flip`);
   const zeros = new Uint8Array(SECTOR);
-  const all = Array.from({ length: Math.ceil(content.length / SECTOR) }, (_, sector) => sector * SECTOR);
+  const all = Array.from(
+    { length: Math.ceil(Math.min(within, content.length) / SECTOR) },
+    (_, sector) => sector * SECTOR,
+  );
   const used = all.filter((start) => Buffer.compare(content.subarray(start, start + SECTOR), zeros) !== 0);
   const start = prng.pick(used.length > 0 && prng.chance(0.9) ? used : all);
   const offset = start + prng.below(Math.min(SECTOR, content.length - start));

@@ -210,7 +210,11 @@ export class Model {
     }
     for (const { value } of [...synced].reverse())
       for (const entry of value.entries) assign(this.#durable.get(entry.directory)!, entry);
-    this.#operations = this.#operations.filter((operation) => !synced.has(operation));
+    const pending = this.#operations.filter((operation) => !synced.has(operation));
+    // Operations inside a directory that is durably removed cannot show in any state.
+    const reachable = new Set([0, ...pending.flatMap(({ value }) => value.entries.flatMap((each) => each.node ?? []))]);
+    for (const each of reachable) for (const child of this.#durable.get(each)?.values() ?? []) reachable.add(child);
+    this.#operations = pending.filter(({ value }) => value.entries.some(({ directory }) => reachable.has(directory)));
   }
 }
 

@@ -18,7 +18,7 @@ export interface CrashOptions {
   readonly seed: string;
   /** A cut with more outcomes than this gets this many random ones. */
   readonly perCut: number;
-  /** Skips the cuts before this mark. */
+  /** Skips the cuts before the last such mark. */
   readonly from?: string;
 }
 
@@ -67,13 +67,12 @@ export function crashStates(trace: Trace, { seed, perCut, from }: CrashOptions):
 
 function* cutsOf(trace: Trace, from: string | undefined): Generator<Model> {
   const model = new Model({ ...trace, events: [] });
-  let hasBegun = from === undefined;
+  const begins = trace.events.findLastIndex((event) => event.type === "mark" && event.text === from);
+  if (from !== undefined && begins < 0) throw new Error(`The trace has no mark "${from}"`);
   for (const event of trace.events) {
-    if (event.type === "mark" && event.text === from) hasBegun = true;
-    if (event.type === "sync" && hasBegun) yield model;
+    if (event.type === "sync" && model.position > begins) yield model;
     model.apply(event);
   }
-  if (!hasBegun) throw new Error(`The trace has no mark "${from}"`);
   yield model;
 }
 
