@@ -19,6 +19,8 @@ import { type Configuration, type Index, type MemberId, type Message, NONE } fro
 type Of<Type extends Message["type"]> = Extract<Message, { type: Type }>;
 
 const NO_DATA = new Uint8Array(0);
+/** A leader hands over when its disk has kept a majority waiting for this many election timeouts: see adr/0064. */
+const STALL_TIMEOUTS = 2;
 
 /** Becomes leader: probes peers from the end of the log and appends a no-op entry (paper, section 8). */
 export function becomeLeader(state: CoreState): void {
@@ -34,6 +36,8 @@ export function becomeLeader(state: CoreState): void {
     reads: new ReadRounds(),
     since: state.now,
     uncommittedBytes: 0,
+    stalledIndex: 0,
+    stalledTicks: 0,
     transferee: NONE,
     transferDeadline: 0,
     transferSent: false,
@@ -82,6 +86,7 @@ export function tickLeader(state: CoreState, leadership: Leadership, missed: num
   for (const [id, progress] of leadership.peers) tickPeer(state, leadership, id, progress);
   for (const read of leadership.reads.takeExpired(state.now)) failRead(state, read);
   if (leadership.transferee !== NONE && state.now >= leadership.transferDeadline) leadership.transferee = NONE;
+  handOverIfStalled(state, leadership);
   // The followers' clocks keep running while the leader is busy.
   state.heartbeatElapsed += 1 + missed;
   if (state.heartbeatElapsed >= heartbeatTicks) {
@@ -308,6 +313,20 @@ function hasActiveQuorum(state: CoreState, leadership: Leadership): boolean {
     if (voter === state.id || (progress !== undefined && isActive(state, progress))) active += 1;
   }
   return active >= quorumOf(state.configuration.voters.length);
+}
+
+/** Nothing commits before the leader has stored it, and its heartbeats would prevent an election while its disk hangs. */
+function handOverIfStalled(state: CoreState, leadership: Leadership): void {
+  const { durable } = state.log;
+  const ahead = [...leadership.peers].filter(([id, { match }]) => match > durable && state.isVoter(id));
+  const isStalled = durable === leadership.stalledIndex && ahead.length >= quorumOf(state.configuration.voters.length);
+  leadership.stalledIndex = durable;
+  leadership.stalledTicks = isStalled ? leadership.stalledTicks + 1 : 0;
+  if (leadership.stalledTicks < STALL_TIMEOUTS * state.options.electionTimeoutTicks) return;
+  const [best] = ahead
+    .filter(([, progress]) => isActive(state, progress) && !progress.needSnapshot)
+    .sort(([, a], [, b]) => b.match - a.match);
+  if (best !== undefined && leadership.transferee === NONE) transferLeadership(state, leadership, best[0]);
 }
 
 function tickPeer(state: CoreState, leadership: Leadership, id: MemberId, progress: Progress): void {

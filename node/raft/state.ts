@@ -32,6 +32,9 @@ export interface Leadership {
   readonly since: number;
   /** Total size of the entries after the commit index. */
   uncommittedBytes: number;
+  /** The durable index at the last tick, and for how many ticks it has stayed there while a majority was ahead. */
+  stalledIndex: Index;
+  stalledTicks: number;
   /** Target of a transfer under way, or `NONE`. */
   transferee: MemberId;
   transferDeadline: number;
