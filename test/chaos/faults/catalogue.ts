@@ -19,7 +19,16 @@ const killOne: Injection = async (round) => inject.kill(round, 1);
 const killMajority: Injection = async (round) => inject.kill(round, (round.members.length >> 1) + 1);
 const killAll: Injection = async (round) => inject.kill(round, round.members.length);
 const NETWORK = [inject.halves, inject.oneWay, inject.bridge, inject.ring, inject.loss, inject.throttle];
-const LOCAL = [killOne, killMajority, killAll, inject.pause, inject.fullDisk, inject.failingSyncs, inject.slowSyncs];
+const LOCAL = [
+  killOne,
+  killMajority,
+  killAll,
+  inject.pause,
+  inject.fullDisk,
+  inject.failingSyncs,
+  inject.slowSyncs,
+  inject.hangingSyncs,
+];
 
 /** Overlaps a network fault with a fault of a process or disk, a clock jump, and in some rounds `change`. */
 const mix =
@@ -42,7 +51,7 @@ const mix =
     await Promise.all(overlapping);
   };
 
-const JOINING = { members: 5, proof: "automatic changes", joins: true, concordOnly: true } as const;
+const JOINING = { members: 5, proof: "logged replacements", joins: true, concordOnly: true } as const;
 
 export const FAULTS: readonly Fault[] = [
   { name: "none", members: 3, inject: async ({ holdMs }) => delay(holdMs) },
@@ -60,6 +69,7 @@ export const FAULTS: readonly Fault[] = [
   { name: "full-disk", members: 3, inject: inject.fullDisk, proof: "ENOSPC errors" },
   { name: "failing-syncs", members: 3, inject: inject.failingSyncs, proof: "EIO errors" },
   { name: "slow-syncs", members: 3, inject: inject.slowSyncs, proof: "delayed syncs" },
+  { name: "hanging-syncs", members: 3, inject: inject.hangingSyncs, proof: "hanging syncs" },
   { name: "membership", members: 3, inject: inject.replace, proof: "membership changes" },
   { name: "joining", inject: inject.comeAndGo, ...JOINING },
   { name: "mix", members: 5, inject: mix(inject.replace), proof: "elections" },

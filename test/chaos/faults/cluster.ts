@@ -6,16 +6,17 @@ import type { EndpointStatus } from "../etcd-client.ts";
 import { type Host, shell } from "./hosts.ts";
 import { Member } from "./member.ts";
 import type { Product } from "./products.ts";
+import { scaled } from "./time.ts";
 
-const POLL_MS = 50;
-const CALL_TIMEOUT_MS = 1_000;
+const POLL_MS = scaled(50);
+const CALL_TIMEOUT_MS = scaled(1_000);
 const HASH_TIMEOUT_MS = 10_000;
 /** A cluster that needs longer to recover is considered stuck. */
-const PATIENCE_MS = 60_000;
+const PATIENCE_MS = scaled(60_000);
 const SECRET_FILE = "/run/cluster-secret";
 /** The number of voters of a cluster that forms itself. The other replicas are spares. */
 const JOIN_SIZE = 3;
-export const REPLACE_AFTER_MS = 1_500;
+export const REPLACE_AFTER_MS = scaled(1_500);
 
 /** Repeats `attempt` until it succeeds. */
 export async function eventually<T>(goal: string, attempt: () => Promise<T>): Promise<T> {

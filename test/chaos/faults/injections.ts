@@ -8,8 +8,15 @@ import type { Prng } from "../../support/prng.ts";
 import { type Cluster, eventually, REPLACE_AFTER_MS } from "./cluster.ts";
 import { shell } from "./hosts.ts";
 import type { Member } from "./member.ts";
+import { paddedWrite } from "./probe.ts";
+import { scaled } from "./time.ts";
 
-const FILL_EVERY_MS = 200;
+const CALL_TIMEOUT_MS = scaled(1_000);
+const FILL_EVERY_MS = 100;
+const FILL_MS_MAX = scaled(15_000);
+const LARGE_WRITE = paddedWrite(512 << 10);
+/** strace tampers with every call that it prints. */
+const TAMPERED = /(sync|pwrite\w+)\(\d/;
 const CLOCK_STEPS = 4;
 const CLOCK_JUMPS_MS = [500, 10_000, 3_600_000, 400 * 86_400_000];
 
@@ -115,17 +122,20 @@ export const clockJumps: Injection = async ({ cluster, random, members: [member]
   member.shiftClock(0);
 };
 
-/** Another file takes all free space of the target's volume. Space is allocated in advance, so this lasts longer. */
-export const fullDisk: Injection = async ({ cluster, members: [member], holdMs }) => {
+/** Another file takes the free space of the target's volume. The round's time begins when the member has noticed. */
+export const fullDisk: Injection = async ({ cluster, random, members, members: [member], holdMs }) => {
   for (const status of cluster.product.diskExits) member.excused.add(status);
   const errors = (): number => member.logLines(/no space left|ENOSPC/i).length;
-  const [before, filler, startedAt] = [errors(), `${member.volume}/filler`, performance.now()];
-  for (let filled = 0; performance.now() - startedAt < holdMs * (errors() > before ? 1 : 3);) {
+  const [before, filler] = [errors(), `${member.volume}/filler`];
+  for (let filled = 0, until = performance.now() + FILL_MS_MAX; performance.now() < until;) {
     const { bavail, bsize } = statfsSync(member.volume);
     // The member may take some of the space first, and then the next attempt gets the rest.
     if (bavail > 0) await shell(`fallocate -o ${filled} -l ${bavail * bsize} ${filler} || true`);
     filled += bavail * bsize;
-    await delay(FILL_EVERY_MS);
+    // Large writes use up the space that the log has allocated in advance.
+    const write = random.pick(members).control.unary("KV", "Txn", LARGE_WRITE, CALL_TIMEOUT_MS);
+    await Promise.all([write.catch(() => undefined), delay(FILL_EVERY_MS)]);
+    if (errors() > before) until = Math.min(until, performance.now() + holdMs);
   }
   cluster.count("ENOSPC errors", errors() - before);
   rmSync(filler, { force: true });
@@ -138,7 +148,7 @@ async function tamper({ cluster, members: [member], holdMs }: Round, action: str
   member.onStart = (pid) => {
     const tracer = spawn("strace", ["-f", `--attach=${pid}`, `--trace=${calls}`, `--inject=${calls}:${action}`]);
     tracers.push({ tracer, closed: once(tracer, "close") });
-    createInterface(tracer.stderr).on("line", (line) => /\((INJECTED|DELAYED)\)$/.test(line) && cluster.count(effect));
+    createInterface(tracer.stderr).on("line", (line) => TAMPERED.test(line) && cluster.count(effect));
   };
   if (member.pid !== undefined) member.onStart(member.pid);
   await delay(holdMs);
@@ -153,7 +163,9 @@ export const failingSyncs: Injection = async (round) => {
 };
 
 export const slowSyncs: Injection = async (round) =>
-  tamper(round, `delay_enter=${round.random.pick([50, 400, 1_200])}ms`, "delayed syncs");
+  tamper(round, `delay_enter=${scaled(round.random.pick([20, 100, 400]))}ms`, "delayed syncs");
+
+export const hangingSyncs: Injection = async (round) => tamper(round, "delay_enter=600s", "hanging syncs");
 
 interface MemberList {
   readonly members: readonly { readonly ID: string; readonly peerURLs: string[]; readonly isLearner: boolean }[];
@@ -165,7 +177,12 @@ export const replace: Injection = async ({ cluster, random, members: [member, ..
   const step = async (goal: string, change: (via: Member, listed?: MemberList["members"][0]) => unknown) =>
     eventually(`the ${goal} of ${member.name}`, async () => {
       const via = random.pick(others);
-      const { members } = await via.control.unary<MemberList>("Cluster", "MemberList", { linearizable: true }, 1_000);
+      const { members } = await via.control.unary<MemberList>(
+        "Cluster",
+        "MemberList",
+        { linearizable: true },
+        CALL_TIMEOUT_MS,
+      );
       await change(
         via,
         members.find(({ peerURLs }) => peerURLs.includes(member.peerUrl)),

@@ -6,17 +6,17 @@ import { runWorkload } from "../../../node/verify/workload.ts";
 import { EtcdClient, fateOf } from "../etcd-client.ts";
 import type { Cluster } from "./cluster.ts";
 import { GrpcTarget } from "./grpc-target.ts";
+import { scaled } from "./time.ts";
 
 /** Porcupine's search is exponential in the concurrent calls of a key, so the load is spread over separate folders. */
 const RATE_PER_FOLDER = 500;
 const CLIENTS_PER_FOLDER = 15;
-const TIMEOUT_MS = 3_000;
-const SETTLE_MS = 30_000;
+const TIMEOUT_MS = scaled(3_000);
+const SETTLE_MS = scaled(30_000);
 /** The signal ends the load, so its duration is only an upper bound. */
-const DURATION_FACTOR = 20;
+const DURATION_MS_MAX = 600_000;
 
 export interface LoadSettings {
-  readonly seconds: number;
   readonly rate: number;
   readonly serializable: boolean;
 }
@@ -29,7 +29,7 @@ export interface LoadSettings {
  */
 export async function runLoad(
   { members, product, joins }: Cluster,
-  { seconds, rate, serializable }: LoadSettings,
+  { rate, serializable }: LoadSettings,
   signal: AbortSignal,
 ): Promise<{ readonly histories: readonly History[]; readonly unsettled: readonly string[] }> {
   const isEtcd = product.name === "etcd";
@@ -52,7 +52,7 @@ export async function runLoad(
     ]);
     const { history, settled } = await runWorkload({
       targets,
-      durationMs: DURATION_FACTOR * seconds * 1000,
+      durationMs: scaled(DURATION_MS_MAX),
       signal: AbortSignal.any([signal]),
       rate: rate / folders,
       settleMs: SETTLE_MS,

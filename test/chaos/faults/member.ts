@@ -5,9 +5,10 @@ import { join } from "node:path";
 import { type EndpointStatus, EtcdClient } from "../etcd-client.ts";
 import { type Host, on } from "./hosts.ts";
 import type { Product } from "./products.ts";
+import { scaled } from "./time.ts";
 
 const RESTART_MS = 500;
-const STATUS_TIMEOUT_MS = 1_000;
+const STATUS_TIMEOUT_MS = scaled(1_000);
 
 /** A member's process on its host. Like a service manager, this restarts the process whenever it exits by itself. */
 export class Member {

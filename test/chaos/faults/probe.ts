@@ -1,15 +1,20 @@
 import { randomBytes } from "node:crypto";
 import { EtcdClient } from "../etcd-client.ts";
+import { scaled } from "./time.ts";
 
-const EVERY_MS = 20;
-const TIMEOUT_MS = 2_000;
+const EVERY_MS = scaled(20);
+const TIMEOUT_MS = scaled(2_000);
 const KEY = Buffer.from("probe");
-/** The compare always fails, so the large value lengthens the log and causes checkpoints, but is never stored. */
-const WRITE = {
-  compare: [{ key: KEY, target: "VERSION", result: "LESS", version: "0" }],
-  success: [{ request_put: { key: KEY, value: randomBytes(16 << 10) } }],
-  failure: [{ request_put: { key: KEY } }],
-};
+const WRITE = paddedWrite(16 << 10);
+
+/** The compare always fails, so the padding lengthens the log and causes checkpoints, but is never stored. */
+export function paddedWrite(bytes: number): object {
+  return {
+    compare: [{ key: KEY, target: "VERSION", result: "LESS", version: "0" }],
+    success: [{ request_put: { key: KEY, value: randomBytes(bytes) } }],
+    failure: [{ request_put: { key: KEY } }],
+  };
+}
 
 /**
  * Measures unavailability in the same way for both products. It writes to each member in turn without waiting for

@@ -1,10 +1,15 @@
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { packagePath } from "../../../common/package.ts";
 import type { Member } from "./member.ts";
+import { scaled } from "./time.ts";
 
-const TIMEOUT_MS = 5_000;
+const TIMEOUT_MS = scaled(5_000);
 /** Both products get Concord's default timeouts, and keep so little log that a lagging member needs a snapshot. */
-const SHARED_FLAGS = ["--heartbeat-interval=50", "--election-timeout=300", "--snapshot-count=500"];
+const SHARED_FLAGS = [
+  `--heartbeat-interval=${scaled(50)}`,
+  `--election-timeout=${scaled(300)}`,
+  "--snapshot-count=500",
+];
 
 /** The differences between the stores under test. Each membership change is sent through the member `via`. */
 export interface Product {
@@ -37,14 +42,14 @@ const hex = (id: string): string => BigInt(id).toString(16).padStart(16, "0");
 export const CONCORD: Product = {
   name: "concord",
   // A checkpoint is due after 6% of the volume's size, so a small volume makes them frequent.
-  volumeMiB: 128,
+  volumeMiB: 192,
   // The log is written with O_DSYNC, so its writes are its syncs.
   syncCalls: "fsync,fdatasync,pwrite64,pwritev",
   diskExits: [74],
   logged: {
     elections: /"leader\.elected"/,
     snapshots: /"snapshot\.installed"/,
-    "automatic changes": /"join\.member_(added|promoted|removed)"/,
+    "logged replacements": /"join\.(returning|member_removed)"/,
   },
   bug: /InvariantError|internal_error|member\.log_damaged|checkpoint\.(damaged|set_aside)|join\.second_cluster/,
   command: (member) => [

@@ -11,11 +11,12 @@ import { type LoadSettings, runLoad } from "./load.ts";
 import { type PorcupineResult, runPorcupine } from "./porcupine.ts";
 import { Probe } from "./probe.ts";
 import type { Product } from "./products.ts";
+import { scaled } from "./time.ts";
 
 const SHOWN_VIOLATIONS = 3;
 const LEADER_SHARE = 0.7;
 /** Shorter times without an acknowledged write are left out of the schedule's log. */
-const NOTED_GAP_MS = 200;
+const NOTED_GAP_MS = scaled(200);
 /** A run continues for up to this many rounds beyond its time if its fault has not shown an effect yet. */
 const EXTRA_ROUNDS = 3;
 
@@ -23,6 +24,7 @@ export interface Settings extends LoadSettings {
   readonly hosts: readonly Host[];
   /** Holds the Porcupine program, and a folder for each run. */
   readonly directory: string;
+  readonly seconds: number;
   readonly seed: string;
   readonly keep: boolean;
 }
@@ -114,13 +116,13 @@ async function schedule(
   let longestMs = 0;
   for (let round = 1, extra = 0; ; round += 1) {
     const random = new Prng(`${seed}/${fault.name}/${round}`);
-    await delay(random.between(1_000, 2_000), undefined, { signal });
+    await delay(scaled(random.between(1_000, 2_000)), undefined, { signal });
     if (round > 1 && performance.now() > deadline && (isProven(cluster, fault) || (extra += 1) > EXTRA_ROUNDS))
       return longestMs;
     const leader = await cluster.leader();
-    const [shuffled, holdMs] = [random.shuffle(cluster.members), random.between(1_000, 3_000)];
+    const [shuffled, holdMs] = [random.shuffle(cluster.members), scaled(random.between(1_500, 3_000))];
     const other = random.pick(shuffled);
-    const first = (random.chance(LEADER_SHARE) ? leader : undefined) ?? other;
+    const first = (random.chance(LEADER_SHARE) || round === 1 ? leader : undefined) ?? other;
     const members = [first, ...shuffled.filter((member) => member !== first)] as const;
     const order = members.map(({ host }) => host.name).join(" ");
     cluster.note(`round ${round} begins: ${holdMs} ms, order ${order}, leader ${leader?.host.name ?? "unknown"}`);
