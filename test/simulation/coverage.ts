@@ -103,7 +103,7 @@ const JOINING = [
   "stuck until the disks are emptied: two foundings",
 ] as const;
 
-const GROUPS = {
+export const GROUPS = {
   Faults: FAULTS,
   Consensus: CONSENSUS,
   Storage: STORAGE,

@@ -1,5 +1,6 @@
 import { JOINING_MUTANTS } from "./joining/mutants.ts";
 import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SPLIT_PAGES } from "./settings.ts";
+import { TENANT_MUTANTS } from "./tenants/mutants.ts";
 
 /** Stands in for Infinity, which JSON cannot represent. */
 const NEVER = 1e12;
@@ -360,4 +361,5 @@ export const MUTANTS: readonly Mutant[] = [
     seed: 1,
   },
   ...JOINING_MUTANTS,
+  ...TENANT_MUTANTS,
 ];

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { readFileSync } from "node:fs";
+import { type Counts, Coverage, GROUPS, type Occurrence } from "./coverage.ts";
 import { SCENARIOS } from "./scenarios.ts";
-import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SPLIT_PAGES } from "./settings.ts";
+import { CONDITIONAL_WRITES, KINDS, RESTLESS_BOOTSTRAP, type Settings, SPLIT_PAGES } from "./settings.ts";
 import { Simulation } from "./simulation.ts";
-import { sized } from "../support/depth.ts";
+import { IS_DEEP, sized } from "../support/depth.ts";
 
 interface Regression {
   readonly seed: string;
@@ -15,6 +16,8 @@ const FIXED_SEEDS = sized(3, 200);
 const FRESH_SEEDS = sized(2, 40);
 const BOOTSTRAP_SEEDS = sized(2, 400);
 const CONDITIONAL_SEEDS = sized(3, 100);
+const TENANT_SEEDS = sized(3, 60);
+const STORM_SEEDS = sized(5, 400);
 const SCENARIO_SEEDS = sized(1, 20);
 
 const regressions = JSON.parse(readFileSync(new URL("seeds.json", import.meta.url), "utf8")) as readonly Regression[];
@@ -22,9 +25,17 @@ const regressions = JSON.parse(readFileSync(new URL("seeds.json", import.meta.ur
 /** When these seeds were found, lagging members never got a snapshot. */
 const FULL_LOG: Partial<Settings> = { logEntriesKept: 10_000 };
 
-function run(seed: string, settings: Partial<Settings> = {}): void {
+function run(seed: string, settings: Partial<Settings> = {}): Counts {
   const result = new Simulation(seed, { settings }).run();
   expect(result.entries).toBeGreaterThan(0);
+  return result.counts;
+}
+
+/** Runs the first seeds, and returns the faults and states that occurred in none of them. */
+function missingIn(seeds: number, settings?: Partial<Settings>): Occurrence[] {
+  const coverage = new Coverage();
+  for (let seed = 1; seed <= seeds; seed += 1) coverage.add(run(String(seed), settings));
+  return coverage.missing;
 }
 
 test("the same seed gives the same events at the same times", () => {
@@ -63,13 +74,29 @@ test(`split pages survive crashes and snapshots, seeds 1 to ${FIXED_SEEDS}`, () 
 });
 
 test(`checkpoints that replace each other survive crashes and snapshots, seeds 1 to ${FRESH_SEEDS}`, () => {
-  for (let seed = 1; seed <= FRESH_SEEDS; seed += 1) run(String(seed), { checkpointLogBytes: 2048 });
+  for (let seed = 1; seed <= FRESH_SEEDS; seed += 1) run(String(seed), KINDS["replaced-checkpoints"]);
 });
 
-// A full log requests a checkpoint long before one would be due, and waits for it.
 test(`logs on small volumes, seeds 1 to ${FRESH_SEEDS}`, () => {
-  for (let seed = 1; seed <= FRESH_SEEDS; seed += 1)
-    run(String(seed), { segmentBytes: 16 << 10, segmentsMax: 4, checkpointEntries: 1_000_000, logEntriesKept: 10_000 });
+  const missing = missingIn(FRESH_SEEDS, KINDS["small-volumes"]);
+  if (IS_DEEP) expect(missing).not.toContain("a log is full");
+});
+
+test(`tenants keep their quotas and permissions under faults, seeds 1 to ${TENANT_SEEDS}`, () => {
+  expect(missingIn(TENANT_SEEDS, KINDS["tenants"]).filter((name) => /tenant|quota|limit/.test(name))).toEqual([]);
+});
+
+test(`storms inject every fault, seeds 1 to ${STORM_SEEDS}`, () => {
+  const expected = new Set<string>([...GROUPS.Faults, ...GROUPS.Consensus]);
+  const missing = missingIn(STORM_SEEDS, KINDS["storm"]);
+  if (IS_DEEP) expect(missing.filter((name) => expected.has(name))).toEqual([]);
+});
+
+test("the report names a state that never occurred", () => {
+  const coverage = new Coverage();
+  coverage.add({ kill: 2 });
+  coverage.add({ kill: 3 });
+  expect(String(coverage)).toMatch(/^ +2 +5 +kill\n +NEVER +0 +power loss$/m);
 });
 
 test.each(SCENARIOS)("scenario $name reaches its target state without a violation", (scenario) => {
