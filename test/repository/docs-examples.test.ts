@@ -223,6 +223,12 @@ test("links resolve to a file and a heading", () => {
   expect(broken).toEqual([]);
 });
 
+test("the manual's index lists every page", () => {
+  const listed = new Set(links("docs/README.md").map(({ to }) => to));
+  // The pages directly in `docs/` are the index and redirects.
+  expect(DOCUMENTS.filter((path) => /^docs\/.+\//.test(path) && !listed.has(path))).toEqual([]);
+});
+
 test("source files that documents name by the end of their path exist", () => {
   const named = DOCUMENTS.flatMap((path) =>
     (textOf(path).match(/(?<![\w*./<>-])\w[\w./-]*\.ts\b/g) ?? []).map((end) => ({ path, end })),
