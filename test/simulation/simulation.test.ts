@@ -46,7 +46,7 @@ test("the same seed gives the same events at the same times", () => {
 });
 
 describe("regression seeds", () => {
-  test.each(regressions)("$seed: $found", ({ seed }) => run(seed, FULL_LOG));
+  test.each(regressions)("$seed: $found", ({ seed }) => void run(seed, FULL_LOG));
 });
 
 test(`seeds 1 to ${FIXED_SEEDS}`, () => {
