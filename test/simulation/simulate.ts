@@ -7,12 +7,15 @@ import { hunt } from "./mutation.ts";
 import { SCENARIOS } from "./scenarios.ts";
 import { KINDS, type Settings } from "./settings.ts";
 import { type RunOptions, Simulation, SimulationFailure } from "./simulation.ts";
+import { validateMutants, validateSeeds } from "./trace/traces.ts";
 
 /**
  * `npm run simulate -- --seeds 2000 [--seed 7] [--kind all] [--workers 2] [--verbose]` runs seeds, starting at `--seed`, on all
  * cores. It prints each failing seed with its last events and the command that reproduces it.
  *
  * `npm run simulate -- --mutants [--mutant name] --seeds 500` runs the mutants, and reports the seed that detects each.
+ *
+ * `npm run simulate -- --traces 200 [--mutants]` validates runs against etcd's Raft specification (`trace/README.md`).
  */
 interface Job {
   readonly first: number;
@@ -67,11 +70,13 @@ async function main(): Promise<void> {
       settings: { type: "string", default: "{}" },
       scenario: { type: "string" },
       kind: { type: "string", default: "plain" },
+      traces: { type: "string" },
     },
   });
   const [seeds, first, workers] = [Number(values.seeds), Number(values.seed), Number(values.workers)];
   if (values.mutants || values.mutant !== undefined) {
-    await huntMutants(first, seeds, workers, values.mutant);
+    if (values.traces === undefined) await huntMutants(first, seeds, workers, values.mutant);
+    else if (!(await validateMutants(first, Number(values.traces), values.mutant))) process.exitCode = 1;
     return;
   }
   const { kind } = values;
@@ -84,6 +89,10 @@ async function main(): Promise<void> {
       `Unknown scenario "${values.scenario}": expected one of ${SCENARIOS.map(({ name }) => name).join(", ")}`,
     );
   const options: RunOptions = { verbose: values.verbose, settings, scenario };
+  if (values.traces !== undefined) {
+    if (!validateSeeds(first, Number(values.traces), options)) process.exitCode = 1;
+    return;
+  }
   const started = performance.now();
   const reports: Report[] = [];
   const take = (report: Report): void => {
