@@ -1,6 +1,5 @@
 ------------------------------- MODULE Concord -------------------------------
-(* Validates many traces in one run of TLC. Each ends with the event "End".  *)
-(* All actions are those of etcd's specification, except for Added below.    *)
+\* This module validates many traces in one run of TLC. Each ends with the event "End".
 EXTENDS Traceetcdraft
 
 ev == logline.event
@@ -18,7 +17,7 @@ IsLogged(m) ==
     \/ LoglineIsRequestVoteRequest(m) \/ LoglineIsRequestVoteResponse(m)
 
 -------------------------------------------------------------------------------
-(* Behaviour of Concord that etcd's specification does not model.            *)
+\* The actions of this section are Concord's own: etcd's specification does not model them.
 
 \* A message outside the specification, such as a pre-vote, carries a term that another member has reached.
 LearnTerm ==
@@ -48,9 +47,21 @@ SendEarly ==
         /\ messages' = WithMessage(m, messages) /\ pendingMessages' = WithoutMessage(m, pendingMessages)
     /\ UNCHANGED <<serverVars, candidateVars, leaderVars, logVars, configVars, durableState>>
 
-\* The commit index on disk lags, but it covers the configuration. The restart itself is etcd's.
-ForgetCommit ==
-    /\ ev.state.commit < durableState[me].commitIndex
+\* A snapshot is installed after its sender's term. It holds committed entries, which any leader may be told of.
+InstallLate ==
+    /\ state[me] = Follower /\ ev.state.commit > commitIndex[me]
+    /\ \E j \in {k \in Server : commitIndex[k] >= ev.state.commit} :
+        LET snapshot == SubSeq(log[j], 1, ev.state.commit)
+        IN log' = [log EXCEPT ![me] = IF IsPrefix(snapshot, @) THEN @ ELSE snapshot]
+    /\ CommitTo(me, ev.state.commit)
+    /\ IF "msg" \notin DOMAIN ev THEN UNCHANGED pendingMessages
+       ELSE Send([mtype |-> AppendEntriesResponse, msubtype |-> "app", mterm |-> currentTerm[me], msuccess |-> TRUE,
+                  mmatchIndex |-> ev.state.commit, msource |-> me, mdest |-> ev.msg.to])
+    /\ UNCHANGED <<messages, serverVars, candidateVars, leaderVars, configVars, durableState>>
+
+\* The commit index is stored apart from the entries, but it covers the configuration. The restart itself is etcd's.
+RecoverCommit ==
+    /\ ev.state.commit # durableState[me].commitIndex /\ ev.state.commit <= commitIndex[me]
     /\ LET c == durableState[me].config
        IN \E k \in 1..ev.state.commit : log[me][k].type = ConfigEntry
               /\ (c.jointConfig[1] = {} \/ log[me][k].value = [newconf |-> c.jointConfig[1], learners |-> c.learners])
@@ -67,7 +78,8 @@ Added ==
     \/ ev.name = "LearnCommit" /\ LearnCommit /\ StepToNextTrace /\ Report("added", "LearnCommit")
     \/ ev.name = "Commit" /\ CommitLess /\ StepToNextTrace /\ Report("added", "CommitLess")
     \/ ev.name = "SendEarly" /\ SendEarly /\ StepToNextTrace /\ Report("added", "SendEarly")
-    \/ ev.name = "InitState" /\ ForgetCommit /\ UNCHANGED <<l, pl>> /\ Report("added", "ForgetCommit")
+    \/ ev.name = "InstallLate" /\ InstallLate /\ StepToNextTrace /\ Report("added", "InstallLate")
+    \/ ev.name = "InitState" /\ RecoverCommit /\ UNCHANGED <<l, pl>> /\ Report("added", "RecoverCommit")
 
 -------------------------------------------------------------------------------
 \* TraceNext, with the arguments taken from the event where a search for them is slow.

@@ -145,8 +145,10 @@ export function convert(steps: readonly Step[]): Trace {
     }
 
     function receive(msg: Msg, step: Step): void {
-      emit(nameOf("Receive", msg), {}, msg);
       const { term, vote, role, lastIndex, commit } = step.after;
+      if (step.cause.type === "install" && msg.term < term)
+        emit("InstallLate", { lastIndex, commit }, step.sent.map((sent) => deliveries.get(sent)?.msg).at(-1));
+      else emit(nameOf("Receive", msg), {}, msg);
       if (term > shown.term || !isResponse(msg)) shown = { ...shown, term, vote, role };
       if (!isResponse(msg) && msg.type !== "MsgVote") shown = { ...shown, lastIndex, commit };
       if (truncates(step)) features.add("a truncated tail");

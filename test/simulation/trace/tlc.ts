@@ -6,7 +6,7 @@ import type { TraceEvent } from "./convert.ts";
 
 export const SPECIFICATION = "go.etcd.io/raft/v3@v3.7.0";
 const CLASS_PATH = process.env["CONCORD_TLA_CLASSPATH"] ?? "";
-const JAVA_OPTIONS = ["-XX:+UseSerialGC", ...(process.env.JO?.split(" ") ?? []), "-Xmx2g", "-Xss16m"];
+const JAVA_OPTIONS = ["-XX:+UseSerialGC", "-Xmx2g", "-Xss16m"];
 
 export interface Outcome {
   /** The number of events that TLC has matched. */
@@ -66,10 +66,6 @@ function runTlc(events: readonly Partial<TraceEvent>[]): { output: string; isCom
     ];
     const env = { PATH: process.env["PATH"], JSON: "trace.ndjson" };
     const { stdout, stderr, status } = spawnSync("java", args, { cwd, env, encoding: "utf8", maxBuffer: 1 << 30 });
-    if (process.env.KEEP) {
-      cpSync(cwd, process.env.KEEP, { recursive: true });
-      writeFileSync(process.env.KEEP + "/out", stdout + stderr);
-    }
     if (!stdout.includes("Finished computing initial states"))
       throw new Error(`TLC did not start:\n${stdout}${stderr}`);
     return { output: stdout, isComplete: status === 0 };

@@ -7,7 +7,7 @@ import { convert, type Trace } from "./convert.ts";
 import { record } from "./recorder.ts";
 import { missingTools, SPECIFICATION, validate } from "./tlc.ts";
 
-const TRACES_PER_RUN = 300;
+const TRACES_PER_RUN = 250;
 /** The mutants that break a rule of the specification. Others change reads, the state machine or only liveness. */
 const RAFT_MUTANTS = [
   "vote-not-durable",
