@@ -1,11 +1,22 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { hasData, openDataDirectory, openRestoredDirectory } from "./data-directory.ts";
 import { NodeDisk } from "./node-disk.ts";
+import { NoteFiles } from "./note-files.ts";
 import { replicaName } from "./replica-name.ts";
 import { createLog } from "./wal/open.ts";
 
@@ -122,5 +133,27 @@ describe("the files of a replica", () => {
     await writeLog("00000000000000c1");
     await expect(openRestoredDirectory(root)).rejects.toThrow("is not empty: it contains log");
     expect(replicaName(root)).toBe("logged");
+  });
+});
+
+describe("a note", () => {
+  it.each([
+    ["member-id", "00000000000000a1 00000000000000a2", /^00000000000000a1 00000000000000a2$/],
+    ["name", "höst-1", /^höst-1$/],
+    ["former-id", "00000000000000a1", /^[\da-f]{16}$/],
+    ["former-id", "", /^$/],
+  ])("keeps its meaning with any flipped bit: %s %s", (note, text, expected) => {
+    const notes = new NoteFiles(new NodeDisk(), root);
+    notes.write(note, text);
+    const bytes = readFileSync(join(root, note));
+    for (let bit = 0; bit < 8 * bytes.length; bit += 1) {
+      writeFileSync(join(root, note), bytes.with(bit >> 3, bytes[bit >> 3]! ^ (1 << (bit % 8))), { flag: "r+" });
+      expect(notes.read(note)).toMatch(expected);
+    }
+  });
+
+  it("is reported when both of its copies are damaged", () => {
+    writeFileSync(join(root, "name"), "a 00000000\na 00000000\n");
+    expect(() => replicaName(root)).toThrow(`The file "${join(root, "name")}" is damaged`);
   });
 });

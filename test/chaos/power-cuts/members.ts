@@ -52,7 +52,7 @@ export class Members {
 
   /** Starts members, and waits until each serves linearizable reads as a voter. */
   async start(names: string): Promise<void> {
-    for (const name of names) this.running.set(name, await this.#open(name));
+    for (const name of names) await this.open(name);
     const deadline = performance.now() + REQUEST.timeoutMs;
     for (const [name, { node, member }] of this.running) {
       while (!["leader", "follower"].includes(node.info().role) || member.state !== "running") {
@@ -122,7 +122,8 @@ export class Members {
     markAcked(String(number));
   }
 
-  #open(name: string): Promise<Assembled> {
+  /** Starts a member without waiting for its cluster. */
+  async open(name: string): Promise<void> {
     const { directory, joins, valueBytes } = this.#site;
     const peers = peersOf(this.#site);
     const { peerUrls } = peers.find((peer) => peer.name === name)!;
@@ -130,7 +131,7 @@ export class Members {
     const sources = this.#site.ports.map((port) => `127.0.0.1:${port}`);
     const segmentBytes = Math.max(32_768, 64 * valueBytes);
     const isAlone = peers.length === 1;
-    return openMember({
+    const member = await openMember({
       name: joins ? replicaName(dataDir) : name,
       dataDir,
       listenPeerUrls: peerUrls,
@@ -160,5 +161,6 @@ export class Members {
       },
       onFatal: (error) => void this.errors.push(`Fatal: ${error.message}`),
     });
+    this.running.set(name, member);
   }
 }

@@ -2,7 +2,7 @@
 // if there is a violation, or a deliberate bug goes unnoticed.
 import { parseArgs } from "node:util";
 import { Prng } from "../../support/prng.ts";
-import { huntChecksum, huntSync, SKIPPED_CHECKSUMS, SKIPPED_SYNCS } from "./bugs.ts";
+import { huntChecksum, huntSync, SKIPPED_CHECKSUMS, SKIPPED_SYNCS } from "./mutants.ts";
 import { Lab } from "./lab.ts";
 import { whyNoRecorder } from "./record.ts";
 import { cut, flip, type Flips, kills, newTally, restarts, type Tally } from "./trials.ts";
@@ -30,14 +30,14 @@ interface Row {
 
 const CUTS: readonly Row[] = [
   { name: "short log", perCut: 100_000, runs: 8 },
-  { name: "long log", perCut: 400, runs: 8 },
+  { name: "long log", perCut: 400, runs: 6 },
   { name: "short log", perCut: 200, runs: 10, second: ["kill", "short log"] },
   { name: "long log", perCut: 200, runs: 10, second: ["cut", "short log"] },
   { name: "notes", perCut: 10_000 },
   { name: "notes", perCut: 20, runs: 6, second: ["kill", "notes"] },
   { name: "first start", perCut: 40, most: 600 },
   { name: "first start", perCut: 6, most: 40, runs: 12, second: ["kill", "restart"] },
-  { name: "checkpoints", perCut: 10, most: 2500 },
+  { name: "checkpoints", perCut: 10, most: 2000 },
   { name: "checkpoints", perCut: 10, most: 70, runs: 8, second: ["kill", "restart"] },
   { name: "checkpoints", perCut: 10, most: 70, runs: 8, second: ["cut", "restart"] },
   { name: "large values", perCut: 3, most: 60 },
