@@ -108,7 +108,7 @@ try {
   for (const row of FLIPS.filter(({ name }) => isSelected(`flips, ${name}`))) {
     const options = { ...row, seed: values.seed, perKind: scaled(row.perKind) };
     for (const [kind, { outcomes, violations }] of await flip(lab, await lab.record(row.name, values.seed), options)) {
-      const counts = Object.entries(Object.groupBy(outcomes, String)).map(([each, all]) => `${all?.length} ${each}`);
+      const counts = [...Map.groupBy(outcomes, String)].map(([each, all]) => `${all.length} ${each}`);
       report(`flips, ${row.name}, ${kind}`, counts.sort().join(", "), violations);
       flips += outcomes.length;
     }
