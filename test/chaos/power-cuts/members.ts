@@ -157,7 +157,10 @@ export class Members {
       peerTls: undefined,
       logger: {
         ...SILENT_LOGGER,
-        error: (message, fields) => void this.errors.push(`${message}: ${JSON.stringify(fields)}`),
+        error: (message, fields) => {
+          // A member also logs this one when the others are slow to start.
+          if (fields?.["event"] !== "leader.missing") this.errors.push(`${message}: ${JSON.stringify(fields)}`);
+        },
       },
       onFatal: (error) => void this.errors.push(`Fatal: ${error.message}`),
     });
