@@ -11,6 +11,8 @@ const READ_BYTES = { first: 1 << 14, most: 1 << 20 } as const;
 const ABANDONED_MS = 60_000;
 /** File systems round modification times down by up to this much. */
 const TIMESTAMP_GRAIN_MS = 2_000;
+/** A folder remembers this many directories whose names it has made durable. */
+const DURABLE_DIRECTORIES_MAX = 10_000;
 /** Matches `.NAME.RANDOM.partial`. The names of 0.2.0 lack the first dot, and those of 0.1.0 also the random part. */
 const PARTIAL = /(?<=^|\/)\.?([^/]+?)(?:\.[0-9a-f]{8})?\.partial$/;
 
@@ -37,6 +39,7 @@ export function fileLocation(path: string): BackupLocation {
     remove: async (guard) => {
       await file.remove(guard);
       await removePartials(path, Infinity);
+      await syncIfPresent(dirname(path));
     },
   };
 }
@@ -105,16 +108,18 @@ async function removePartials(path: string, modifiedBeforeMs: number): Promise<v
  * @param path - must end with a slash
  */
 export function fileFolder(path: string): Folder {
+  const durable = new Set<string>();
   return {
     name: path,
     isLocal: true,
+    sync: (below) => syncIfPresent(`${path}${below}`),
     list: (below = "") => listFiles(`${path}${below}`),
     readEnd: (name, bytes) => readEnd(`${path}${name}`, bytes),
     location: (name) => {
       // Names in a folder are never reused, so retention removes their partial files.
       const location = plainFile(`${path}${name}`);
       const write: BackupLocation["write"] = async (bytes, guard) => {
-        await makeDirectory(dirname(location.name)).catch((cause: unknown) => {
+        await makeDirectory(dirname(location.name), path, durable).catch((cause: unknown) => {
           throw locationError(`Cannot write "${location.name}"`, cause);
         });
         await location.write(bytes, guard);
@@ -147,12 +152,26 @@ async function readEnd(path: string, bytes: number): Promise<Uint8Array> {
   }
 }
 
-/** A new directory survives a power loss only after its parent has been synced. */
-async function makeDirectory(path: string): Promise<void> {
+/**
+ * Creates a directory and syncs its parents, without which it would not survive a power cut. One that exists needs that
+ * too, because a concurrent write or a killed process may have just created it.
+ *
+ * @param top - existing directories above this one count as durable
+ * @param durable - the directories that earlier calls have made durable
+ */
+export async function makeDirectory(path: string, top: string = path, durable = new Set<string>()): Promise<void> {
   const first = await mkdir(resolve(path), { recursive: true, mode: 0o700 });
-  if (first === undefined) return;
-  for (let created = resolve(path); created !== dirname(first); created = dirname(created))
-    await syncDirectory(dirname(created));
+  const highest = Math.min(resolve(top).length, first?.length ?? Infinity);
+  if (durable.size > DURABLE_DIRECTORIES_MAX) durable.clear();
+  for (let each = resolve(path); each.length >= highest && each !== dirname(each); each = dirname(each)) {
+    const isNew = each.length >= (first?.length ?? Infinity);
+    if (!isNew && durable.has(each)) continue;
+    await syncDirectory(dirname(each)).catch((error: unknown) => {
+      // The parent of a directory that an administrator has provided may be closed to this user.
+      if (isNew || each !== resolve(top)) throw error;
+    });
+    durable.add(each);
+  }
 }
 
 async function* readFile(path: string): AsyncGenerator<Uint8Array> {
@@ -198,7 +217,13 @@ async function fill({ descriptor }: OpenFile, buffer: Buffer, position?: number)
   return length;
 }
 
-async function syncDirectory(path: string): Promise<void> {
+async function syncIfPresent(path: string): Promise<void> {
+  await syncDirectory(path).catch((cause: unknown) => {
+    if ((cause as NodeJS.ErrnoException).code !== "ENOENT") throw locationError(`Cannot sync "${path}"`, cause);
+  });
+}
+
+export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, "r");
   await directory.sync().finally(() => directory.close());
 }

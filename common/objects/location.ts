@@ -51,6 +51,11 @@ export interface Folder {
    * partial files of a directory.
    */
   abortWrites?(start: string): Promise<void>;
+  /**
+   * Makes the present names in a subfolder survive a power cut. Removals need it, and so do files that a killed process
+   * has written. Only a directory has it, because each change to a bucket is durable at once.
+   */
+  sync?(below: string): Promise<void>;
 }
 
 /** Whether a read failed because the file or object does not exist. */

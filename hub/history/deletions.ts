@@ -37,10 +37,11 @@ export function defineDeletions(runner: Runner, flusher: Flusher, isByPerson: bo
     }),
     deleteFile: runner.defineUse(`deleteFile${suffix}`, (person, id: string) =>
       person.writing.run(async () => {
-        const { attachments } = person.partition.services;
+        const { attachments, cleanup } = person.partition.services;
         await attachments.find(person.key, id);
         if (isByPerson) await checkAttachmentNotOfChannel(person, id);
-        await attachments.remove(person.existingKey, id);
+        const key = person.existingKey;
+        await cleanup.removal(key.id, id, () => attachments.remove(key, id));
       }),
     ),
   };

@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { makeDirectory } from "../../common/objects/file-location.ts";
 import { locationError } from "../../common/objects/location.ts";
 import { folderOf } from "../../common/objects/locations.ts";
 import { when } from "../../node/client/store/operations.ts";
@@ -54,7 +55,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
       )
     : resolve(options.dataDir ?? "");
   if (options.dataDir !== undefined)
-    await mkdir(dataDir, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
+    await makeDirectory(dataDir).catch((cause: unknown) => {
       throw locationError(`Cannot create the data directory "${dataDir}"`, cause);
     });
   const store = options.store ?? parts.use(await openStore(memory ? undefined : join(dataDir, "store"), logger));

@@ -1,8 +1,8 @@
-import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ignore } from "../../../common/concurrency.ts";
 import { usageError } from "../../../common/errors.ts";
-import { targetOfPartial } from "../../../common/objects/file-location.ts";
+import { makeDirectory, targetOfPartial } from "../../../common/objects/file-location.ts";
 import { locationError } from "../../../common/objects/location.ts";
 import { openDataDirectory } from "../../../node/storage/data-directory.ts";
 import type { Hub } from "../../client/hub.ts";
@@ -78,7 +78,7 @@ export async function exportAll(
 
 /** Locks the folder, and removes what a killed run has left. */
 async function prepare(folder: string): Promise<Disposable> {
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  await makeDirectory(folder);
   const names = readdirSync(folder).filter((name) => name !== "lost+found");
   if (names.length > 0 && !names.includes(STATE))
     throw usageError(`"${folder}" has other files. Name an empty folder, or that of an earlier export`);
@@ -86,7 +86,7 @@ async function prepare(folder: string): Promise<Disposable> {
   rmSync(join(folder, SPOOL), { recursive: true, force: true });
   for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" }))
     if (targetOfPartial(name) !== undefined) rmSync(join(folder, name));
-  for (const table of ["people", "messages"]) mkdirSync(join(folder, table), { recursive: true });
+  for (const table of ["people", "messages"]) await makeDirectory(join(folder, table));
   return { [Symbol.dispose]: () => lock.close() };
 }
 

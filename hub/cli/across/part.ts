@@ -1,7 +1,7 @@
 import { appendFileSync, createReadStream, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
-import { fileLocation } from "../../../common/objects/file-location.ts";
+import { fileLocation, makeDirectory } from "../../../common/objects/file-location.ts";
 import type { Message } from "../../history/model/schema.ts";
 import { MESSAGES, messagesIn, writeTable } from "./tables.ts";
 
@@ -88,7 +88,7 @@ export class Part {
       if (existsSync(path)) yield* messagesIn(path, replaced);
       yield* spool.read(day);
     }
-    mkdirSync(dirname(path), { recursive: true });
+    await makeDirectory(dirname(path));
     await writeTable(path, MESSAGES, batches());
   }
 

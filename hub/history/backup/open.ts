@@ -5,7 +5,7 @@ import { loadSnapshotFile } from "../../../node/backup/snapshot-file.ts";
 import { op } from "../../../node/client/store/operations.ts";
 import { Row } from "../../../node/client/store/row.ts";
 import { Concord } from "../../../node/index.ts";
-import { folderIdOf, ID_FILE, type Identity, openIdentity, readIdentity } from "../keys/identity.ts";
+import { checkIdFile, folderIdOf, ID_FILE, type Identity, openIdentity, readIdentity } from "../keys/identity.ts";
 import { Keys } from "../keys/keys.ts";
 import { copyRows, type Entry, openFolder } from "../moving/copy.ts";
 import { STORE_SETTINGS } from "../open.ts";
@@ -68,6 +68,7 @@ export async function openBackup(source: BackupSource): Promise<Backup> {
   const identity = await readIdentity(store, prefix);
   if (identity === undefined)
     throw invalidConfiguration(`The backup "${folder.name}" has no history below "${prefix}". Check --prefix`);
+  checkIdFile(history, id, identity);
   if (identity.id !== id)
     throw invalidConfiguration(
       `The keys and the files in "${folder.name}" belong to different histories. Check --prefix`,
@@ -111,7 +112,10 @@ async function manifestOf(folder: Folder): Promise<Map<string, CheckedFile> | un
 }
 
 async function* entriesInSnapshot(folder: Folder, prefix: string): AsyncGenerator<Entry> {
-  const { machine } = await loadSnapshotFile(folder.location(SNAPSHOT));
+  const { machine } = await loadSnapshotFile(folder.location(SNAPSHOT)).catch((cause: unknown) => {
+    if (!ConcordError.is(cause) || cause.code !== "CONCORD_FILE_FAILED" || isMissing(cause)) throw cause;
+    throw new ConcordError(cause.code, `${cause.message}. Use another backup`, { cause });
+  });
   for (let from: string | undefined = prefix; from !== undefined;) {
     const task = machine.read(op.get({ from, to: `${prefix}\x7f` }, { limit: PAGE_ROWS }));
     const result = task.advance(Infinity);

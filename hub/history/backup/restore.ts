@@ -1,4 +1,4 @@
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
 import { writeBytes } from "../../../common/objects/folder-bytes.ts";
@@ -67,7 +67,9 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
     ? directoryTarget(backup, dataDir, encryptionKeyFile, parts)
     : clusterTarget(backup, cluster, parts));
   await writeBytes(history, ID_FILE, Buffer.from(UNFINISHED));
-  await mapInParallel(await history.list(), async (name) => name === ID_FILE || history.location(name).remove());
+  const leftovers = (await history.list()).filter((name) => name !== ID_FILE);
+  await mapInParallel(leftovers, (name) => history.location(name).remove());
+  await mapInParallel([...new Set(leftovers.map((name) => dirname(name)))], async (below) => history.sync?.(below));
   // The files of a person who is newer than the keys could be neither read nor erased.
   const isRestored = (id = ""): boolean => people.has(id) && !erasedIds.has(id);
   const unreadable = new Set(

@@ -1,9 +1,9 @@
-import { mkdir } from "node:fs/promises";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
-import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
+import { makeDirectory } from "../../../common/objects/file-location.ts";
+import { writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, locationError } from "../../../common/objects/location.ts";
-import { ID_FILE } from "../keys/identity.ts";
+import { ID_FILE, readIdentity } from "../keys/identity.ts";
 import type { BackupReport } from "../model/schema.ts";
 import { batchesOf, filesIn, isBucket, openFolder } from "../moving/copy.ts";
 import type { People } from "../partition/people.ts";
@@ -41,7 +41,7 @@ async function emptyTarget({ folder, env }: Services, given: string): Promise<Fo
       `The backup needs an empty folder outside the history, but "${given}" is not one. Choose a new name`,
     );
   if (!isBucket(given))
-    await mkdir(target.name, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
+    await makeDirectory(target.name).catch((cause: unknown) => {
       throw locationError(`Cannot create "${target.name}"`, cause);
     });
   return target;
@@ -97,7 +97,8 @@ async function backUp(
       "CONCORD_CONDITION_FAILED",
       `The history was switched to file format 2 during the backup. Delete "${target.name}", and save another`,
     );
-  const id = await readBytes(folder, ID_FILE);
+  // The id comes from the store, because a copy of a damaged id file would make the whole backup unusable.
+  const id = Buffer.from((await readIdentity(services.store, services.prefix))?.id ?? "");
   await writeBytes(target, HISTORY + ID_FILE, id);
   return { ...report, bytes: report.bytes + id.length };
 }

@@ -71,7 +71,7 @@ export class Attachments {
     });
     const json = decrypt(key.cipher, `attachment ${id}`, bytes);
     if (json !== undefined) return JSON.parse(json) as Attachment;
-    throw new ConcordError("CONCORD_STORAGE_DAMAGED", `The file "${this.#folder.name}${path}" is damaged. Restore it`);
+    throw damaged(this.#folder.name + path);
   }
 
   /** Yields the decrypted content of an attachment. The file is opened when it is first read. */
@@ -80,7 +80,10 @@ export class Attachments {
     try {
       yield* decrypted(await location.read(), new Decryptor(location.name, { file: { keys: [encryptionKeyOf(key)] } }));
     } catch (error) {
-      throw isMissing(error) ? unknownFile(id) : error;
+      if (isMissing(error)) throw unknownFile(id);
+      // A failure of the storage has a cause. The decryptor's errors have none, and their advice is about backups.
+      const isDecrypting = ConcordError.is(error) && error.code === "CONCORD_FILE_FAILED" && error.cause === undefined;
+      throw isDecrypting ? damaged(location.name) : error;
     }
   }
 
@@ -96,8 +99,10 @@ export class Attachments {
 
   /** Removes an attachment. The description goes last, so that an interrupted removal can be repeated. */
   async remove(key: PersonKey, id: string): Promise<void> {
-    await this.#folder.location(pathOf(key, id)).remove();
-    await this.#folder.location(pathOf(key, id) + INFO).remove();
+    for (const path of [pathOf(key, id), pathOf(key, id) + INFO]) {
+      await this.#folder.location(path).remove();
+      await this.#folder.sync?.(attachmentsFolder(key.id));
+    }
   }
 
   async ids(key: PersonKey): Promise<string[]> {
@@ -112,5 +117,7 @@ export class Attachments {
   }
 }
 
+const damaged = (path: string): ConcordError =>
+  new ConcordError("CONCORD_STORAGE_DAMAGED", `The file "${path}" is damaged. Restore it from a backup`);
 const pathOf = (key: PersonKey, id: string): string => attachmentsFolder(key.id) + id;
 const encryptionKeyOf = ({ id, cipher }: PersonKey): EncryptionKey => ({ id: id.slice(0, 16), wrapping: cipher });

@@ -6,13 +6,14 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { PutOperation } from "../../../node/contract/operations.ts";
 import type { Ownership } from "../../cluster/ownership.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { isStoreFull } from "../model/telemetry.ts";
 import { attachmentsFolder, ERASED, messagesFolder } from "../parquet/layout.ts";
 import { writeErasureMarker } from "../parquet/marker.ts";
 
 /**
- * Removes files that must not outlive a crash: those of an erased person, and those of an unfinished upload. A key in
- * the store names each task until it is done: `<id of the history>` or `<id of the history>/<id of the attachment>`.
- * With several hubs, the value of an upload is the key of its hub's registration.
+ * Removes files that must not outlive a crash: those of an erased person, and those of an unfinished upload or removal.
+ * A key in the store names each task until it is done: `<id of the history>` or `<id of the history>/<id of the
+ * attachment>`. With several hubs, the value for an attachment is the key of its hub's registration.
  */
 export class Cleanup {
   readonly #store: KeyValueStore;
@@ -51,6 +52,16 @@ export class Cleanup {
     } finally {
       this.#uploading.delete(task);
     }
+  }
+
+  /** Runs the removal of an attachment. Half of one would fail the person's export, so a crash must not leave that. */
+  async removal(personId: string, id: string, work: () => Promise<void>): Promise<void> {
+    const key = `${this.#prefix}${personId}/${id}`;
+    await this.#store.put(key, this.#ownership.registration ?? "").catch((error: unknown) => {
+      if (!isStoreFull(error)) throw error;
+    });
+    await work();
+    await this.#store.delete(key);
   }
 
   /** Returns whether an upload of this history is running at any hub. */
@@ -97,5 +108,6 @@ export class Cleanup {
   async #remove(folder: string, matches: (name: string) => boolean): Promise<void> {
     const names = (await this.#folder.list(folder)).filter((name) => matches(targetOfPartial(name) ?? name));
     await mapInParallel(names, (name) => this.#folder.location(folder + name).remove());
+    await this.#folder.sync?.(folder);
   }
 }

@@ -165,6 +165,7 @@ export class Erasures {
         return false;
       }
     await folder.location(DEFERRED + personId).remove();
+    await folder.sync?.(DEFERRED);
     return true;
   }
 

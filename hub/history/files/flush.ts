@@ -58,6 +58,8 @@ export async function removeLeftovers(person: Person): Promise<boolean> {
   const { files } = person.partition.services;
   const key = person.existingKey;
   const names = await files.list(key);
+  // An interrupted write may have left a name that is not durable, and the journal is about to forget its rows.
+  await files.sync(key);
   person.partition.checkRunning();
   const resolved = resolveFiles(names, unconfirmedOf(person), key.marks?.files);
   const isPiece = (leftover: StoredFile): boolean =>
@@ -72,5 +74,6 @@ export async function removeLeftovers(person: Person): Promise<boolean> {
       await files.remove(key, leftover.name);
     });
   for (const name of names) if (targetOfPartial(name) !== undefined) await files.remove(key, name);
+  if (names.length !== resolved.files.length) await files.sync(key);
   return (person.hasLeftovers = resolved.leftovers.some(isPiece));
 }

@@ -44,6 +44,8 @@ export async function replace(
   );
   if (result.expired > 0) person.renewCacheKey();
   for (const { name } of old) await files.remove(key, name);
+  // Otherwise a power cut would bring back the old text of edited and deleted messages.
+  if (old.length > 0) await files.sync(key);
   person.hasLeftovers = false;
 }
 

@@ -1,7 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { readFile } from "node:fs/promises";
+import { open, readFile, realpath, stat } from "node:fs/promises";
+import { dirname } from "node:path";
 import { ReadableStream } from "node:stream/web";
-import { fileLocation } from "../../../common/objects/file-location.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { fileLocation, syncDirectory } from "../../../common/objects/file-location.ts";
 import { type Folder, isMissing } from "../../../common/objects/location.ts";
 import { parseKeys, type EncryptionKeys } from "../../../common/objects/encryption-keys.ts";
 import { op } from "../../../node/client/store/operations.ts";
@@ -86,6 +88,7 @@ export async function openIdentity(parts: IdentityParts): Promise<{ identity: Id
   const { folder, keyFile, partitions, isShared } = parts;
   const stored = await readIdentity(parts.store, parts.prefix);
   const folderId = await folderIdOf(folder);
+  if (folderId !== undefined && stored !== undefined) checkIdFile(folder, folderId, stored);
   if (folderId !== undefined && folderId !== stored?.id)
     throw invalidConfiguration(
       `The folder "${folder.name}" belongs to another store. Restore that store, or choose an empty folder` +
@@ -106,13 +109,32 @@ export async function openIdentity(parts: IdentityParts): Promise<{ identity: Id
     root: encrypt(wrapping, "root", root).toString("base64"),
     hasFolder: true,
   };
+  // A file on a read-only volume may refuse the sync, and does not need it.
+  if (stored?.keyId !== keyId) await syncKeyFile(keyFile.path).catch(ignore);
   if (folderId === undefined) {
     await saveIdentity(parts, { ...identity, hasFolder: false });
     await writeBytes(folder, ID_FILE, Buffer.from(identity.id));
-  }
+  } else if (stored?.hasFolder !== true) await folder.sync?.("");
   // A new first key in the file takes over here, which is how the key file is rotated.
   if (stored?.hasFolder !== true || stored.keyId !== keyId) await saveIdentity(parts, identity);
   return { identity, root: Buffer.from(root, "base64") };
+}
+
+/** Ids are random, so one that is nearly right is damaged, and not that of another history. */
+export function checkIdFile(folder: Folder, found: string, { id }: Identity): void {
+  const equal = Array.from(id).filter((digit, at) => digit === found[at]).length;
+  if (found === id || equal < 0.75 * id.length) return;
+  throw invalidConfiguration(
+    `The file "${folder.name}${ID_FILE}" is damaged. Restore it, or replace its content with ${id} and no line break`,
+  );
+}
+
+/** The store must not depend on a key that a power cut can take back, and editors rarely sync what they save. */
+async function syncKeyFile(path: string): Promise<void> {
+  if (!(await stat(path)).isFile()) return;
+  await using file = await open(path, "r");
+  await file.sync();
+  for (const each of new Set([path, await realpath(path)])) await syncDirectory(dirname(each));
 }
 
 export function folderIdOf(folder: Folder): Promise<string | undefined> {

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { ignore } from "../../../common/concurrency.ts";
+import { syncDirectory } from "../../../common/objects/file-location.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 
@@ -126,7 +127,9 @@ async function clusterIdOf(store: KeyValueStore): Promise<string> {
 async function newMarker(dataDir: string): Promise<Origin["marker"]> {
   const name = MARKER + randomBytes(4).toString("hex");
   // A full disk must not prevent a start.
-  await writeFile(join(dataDir, name), "", { flush: true }).catch(ignore);
+  await writeFile(join(dataDir, name), "", { flush: true })
+    .then(() => syncDirectory(dataDir))
+    .catch(ignore);
   const inode = await inodeOf(join(dataDir, name));
   return inode === undefined ? undefined : { name, inode };
 }

@@ -1,4 +1,3 @@
-import { parquetMetadata } from "hyparquet";
 import { LRUCache } from "lru-cache";
 import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { type Folder, isMissing } from "../../../common/objects/location.ts";
@@ -7,9 +6,9 @@ import type { PersonKey } from "../keys/keys.ts";
 import { Lanes } from "../model/lanes.ts";
 import { fitted, MEMORY_BYTES } from "../model/memory.ts";
 import { footerBytes } from "./footer.ts";
-import { arrayBufferOf, ParquetFile, readSummary } from "./format.ts";
+import { ParquetFile, readSummary } from "./format.ts";
 import { messagesFolder, type StoredFile } from "./layout.ts";
-import { blocksTouching, type Period } from "./select.ts";
+import type { Period } from "./select.ts";
 import { BLOCK_ROWS, Summary } from "./summary.ts";
 import { Watchdog } from "./watchdog.ts";
 
@@ -60,6 +59,10 @@ export class ParquetFiles {
           if (end.length < bytes || footerBytes(end) <= bytes) return readSummary(end, file.name, key.cipher);
           bytes = footerBytes(end);
         }
+      }).catch(async (error: unknown) => {
+        if (!ConcordError.is(error) || error.code !== "CONCORD_DATA_NEWER") throw error;
+        // Only the checksum of the whole file tells a newer format from a damaged digit.
+        return (await this.content(key, file)).summary;
       }),
     );
   }
@@ -93,10 +96,7 @@ export class ParquetFiles {
     const read = async (progress: () => void): Promise<Uint8Array | undefined> => {
       const bytes = await this.#folder.readEnd(path, FOOTER_GUESS_BYTES);
       if (bytes.length < FOOTER_GUESS_BYTES) return bytes;
-      const end = Buffer.from(bytes);
-      const isOutside =
-        footerBytes(end) <= end.length && blocksTouching(parquetMetadata(arrayBufferOf(end)), period).length === 0;
-      return isOutside ? undefined : readBytes(this.#folder, path, progress);
+      return isOutside(Buffer.from(bytes), name, key, period) ? undefined : readBytes(this.#folder, path, progress);
     };
     return this.#checked(path, () => this.#watchdog.watch(read));
   }
@@ -128,6 +128,11 @@ export class ParquetFiles {
   async remove(key: PersonKey, name: string): Promise<void> {
     await this.#folder.location(pathOf(key, name)).remove();
     this.forget(key, name);
+  }
+
+  /** Makes the present names of a person's files survive a power cut. */
+  async sync({ id }: PersonKey): Promise<void> {
+    await this.#folder.sync?.(messagesFolder(id));
   }
 
   forget(key: PersonKey, name: string): void {
@@ -163,6 +168,17 @@ export class ParquetFiles {
 }
 
 const pathOf = ({ id }: PersonKey, name: string): string => messagesFolder(id) + name;
+
+/** Uses the summary, because it is authenticated. Damage to Parquet's own statistics would hide messages unnoticed. */
+function isOutside(end: Buffer, name: string, { cipher }: PersonKey, { sinceMs, untilMs }: Period): boolean {
+  try {
+    const { oldestMs, newestMs } = readSummary(end, name, cipher);
+    return newestMs < sinceMs || oldestMs >= untilMs;
+  } catch {
+    // The footer is longer than this, or damaged. The reader of the whole file finds out which.
+    return false;
+  }
+}
 
 /** Keeps recently used values within a size, and loads each value once however many callers wait for it. */
 class Cache<Value extends object> {

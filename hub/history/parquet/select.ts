@@ -86,7 +86,7 @@ export async function select({ stretches, selection }: Select): Promise<Selected
 }
 
 /** Tells from the statistics of a file which of its blocks may have messages in a period. */
-export function blocksTouching({ row_groups: groups }: FileMetaData, { sinceMs, untilMs }: Period): number[] {
+function blocksTouching({ row_groups: groups }: FileMetaData, { sinceMs, untilMs }: Period): number[] {
   return groups.flatMap(({ columns }, number) => {
     const times = columns.find(({ meta_data: chunk }) => chunk?.path_in_schema[0] === "time")?.meta_data?.statistics;
     return Number(times?.max_value) < sinceMs || Number(times?.min_value) >= untilMs ? [] : number;

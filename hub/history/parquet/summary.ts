@@ -19,6 +19,8 @@ export interface SummaryJson extends Size {
   /** The first position of each block. */
   readonly blocks: readonly number[];
   readonly oldestMs: number | null;
+  /** Absent without rows, and in the files of earlier versions. */
+  readonly newestMs?: number | undefined;
   readonly conversations: readonly (readonly [string, Tally])[];
   /** Each attachment with the position of a message that has it. */
   readonly attachments: readonly (readonly [string, number])[];
@@ -41,6 +43,8 @@ export class Summary {
   readonly size: Size;
   readonly blocks: readonly number[];
   readonly oldestMs: number;
+  /** Infinity if the file does not tell. */
+  readonly newestMs: number;
   readonly conversations: ReadonlyMap<string, Tally>;
   readonly attachments: SummaryJson["attachments"];
   readonly #ids: Buffer;
@@ -52,6 +56,7 @@ export class Summary {
     this.size = { rows, bytes };
     this.blocks = blocks;
     this.oldestMs = oldestMs ?? Infinity;
+    this.newestMs = json.newestMs ?? Infinity;
     this.conversations = new Map(conversations);
     this.attachments = attachments;
     this.#ids = Buffer.from(ids, "base64");
@@ -109,11 +114,13 @@ export function summarize(messages: readonly Message[], bytes: number, marks: re
   const channelIds = messages.flatMap((message) =>
     channelIdsOf(message).map((id) => ({ hash: hashOfId(id), value: message.position })),
   );
+  const times = messages.map(({ time }) => Date.parse(time));
   return {
     rows: messages.length,
     bytes,
     blocks: messages.filter((_, at) => at % BLOCK_ROWS === 0).map(({ position }) => position),
-    oldestMs: messages.length === 0 ? null : Math.min(...messages.map(({ time }) => Date.parse(time))),
+    oldestMs: messages.length === 0 ? null : Math.min(...times),
+    newestMs: messages.length === 0 ? undefined : Math.max(...times),
     conversations: [...tallyConversations(messages)],
     attachments: messages.flatMap((message) => attachmentsOf(message).map((id) => [id, message.position] as const)),
     ids: encodeIndex(ids, ENTRY_BYTES),

@@ -37,7 +37,7 @@ export class Person {
   activity: Activity = { messages: 0 };
   /** The activity as of a durable change, which `Marking` saves. */
   keptActivity: Marks["activity"];
-  /** The folder may have files that are not in `files`, so the next flush must list it. */
+  /** The folder may have files that are not in `files` or not durable, so the next flush must list and sync it. */
   hasLeftovers = false;
   readonly followers = new Set<Follower>();
   /** Held while a write waits because of backpressure. */
@@ -136,6 +136,8 @@ export class Person {
       this.files = resolved.files;
       for (const { name } of resolved.files) if (!names.includes(name)) files.reportMissing(key, name);
       this.hasLeftovers = resolved.files.length !== names.length || resolved.leftovers.length > 0;
+      // A flush that was killed may not have synced its last change to the folder.
+      this.hasLeftovers ||= names.length > 0 && this.recovered?.length !== 0;
       this.#replay(key);
       this.#snapshotted = this.tail.changed;
       this.key = key;

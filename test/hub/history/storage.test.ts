@@ -299,7 +299,7 @@ describe("attachments", () => {
     const { id } = await engine.upload("ann", ReadableStream.from([randomBytes(200_000)]), { name: "a" });
     const path = (await filesIn()).get(id)!;
     await writeFile(path, (await readFile(path)).fill(0, 100_000, 100_010));
-    await expect(buffer((await engine.download("ann", id)).content)).rejects.toThrow("chunk 1 was modified");
+    await expect(buffer((await engine.download("ann", id)).content)).rejects.toThrow(`${path}" is damaged`);
   });
 });
 
