@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { opendir } from "node:fs/promises";
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 import { targetOfPartial } from "../../../common/objects/file-location.ts";
 import { type Folder, isMissing, type BackupLocation, locationError } from "../../../common/objects/location.ts";
 import { folderOf } from "../../../common/objects/locations.ts";
@@ -104,7 +104,7 @@ export async function copyFiles(
       await target.write(await source.read());
       if (!(await isEqual()))
         throw new ConcordError("CONCORD_FILE_FAILED", `"${target.name}" differs from its source. Try again`);
-    }
+    } else await to.sync?.(dirname(name));
     total.files += 1;
     total.bytes += bytes;
   };

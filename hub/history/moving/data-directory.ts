@@ -93,6 +93,8 @@ export async function moveDataDirectory(options: MoveOptions): Promise<MoveRepor
     Object.assign(report, await copyFiles(from, to, filesIn(from), earlier !== undefined));
     await writeBytes(to, ID_FILE, Buffer.from(id));
   } else if (folderId !== id) throw invalidConfiguration(`"${to.name}" has another history. Empty it, and try again`);
+  // An earlier run may have been killed before its id file was durable.
+  await to.sync?.("");
   if (targetId === undefined) {
     const { succeeded } = await cluster.txn({
       if: [when.missing(identityKey)],

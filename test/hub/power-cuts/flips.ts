@@ -28,6 +28,14 @@ export interface Flips {
   readonly violations: string[];
 }
 
+interface Flip {
+  readonly path: string;
+  readonly offset: number;
+  readonly bit: number;
+  /** The whole file with the flipped bit. */
+  readonly bytes: Buffer;
+}
+
 type Range = readonly [start: number, end: number];
 interface Kind {
   readonly path: RegExp;
@@ -92,31 +100,41 @@ export class Flipper implements Disposable {
     return flipper;
   }
 
-  /** Every fourth flip is followed by a merge, a backup and a repair, and every `sqlEvery`th by SQL. */
-  async flip(name: KindName, count: number, flips: Flips = newFlips(), sqlEvery = 100): Promise<Flips> {
-    const { path: pattern, range }: Kind = KINDS[name];
-    const matches = new RegExp(pattern.source.replace(/ANN|BIG/, (person) => this.#ids[person as "ANN" | "BIG"]));
-    const paths = [...this.#image].flatMap(([path, content]) =>
-      matches.test(path) && content !== "directory" && content.length > 0 ? path : [],
-    );
-    for (let number = 1; number <= count; number += 1) {
-      const path = this.#prng.pick(paths);
-      const bytes = Buffer.from(this.#image.get(path) as Uint8Array);
-      const [start, end] = range?.(bytes) ?? [flipBit(this.#image, path, this.#prng).offset];
-      const [offset, bit] = [start + this.#prng.below((end ?? start + 1) - start), (number - 1) % 8];
-      bytes[offset]! ^= 1 << bit;
-      const usesSql = name === "Parquet time statistics" || (name.startsWith("Parquet") && number % sqlEvery === 0);
+  /**
+   * A running hub meets most flips in people's files. The others get a new hub, which also merges and saves a backup.
+   * The first of those in a Parquet file is read with SQL too.
+   */
+  async flip(name: KindName, count: number): Promise<Flips> {
+    const flips: Flips = { harmless: 0, reported: 0, violations: [] };
+    const all = Array.from({ length: count }, (_, number) => this.#draw(KINDS[name], number % 8));
+    const tally = async ({ path, offset, bit }: Flip, check: Promise<number>): Promise<void> => {
       try {
-        const errors = await within(
-          HANG_MS,
-          this.#check(path, bytes, this.#prng.below(4) === 0 || number === 1, usesSql),
-        );
+        const errors = await within(HANG_MS, check);
         demand(errors !== undefined, "The hub hangs");
         flips[errors > 0 ? "reported" : "harmless"] += 1;
       } catch (error) {
         flips.violations.push(`${(error as Error).message}\n    bit ${bit} of byte ${offset} in ${path}`);
       }
-    }
+    };
+    const isStatistic = name === "Parquet time statistics";
+    const cold = all.splice(0, isCheap(name) ? Math.ceil(count / 25) : count);
+    for (const flip of cold)
+      await tally(flip, this.#start(flip, isStatistic || (name === "Parquet pages" && flip === cold[0])));
+    if (all.length === 0) return flips;
+    writeImage(this.#image, this.#root);
+    await this.#use(async (engine) => {
+      const write = (path: string, bytes: Uint8Array): Promise<void> => {
+        writeFileSync(join(this.#root, path), bytes);
+        return engine.runner.read(engine.pseudonymOf("ann"), ({ partition, existingKey }) =>
+          Promise.resolve(partition.services.files.forget(existingKey, basename(path))),
+        );
+      };
+      for (const flip of all) {
+        await write(flip.path, flip.bytes);
+        await tally(flip, this.#ask(engine, flip.path, false));
+        await write(flip.path, this.#image.get(flip.path) as Uint8Array);
+      }
+    });
     return flips;
   }
 
@@ -177,43 +195,55 @@ export class Flipper implements Disposable {
     await work(engine, store).finally(() => engine.close());
   }
 
-  /** Returns the number of errors, each of which has named the file. */
-  async #check(path: string, bytes: Buffer, isThorough: boolean, usesSql: boolean): Promise<number> {
+  #draw({ path: pattern, range }: Kind, bit: number): Flip {
+    const matches = new RegExp(pattern.source.replace(/ANN|BIG/, (person) => this.#ids[person as "ANN" | "BIG"]));
+    const files = [...this.#image].filter(
+      ([path, content]) => matches.test(path) && content !== "directory" && content.length > 0,
+    );
+    const [path, content] = this.#prng.pick(files);
+    const bytes = Buffer.from(content as Uint8Array);
+    const [start, end] = range?.(bytes) ?? [];
+    const offset =
+      start === undefined ? flipBit(this.#image, path, this.#prng).offset : start + this.#prng.below(end! - start);
+    bytes[offset]! ^= 1 << bit;
+    return { path, offset, bit, bytes };
+  }
+
+  /** Starts a hub on the damaged files, or on their restore. Returns the number of errors. */
+  async #start({ path, bytes }: Flip, usesSql: boolean): Promise<number> {
     const isBackup = path.startsWith("backups/");
     const needed = [...this.#image].filter(([each]) => isBackup || each.startsWith("data"));
     writeImage(new Map(needed).set(path, bytes), this.#root);
-    let errors = 0;
-    const report = (error: unknown, codes = /./): void => {
-      const { message } = error as Error;
-      const name = path.startsWith("data/store/")
-        ? path.split("/")[2]!.replace(/^log$/, basename(path))
-        : basename(path);
-      const isHelpful = message.includes(name) && /restore|use another|add that key|openssl rand/i.test(message);
-      demand(
-        ConcordError.is(error) && codes.test(error.code) && isHelpful,
-        `An error does not name the damage and the next step: ${message}`,
-      );
-      errors += 1;
-    };
-    const ask = async (engine: Engine): Promise<void> => {
-      for (const [name, probe] of Object.entries(this.#probes)) {
-        if (name.startsWith("SQL") && !usesSql) continue;
-        const right = this.#right.get(name);
-        const answer = await probe(engine).catch((error: unknown) => (report(error, /STORAGE_DAMAGED/), right));
-        demand(isDeepStrictEqual(answer, right), `The answer to ${name} is wrong`);
-      }
-      demand(isDeepStrictEqual(await messagesOf(engine, "bob"), this.#right.get("bob")), "Bob's messages are wrong");
-      if (isThorough && path.startsWith("data/history/")) await this.#carryOn(engine, path, bytes);
-    };
-    const state = { isOpen: false };
+    const state = { isOpen: false, errors: 0 };
     const dataDir = isBackup ? join(this.#root, "restored") : this.#dataDir;
     try {
       if (isBackup) await restore(this.#root, dataDir);
-      await this.#use((engine) => ((state.isOpen = true), ask(engine)), dataDir);
+      await this.#use(async (engine) => {
+        state.isOpen = true;
+        state.errors = await this.#ask(engine, path, usesSql);
+        if (path.startsWith("data/history/")) await this.#carryOn(engine, path, bytes);
+      }, dataDir);
+      return state.errors;
     } catch (error) {
       if (state.isOpen) throw error;
-      report(error);
+      checkError(error, path);
+      return 1;
     }
+  }
+
+  /** Returns the number of errors. */
+  async #ask(engine: Engine, path: string, usesSql: boolean): Promise<number> {
+    let errors = 0;
+    for (const [name, probe] of Object.entries(this.#probes)) {
+      if (name.startsWith("SQL") && !usesSql) continue;
+      const answer = await probe(engine).catch((error: unknown) => {
+        checkError(error, path, /STORAGE_DAMAGED/);
+        errors += 1;
+        return this.#right.get(name);
+      });
+      demand(isDeepStrictEqual(answer, this.#right.get(name)), `The answer to ${name} is wrong`);
+    }
+    demand(isDeepStrictEqual(await messagesOf(engine, "bob"), this.#right.get("bob")), "Bob's messages are wrong");
     return errors;
   }
 
@@ -234,4 +264,17 @@ export class Flipper implements Disposable {
   }
 }
 
-export const newFlips = (): Flips => ({ harmless: 0, reported: 0, violations: [] });
+/** Tells whether a running hub can meet flips of this kind. */
+export const isCheap = (name: KindName): boolean => /^(Parquet (?!time)|attachment)/.test(name);
+
+/** A checkpoint is one database, so its errors name its directory. */
+function checkError(error: unknown, path: string, codes = /./): void {
+  const { message } = error as Error;
+  const isHelpful =
+    message.includes(/checkpoint-\d+/.exec(path)?.[0] ?? basename(path)) &&
+    /restore|use another|add that key|openssl rand/i.test(message);
+  demand(
+    ConcordError.is(error) && codes.test(error.code) && isHelpful,
+    `An error does not name the damage and the next step: ${message}`,
+  );
+}

@@ -4,11 +4,11 @@ import { Prng } from "../../support/prng.ts";
 import { runMutant } from "../../simulation/mutation.ts";
 import type { Trace } from "../../chaos/power-cuts/trace.ts";
 import { Cutter, killsOf, newTally, type Tally } from "./cuts.ts";
-import { Flipper, type KindName, KINDS, newFlips } from "./flips.ts";
+import { Flipper, isCheap, type KindName, KINDS } from "./flips.ts";
 import { SKIPPED_CHECKSUM, SKIPPED_SYNCS } from "./mutants.ts";
 import { type Workload, WORKLOADS } from "./workloads.ts";
 
-// npm run chaos -- hub-power-cuts [--only=REGEX] [--per-cut=20] [--recoveries=2] [--flips=40] [--seed=N]
+// npm run chaos -- hub-power-cuts [--only=REGEX] [--per-cut=20] [--recoveries=2] [--flips=100] [--seed=N]
 // README.md describes the checks. --only selects lines of the output by their name, such as "cut erasure" or "^flip".
 
 const { values } = parseArgs({
@@ -16,7 +16,7 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
     "per-cut": { type: "string", default: "20" },
     recoveries: { type: "string", default: "2" },
-    flips: { type: "string", default: "40" },
+    flips: { type: "string", default: "100" },
     seed: { type: "string", default: String(randomInt(1, 1e6)) },
   },
 });
@@ -89,9 +89,10 @@ async function flipBits(format: 1 | 2, encryption: boolean): Promise<void> {
   if (kinds.length === 0) return;
   using flipper = await Flipper.open({ format, encryption }, seed);
   for (const kind of kinds) {
-    // One byte has only eight bits, and each flip of the statistics starts two SQL processes.
-    const count = /format number|statistics/.test(kind) ? Math.min(8, flips) : flips;
-    const { harmless, reported, violations } = await flipper.flip(kind, count, newFlips(), flips);
+    // A flip of the other kinds needs a start of the hub, and one of the statistics also two SQL processes.
+    const share = isCheap(kind) ? 1 : kind === "Parquet time statistics" ? 50 : 10;
+    const count = kind === "Parquet format number" ? Math.min(8, flips) : Math.ceil(flips / share);
+    const { harmless, reported, violations } = await flipper.flip(kind, count);
     totals.flips += count;
     print(nameOf(kind), `${count} flips: ${reported} reported, ${harmless} harmless`, violations);
   }
@@ -104,7 +105,7 @@ if (only.test("bug: no checksum")) {
   const script = [
     "test/hub/power-cuts/power-cuts.ts",
     "--only=format 1, plain: Parquet pages",
-    "--flips=30",
+    "--flips=100",
     `--seed=${seed}`,
   ];
   const output = await runMutant(SKIPPED_CHECKSUM, ["node", "hub", "test", "package.json"], script);

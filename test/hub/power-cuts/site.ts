@@ -27,7 +27,7 @@ export function smallVolume(): Disposable {
     Object.assign(fs, { statfsSync: replacement });
     syncBuiltinESMExports();
   };
-  use((path: string) => ({ ...statfsSync(path), bsize: 4096, blocks: 16_384, bavail: 16_384 }));
+  use((path: string) => Object.assign(statfsSync(path), { bsize: 4096, blocks: 16_384, bavail: 16_384 }));
   return { [Symbol.dispose]: () => use(statfsSync) };
 }
 
@@ -64,8 +64,11 @@ export async function restore(root: string, dataDir: string): Promise<void> {
 }
 
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endMs = performance.now() + WAIT_MS; !(await holds()); await sleep(2))
+  const endMs = performance.now() + WAIT_MS;
+  while (!(await holds())) {
     if (performance.now() > endMs) throw new Error(`Timed out waiting until ${what}`);
+    await sleep(2);
+  }
 }
 
 /** Returns the content of the attachment with this name, which ends with its size. */
