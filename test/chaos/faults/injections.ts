@@ -41,10 +41,10 @@ export async function kill({ cluster, members, holdMs }: Round, count: number): 
 }
 
 export const pause: Injection = async ({ cluster, members: [member], holdMs }) => {
-  member.signal("SIGSTOP");
+  const resume = member.pause();
   const [status] = await Promise.all([member.status(), delay(holdMs)]);
   if (status === undefined) cluster.count("pauses");
-  member.signal("SIGCONT");
+  resume();
 };
 
 let tables = 0;

@@ -68,7 +68,8 @@ export class Member {
     ]);
     const log = openSync(this.#logFile, "a");
     const env = { PATH: process.env["PATH"], CLOCK_OFFSET_FILE: this.#clockFile };
-    const child = spawn(program, args, { stdio: ["ignore", log, log], env });
+    // As under a service manager, the member has its own session, which the scheduler separates from the clients'.
+    const child = spawn(program, args, { stdio: ["ignore", log, log], env, detached: true });
     closeSync(log);
     this.#child = child;
     child.once("exit", (status, signal) => {
@@ -91,8 +92,11 @@ export class Member {
     await this.#exiting;
   }
 
-  signal(signal: "SIGSTOP" | "SIGCONT"): void {
-    this.#child?.kill(signal);
+  /** Suspends the process, and returns the function that resumes it. */
+  pause(): () => void {
+    const child = this.#child;
+    child?.kill("SIGSTOP");
+    return () => void child?.kill("SIGCONT");
   }
 
   /** Kills the process and deletes its data. An overlapping fault may start it again meanwhile. */
