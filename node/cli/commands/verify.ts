@@ -32,7 +32,7 @@ interface VerifyFlags extends ClientOptions {
 }
 
 const STATUSES = { passed: 0, violation: 1, inconclusive: 2 } as const;
-/** The history stays in memory until it is checked. An operation takes this much, and more for each endpoint's watch. */
+/** The history stays in memory. An operation takes this much, and more for each endpoint's watch. */
 const OPERATION_BYTES = 1_000;
 const WATCH_BYTES = 200;
 /** A key of any run, after the prefix. */
