@@ -38,11 +38,11 @@ export const ERROR_TABLE = {
   CONCORD_IDEMPOTENCY_CONFLICT: failed("another request had the same idempotency key", 409, 9),
   CONCORD_IDEMPOTENCY_FULL: failed("too many idempotency keys", 507, 8, true),
   /**
-   * A late retry of a write that its client has acknowledged or abandoned. The write may have been applied, but will
-   * not be applied again.
+   * A retry of a write that its client has acknowledged or abandoned, or whose response had entries that are now
+   * compacted. The write may have been applied, but will not be applied again.
    */
   CONCORD_WRITE_ACKNOWLEDGED: {
-    message: "the client has already acknowledged this write",
+    message: "the client has already acknowledged this write, or the entries in its response were compacted",
     http: 409,
     grpc: 9,
     retryable: false,

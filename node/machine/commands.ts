@@ -172,7 +172,7 @@ export type RejectionReason =
   | "idempotencyConflict"
   /** There is no space for another idempotency key or write session. */
   | "tooManyRecords"
-  /** The client has already acknowledged this write and no longer needs a response. */
+  /** The response to this write is gone: the client has acknowledged it, or the rows that it read were compacted. */
   | "writeAcknowledged"
   /** Auth is on, and the entry has no actor, or one whose credential is no longer valid. */
   | "unauthenticated"

@@ -98,6 +98,21 @@ describe("a write with an idempotency key", () => {
       replayed: true,
     });
   });
+
+  it.each([
+    ["a transaction that reads", txn([], [range("a"), put("b", "1")]), "writeAcknowledged"],
+    ["a put that returns the previous value", put("a", "2", { previous: true }), "writeAcknowledged"],
+    ["a delete that returns the previous value", remove("a", "", true), "writeAcknowledged"],
+    ["a plain put", put("a", "2"), { revision: 3, type: "put", previous: undefined }],
+  ])("never omits compacted entries from the response to a client's own retry: %s", (_, write, expected) => {
+    const at = new Fixture();
+    at.apply(put("a", "1"));
+    const numbered = named(1, 0, { inSession: { sequence: 1, acknowledgedBelow: 1 } });
+    expect(summaryOf(at.once(write, numbered))).toEqual(summaryOf(at.once(write, numbered)));
+    at.apply({ type: "compact", revision: 3 });
+    expect(summaryOf(at.once(write, numbered))).toEqual(expected);
+    expect(at.machine.revision).toBe(3);
+  });
 });
 
 const key = fc.constantFrom("a", "b", "c", "d");

@@ -63,9 +63,11 @@ export function* once(
   const { known } = memory;
   if (known !== undefined) {
     const isRetry = compareBytes(known.request, request) === 0;
-    const reply = isRetry ? yield* replyAgain(store, command, known, budget) : undefined;
-    if (reply === undefined) return rejection(store, "idempotencyConflict");
-    return { ok: true, revision: known.revision, reply, replayed: true };
+    const again = isRetry ? yield* replyAgain(store, command, known, budget) : undefined;
+    if (again === undefined) return rejection(store, "idempotencyConflict");
+    // A program does not notice its client's own retries, so it would take the missing rows for absent keys.
+    if (again.isPartial && inSession !== undefined) return rejection(store, "writeAcknowledged");
+    return { ok: true, revision: known.revision, reply: again.reply, replayed: true };
   }
   if (memory.needsSpace && records.bytes + sessions.bytes >= budgetBytes) return rejection(store, "tooManyRecords");
   const outcome = yield* work;

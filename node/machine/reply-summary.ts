@@ -27,6 +27,12 @@ interface Recorded {
   readonly summary: Bytes;
 }
 
+interface Rebuilt {
+  readonly reply: Reply;
+  /** The reply lacks rows that have been compacted since the write. */
+  readonly isPartial: boolean;
+}
+
 /**
  * Encodes the parts of a reply that cannot be reread from the store: the txn branches taken, delete counts, the sum of
  * an add, and a lease's id and time to live. Rows are not included, and are reread at the write's revision.
@@ -82,12 +88,12 @@ export function* replyAgain(
   command: KeyedCommand,
   record: Recorded,
   budget: Budget,
-): Sliced<Reply | undefined> {
+): Sliced<Rebuilt | undefined> {
   const summary = new SummaryReader(record.summary);
   try {
-    const reply = yield* replyFrom(store, command, record, summary, budget);
+    const rebuilt = yield* replyFrom(store, command, record, summary, budget);
     summary.end();
-    return reply;
+    return rebuilt;
   } catch (error) {
     if (error instanceof ForeignSummaryError) return undefined;
     throw error;
@@ -100,26 +106,24 @@ function* replyFrom(
   record: Recorded,
   summary: SummaryReader,
   budget: Budget,
-): Sliced<Reply> {
+): Sliced<Rebuilt> {
   switch (command.type) {
     case "compact":
-      return { type: "compact" };
+      return { reply: { type: "compact" }, isPartial: false };
     case "leaseGrant":
-      return { type: "leaseGrant", id: summary.i64(), ttlSeconds: summary.u53() };
+      return { reply: { type: "leaseGrant", id: summary.i64(), ttlSeconds: summary.u53() }, isPartial: false };
     case "leaseRevoke":
-      return { type: "leaseRevoke", deleted: summary.u32() };
+      return { reply: { type: "leaseRevoke", deleted: summary.u32() }, isPartial: false };
     case "put":
     case "add":
     case "range":
     case "delete":
     case "touch":
-    case "txn":
-      return yield* new Replay(
-        store,
-        record.revision,
-        changesOf(command, new SummaryReader(record.summary)),
-        budget,
-      ).reply(command, summary);
+    case "txn": {
+      const replay = new Replay(store, record.revision, changesOf(command, new SummaryReader(record.summary)), budget);
+      const reply = yield* replay.reply(command, summary);
+      return { reply, isPartial: replay.isPartial };
+    }
     default:
       return unreachable(command);
   }
@@ -150,6 +154,7 @@ function changesOf(operation: Operation, summary: SummaryReader): number {
 }
 
 class Replay {
+  isPartial = false;
   readonly #store: Store;
   readonly #revision: number;
   readonly #budget: Budget;
@@ -193,8 +198,9 @@ class Replay {
   *#range(range: RangeOperation): Sliced<Reply> {
     const readable = checkRevision(this.#store, range.revision) === undefined;
     const view = range.revision <= 0 ? this.#view() : readable ? this.#store.committedAt(range.revision) : undefined;
-    if (view === undefined) return { type: "range", rows: [], count: 0, more: false };
-    return yield* readRange(this.#store, view, range, this.#budget);
+    if (view !== undefined) return yield* readRange(this.#store, view, range, this.#budget);
+    this.isPartial = true;
+    return { type: "range", rows: [], count: 0, more: false };
   }
 
   *#delete(operation: DeleteOperation, deleted: number): Sliced<Reply> {
@@ -220,8 +226,10 @@ class Replay {
   /** The state after the changes so far; undefined when it has been compacted. */
   #view(): View | undefined {
     const oldest = this.#changes === ALL_CHANGES ? this.#revision : this.#revision - 1;
-    if (oldest < this.#store.compactRevision) return undefined;
-    return { ...this.#store.committedAt(this.#revision), counted: false, changes: this.#changes };
+    if (oldest >= this.#store.compactRevision)
+      return { ...this.#store.committedAt(this.#revision), counted: false, changes: this.#changes };
+    this.isPartial = true;
+    return undefined;
   }
 }
 

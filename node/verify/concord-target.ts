@@ -55,8 +55,8 @@ export class ConcordTarget implements Target {
     const compares = (condition === undefined ? [] : [condition]).map(({ key, value }) =>
       value === undefined ? when.missing(keys + key) : when.value(keys + key, value),
     );
-    // The response to a retried write has no rows if its revision has been compacted. A key that always exists tells
-    // that case from absent keys.
+    // Before 0.3, the response to a retried write has no rows if its revision has been compacted. A key that always
+    // exists tells that case from absent keys.
     const gets = [...reads, FIRST_KEY].map((key) => op.get({ key: keys + key }));
     const then = [...gets, ...puts.map(({ key, value }) => op.put(keys + key, value))];
     const { revision, succeeded, replies } = await client.txn({ if: compares, then, else: gets });

@@ -25,7 +25,9 @@ const GROUPS: readonly (readonly [title: string, codes: Readonly<Partial<Record<
       CONCORD_OUTCOME_UNKNOWN:
         "The write may have been applied, or may still be: " +
         "[repeat it safely](../develop/writes.md#retry-a-write-safely).",
-      CONCORD_WRITE_ACKNOWLEDGED: "This is a late retry of a write that the client has already finished or abandoned.",
+      CONCORD_WRITE_ACKNOWLEDGED:
+        "This is a late retry of a write that may have been applied, and will not be applied again. " +
+        "Read the keys to learn their state.",
     },
   ],
   [
