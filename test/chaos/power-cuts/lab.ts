@@ -46,6 +46,7 @@ export class Lab {
   readonly #scratch = scratchDirectory();
   readonly #env = { NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? join(this.#scratch, "cache") };
   readonly #ports = Promise.all([freePort(), freePort(), freePort()]);
+  #sites = 0;
   #child: ChildProcess | undefined;
 
   /** Runs a workload in the directory that the trace leaves after a kill. */
@@ -90,7 +91,10 @@ export class Lab {
 
   async #site(name: WorkloadName, image: Image): Promise<Site> {
     const { size = 1, joins = false, valueBytes = 400 }: Workload = WORKLOADS[name];
-    const directory = join(this.#scratch, "site");
+    // A checkpoint that outlasts the close of its member may still create files, so no directory is used twice.
+    rmSync(join(this.#scratch, String(this.#sites)), { recursive: true, force: true, maxRetries: 5 });
+    this.#sites += 1;
+    const directory = join(this.#scratch, String(this.#sites));
     writeImage(image, directory);
     return { directory, ports: (await this.#ports).slice(0, size), joins, valueBytes };
   }
