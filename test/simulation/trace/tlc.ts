@@ -7,6 +7,8 @@ import type { TraceEvent } from "./convert.ts";
 export const SPECIFICATION = "go.etcd.io/raft/v3@v3.7.0";
 const CLASS_PATH = process.env["CONCORD_TLA_CLASSPATH"] ?? "";
 const JAVA_OPTIONS = ["-XX:+UseSerialGC", "-Xmx2g", "-Xss16m"];
+/** In a shorter run, Java's optimizing compiler costs more time than it saves. */
+const OPTIMIZED_EVENTS_MIN = 40_000;
 
 export interface Outcome {
   /** The number of events that TLC has matched. */
@@ -52,7 +54,8 @@ function runTlc(events: readonly Partial<TraceEvent>[]): { output: string; isCom
     // Without this file, TLC looks for a server that collects usage statistics.
     mkdirSync(join(cwd, ".tlaplus"));
     writeFileSync(join(cwd, ".tlaplus/esc.txt"), "NO_STATISTICS\n");
-    const java = [...JAVA_OPTIONS, `-Duser.home=${cwd}`, `-Djava.io.tmpdir=${cwd}`, "-cp", CLASS_PATH];
+    const compiler = events.length < OPTIMIZED_EVENTS_MIN ? ["-XX:TieredStopAtLevel=1"] : [];
+    const java = [...JAVA_OPTIONS, ...compiler, `-Duser.home=${cwd}`, `-Djava.io.tmpdir=${cwd}`, "-cp", CLASS_PATH];
     const args = [
       ...java,
       "tlc2.TLC",

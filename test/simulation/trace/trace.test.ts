@@ -23,18 +23,20 @@ const withState = (event: TraceEvent, state: Partial<TraceEvent["state"]>): Even
 const withMsg = (event: TraceEvent, msg: Partial<TraceEvent["msg"]>): Events => [
   { ...event, ...(event.msg && { msg: { ...event.msg, ...msg } }) },
 ];
-const raiseCommit = (event: TraceEvent): Events => withState(event, { commit: event.state.commit + 1 });
 
 /** Each lie comes with the event that TLC must reject, so that it cannot be rejected for another reason. */
 const LIES: Record<string, [falsify: (events: Events) => Events | undefined, rejected: string]> = {
   "a raised commit index": [
-    edit(({ name, state, log }) => name === "Commit" && state.commit < log, raiseCommit),
+    edit(
+      ({ name, state, log }) => name === "Commit" && state.commit < log,
+      (event) => withState(event, { commit: event.state.commit + 1 }),
+    ),
     "Commit",
   ],
   "a commit index that nobody has reached": [
     edit(
-      ({ name, role, state, log }) => name === "Ready" && role === "StateFollower" && state.commit < log,
-      (event) => raiseCommit({ ...event, name: "LearnCommit", state: { ...event.state, commit: event.log - 1 } }),
+      ({ name }) => name === "Replicate",
+      (event) => [event, ...withState({ ...event, name: "LearnCommit" }, { commit: event.log })],
     ),
     "LearnCommit",
   ],
@@ -91,7 +93,8 @@ const EARLY_MESSAGES = ["vote-not-durable", "entries-acknowledged-early"];
 const SEEDS_MAX = 200;
 
 test("recording changes nothing about a run, and leaves the core as it was", () => {
-  const run = (): string => new Simulation("1", { settings: { nodes: 3, durationMs: 200 } }).run().traceHash;
+  const settings = { nodes: 3, durationMs: 200, membershipEveryMs: Infinity, lossEveryMs: Infinity };
+  const run = (): string => new Simulation("1", { settings }).run().traceHash;
   const methods = Object.getOwnPropertyDescriptors(RaftCore.prototype);
   let recorded = "";
   const steps = record(() => (recorded = run()));
