@@ -59,6 +59,7 @@ export const FAULTS: readonly Fault[] = [
   { name: "kill-majority", members: 3, inject: killMajority, proof: "kills" },
   { name: "kill-all", members: 3, inject: killAll, proof: "kills" },
   { name: "pause", members: 3, inject: inject.pause, proof: "pauses" },
+  { name: "pause-cut-off", members: 3, inject: inject.pauseCutOff, proof: "pauses" },
   { name: "halves", members: 5, inject: inject.halves, proof: "dropped packets" },
   { name: "one-way", members: 3, inject: inject.oneWay, proof: "dropped packets" },
   { name: "bridge", members: 5, inject: inject.bridge, proof: "dropped packets" },

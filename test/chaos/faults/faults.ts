@@ -126,7 +126,8 @@ async function isolate(): Promise<number> {
 async function huntBugs(): Promise<number> {
   let missed = 0;
   for (const mutant of MUTANTS) {
-    const flags = [`--faults=${mutant.fault}`, "--products=concord", `--seconds=${seconds}`, `--seed=${values.seed}`];
+    const given = process.argv.slice(2).filter((flag) => flag !== "--bugs");
+    const flags = [...given, `--faults=${mutant.fault}`, "--products=concord"];
     const output = await runMutant(mutant, ["node", "test", "package.json"], ["test/chaos/faults/faults.ts", ...flags]);
     const cells = /^total .*/m.exec(output)?.[0].split("|") ?? [];
     const isFound = ["Verify", "Porcupine"].every((name) => /[1-9]/.test(cells[COLUMNS.indexOf(name)] ?? ""));

@@ -77,6 +77,12 @@ export const halves: Injection = async (round) => {
   await partition(round, (from, to) => from < minority !== to < minority);
 };
 
+/** The target is still cut off when it resumes, so a former leader gets requests before it learns of its successor. */
+export const pauseCutOff: Injection = async (round) => {
+  const cut = partition({ ...round, holdMs: round.holdMs + scaled(500) }, (from, to) => from === 0 || to === 0);
+  await Promise.all([pause(round), cut]);
+};
+
 /** The target can only send, or only receive. */
 export const oneWay: Injection = async (round) => {
   const isDeaf = round.random.chance(0.5);

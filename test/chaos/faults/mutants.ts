@@ -7,7 +7,7 @@ export const MUTANTS: readonly (SourceChange & { readonly fault: string })[] = [
     file: "node/raft/read-index.ts",
     find: "if (acks < quorumOf(voters.length)) return undefined;",
     replace: "",
-    fault: "pause",
+    fault: "pause-cut-off",
   },
   {
     name: "write-without-majority",

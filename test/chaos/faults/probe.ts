@@ -38,6 +38,12 @@ export class Probe {
     }, EVERY_MS);
   }
 
+  /** Forgets the time so far. */
+  reset(): void {
+    this.#acknowledgedAt = performance.now();
+    this.#longestMs = 0;
+  }
+
   /** Returns the longest time in which no member acknowledged a write. */
   stop(): number {
     clearInterval(this.#timer);

@@ -14,6 +14,7 @@ import type { Product } from "./products.ts";
 import { scaled } from "./time.ts";
 
 const SHOWN_VIOLATIONS = 3;
+const WARM_UP_MS = scaled(1_500);
 const LEADER_SHARE = 0.7;
 /** Shorter times without an acknowledged write are left out of the schedule's log. */
 const NOTED_GAP_MS = scaled(200);
@@ -95,7 +96,7 @@ async function exercise(
   cluster.note("the histories begin");
   const [{ histories, unsettled }, [recoveryMs, unavailableMs]] = await Promise.all([
     runLoad(cluster, settings, load.signal).finally(() => load.abort()),
-    schedule(cluster, fault, settings, load.signal)
+    schedule(cluster, fault, settings, probe, load.signal)
       .catch(failed)
       .then((longestMs) => [longestMs, probe.stop()] as const)
       .finally(() => load.abort()),
@@ -110,9 +111,14 @@ async function schedule(
   cluster: Cluster,
   fault: Fault,
   { seconds, seed }: Settings,
+  probe: Probe,
   signal: AbortSignal,
 ): Promise<number> {
   const deadline = performance.now() + seconds * 1000;
+  // New processes are slow while they compile their code, which is not an effect of the fault.
+  await delay(WARM_UP_MS, undefined, { signal });
+  await cluster.recovered();
+  probe.reset();
   let longestMs = 0;
   for (let round = 1, extra = 0; ; round += 1) {
     const random = new Prng(`${seed}/${fault.name}/${round}`);
