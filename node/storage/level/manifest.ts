@@ -1,7 +1,7 @@
 // Completes or undoes a change of LevelDB's file list that a power cut has interrupted. See adr/0063.
-import { readFile, rm } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { writeDurably } from "./durable-file.ts";
+import { removeDurably, writeDurably } from "./durable-file.ts";
 
 const MANIFEST = /^MANIFEST-(\d+)$/;
 const BLOCK_BYTES = 32_768;
@@ -52,11 +52,12 @@ export async function settleManifest(directory: string, names: readonly string[]
     const edits = readEdits(bytes);
     const end = [edits, edits.slice(0, -1)].find((each) => isComplete(each, new Set(names)))?.at(-1)?.end;
     if (end === undefined) continue;
-    // The files are replaced, not changed, because `ExistingFiles` has links to them.
-    if (end < bytes.length) await writeDurably(join(directory, name), bytes.subarray(0, end));
+    // The files are replaced, not changed, because `ExistingFiles` has links to them. A newer manifest is replaced
+    // even if it is whole, because a killed process may have left it unsynced.
+    if (end < bytes.length || name !== current) await writeDurably(join(directory, name), bytes.subarray(0, end));
     if (name !== current) await writeDurably(join(directory, "CURRENT"), Buffer.from(`${name}\n`));
     // An unfinished manifest would look complete once LevelDB has reused the numbers of its files.
-    for (const unfinished of newestFirst.slice(0, position)) await rm(join(directory, unfinished));
+    for (const unfinished of newestFirst.slice(0, position)) await removeDurably(join(directory, unfinished));
     return;
   }
 }

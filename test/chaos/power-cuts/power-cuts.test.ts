@@ -49,6 +49,13 @@ describe.runIf(RUNS_SLOW && missing === undefined)(`power cuts${missing === unde
     expect((await cut(lab(), await lab().record(options.name, options.seed), options)).violations).toEqual([]);
   });
 
+  it.runIf(IS_DEEP)("lose nothing after a kill that leaves a new manifest of LevelDB unsynced", async () => {
+    const trace = await lab().record("reopening", "1");
+    const at = trace.events.findLastIndex((event) => event.type === "sync" && event.path.includes("MANIFEST"));
+    const second = await lab().record("restart", "1", killedAfter(trace, at));
+    expect((await cut(lab(), second, { name: "restart", seed: "1", perCut: 4 })).violations).toEqual([]);
+  });
+
   it.each(SKIPPED_SYNCS.slice(0, IS_DEEP ? 4 : 1))("show that $name", async (bug) => {
     expect(await huntSync(lab(), bug, "1")).toMatch(/damaged|Found state/);
   });

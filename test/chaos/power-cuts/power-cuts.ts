@@ -37,6 +37,7 @@ const CUTS: readonly Row[] = [
   { name: "notes", perCut: 20, runs: 6, second: ["kill", "notes"] },
   { name: "first start", perCut: 40, most: 600 },
   { name: "first start", perCut: 6, most: 40, runs: 12, second: ["kill", "restart"] },
+  { name: "reopening", perCut: 4, most: 80, runs: 24, second: ["kill", "restart"] },
   { name: "checkpoints", perCut: 10, most: 2000 },
   { name: "checkpoints", perCut: 10, most: 70, runs: 8, second: ["kill", "restart"] },
   { name: "checkpoints", perCut: 10, most: 70, runs: 8, second: ["cut", "restart"] },

@@ -48,8 +48,11 @@ export async function cut(lab: Lab, trace: Trace, options: Cuts, tally: Tally = 
 
 /** Returns the situations in which a second run starts: kills just before a sync returns, half of them of directories. */
 export function kills(trace: Trace, count: number, prng: Prng): Trace[] {
+  const begins = trace.events.findLastIndex((event) => event.type === "mark" && event.text === BEGIN);
   const before = (kind: string): number[] =>
-    prng.shuffle(trace.events.flatMap((event, at) => (event.type === "sync" && event.kind === kind ? [at] : [])));
+    prng.shuffle(
+      trace.events.flatMap((event, at) => (at > begins && event.type === "sync" && event.kind === kind ? [at] : [])),
+    );
   const points = [...before("directory").slice(0, Math.ceil(count / 2)), ...before("file").slice(0, count / 2)];
   return points.map((at) => killedAfter(trace, at));
 }

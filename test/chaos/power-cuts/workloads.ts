@@ -124,6 +124,16 @@ export const WORKLOADS = {
     },
   },
   restart: writes("a", 6),
+  reopening: {
+    async run({ members }, _prng, begin) {
+      await members.resume("a");
+      await members.write(3);
+      await members.stop();
+      begin();
+      await members.resume("a");
+    },
+    check: opens("a"),
+  },
   checkpoints: {
     async run({ members }) {
       for (let round = 0; round < 3; round += 1) {
