@@ -140,7 +140,7 @@ export class SnapshotReceiver {
 
   #commit(receiving: Receiving, { meta, machine }: Built, done: (error: Error | undefined) => void): void {
     receiving.writer.commit(meta, (error) => {
-      if (error !== undefined) {
+      if (error !== undefined || this.#replica.stopped) {
         done(error);
         return;
       }
