@@ -108,6 +108,8 @@ export interface LogStore {
    * the subsequent release free space.
    */
   readonly full: boolean;
+  /** Lets a write that waits for space begin one more segment. For a full log that no checkpoint can shorten. */
+  exceedLimit(): void;
   stats(): LogStats;
   /** Waits for pending appends and closes the log. */
   close(done: (error: Error | undefined) => void): void;

@@ -168,6 +168,19 @@ describe("write-ahead log", () => {
 describe("the size limit of a log", () => {
   const SEGMENT_BYTES = SMALL_LOG.segmentBytes ?? 0;
 
+  it("is exceeded by one segment on request, but only for a write that waits", () => {
+    const { disk, schedule } = simulated();
+    const store = createLog(disk.mount(), "/small/log", IDENTITY, { ...SMALL_LOG, bytesMax: 5 * SEGMENT_BYTES });
+    store.exceedLimit();
+    const results = appendMany(store, 60, 2000);
+    schedule.drain();
+    const written = results.length;
+    store.exceedLimit();
+    schedule.drain();
+    expect(results.length - written).toBeGreaterThan(0);
+    expect(results.length - written).toBeLessThanOrEqual(SEGMENT_BYTES / 2000);
+  });
+
   it("makes excess entries wait for a checkpoint, which is written first", () => {
     const { disk, schedule } = simulated();
     const store = createLog(disk.mount(), "/small/log", IDENTITY, { ...SMALL_LOG, bytesMax: 5 * SEGMENT_BYTES });

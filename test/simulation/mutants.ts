@@ -1,5 +1,5 @@
 import { JOINING_MUTANTS } from "./joining/mutants.ts";
-import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SPLIT_PAGES } from "./settings.ts";
+import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SMALL_VOLUMES, SPLIT_PAGES } from "./settings.ts";
 import { TENANT_MUTANTS } from "./tenants/mutants.ts";
 
 /** Stands in for Infinity, which JSON cannot represent. */
@@ -359,6 +359,15 @@ export const MUTANTS: readonly Mutant[] = [
     replace: "      this.#baseTerm = meta.term - 1;\n      this.#slots = [];",
     why: "After installing a snapshot, the log reports the wrong term for it",
     seed: 1,
+  },
+  {
+    name: "full-log-always-waits",
+    file: "node/runtime/replica/checkpointer.ts",
+    find: "    this.#avoidDeadlock();\n",
+    replace: "",
+    why: "A log that is full of uncommitted entries waits forever for a checkpoint",
+    seed: 1,
+    settings: SMALL_VOLUMES,
   },
   ...JOINING_MUTANTS,
   ...TENANT_MUTANTS,

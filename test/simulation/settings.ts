@@ -136,6 +136,16 @@ export const STORM: Partial<Settings> = {
   durationMs: 2_000,
 };
 
+/** A full log requests a checkpoint long before one would be due, and waits for it. */
+export const SMALL_VOLUMES: Partial<Settings> = {
+  segmentBytes: 16 << 10,
+  segmentsMax: 4,
+  checkpointEntries: 1_000_000,
+  logEntriesKept: 10_000,
+  valueBytes: 700,
+  durationMs: 5_000,
+};
+
 /** The kinds of run. Each has the faults that its seed draws, unless it overrides them. */
 export const KINDS: Readonly<Record<string, Partial<Settings>>> = {
   plain: {},
@@ -146,15 +156,7 @@ export const KINDS: Readonly<Record<string, Partial<Settings>>> = {
   conditional: CONDITIONAL_WRITES,
   "split-pages": SPLIT_PAGES,
   "replaced-checkpoints": { checkpointLogBytes: 2048, checkpointFaults: true, durationMs: 5_000 },
-  // A full log requests a checkpoint long before one would be due, and waits for it.
-  "small-volumes": {
-    segmentBytes: 16 << 10,
-    segmentsMax: 4,
-    checkpointEntries: 1_000_000,
-    logEntriesKept: 10_000,
-    valueBytes: 700,
-    durationMs: 5_000,
-  },
+  "small-volumes": SMALL_VOLUMES,
 };
 
 export function drawSettings(random: Prng): Settings {

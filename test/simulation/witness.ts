@@ -68,6 +68,7 @@ export function witnessed(
     get full() {
       return store.full;
     },
+    exceedLimit: () => store.exceedLimit(),
     stats: () => store.stats(),
     close: (done) => store.close(done),
   };

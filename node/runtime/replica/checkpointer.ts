@@ -35,6 +35,8 @@ const QUIET_MS = 2_000;
 const KEPT_SHARE = 0.5;
 /** The most that is retained for log readers, such as a continuous backup: 64 MiB. */
 const HELD_SHARE = 2;
+/** A full log waits this long for its entries to commit, which lets a checkpoint free them. */
+const EXHAUSTED_MS = 500;
 /** Delay before retrying a failed checkpoint, such as on a full disk. */
 const RETRY_MS = 5_000;
 /** Longest time that shutdown waits for a running checkpoint. */
@@ -83,6 +85,8 @@ export class Checkpointer {
   /** The member is about to stop, and waits for the checkpoint. */
   #isAwaited = false;
   #retryAt = 0;
+  /** Since this time, the log has been full although the checkpoint has every applied entry. */
+  #exhaustedAt: number | undefined;
   /** The current checkpoint is unusable, so the next one is written in full to a new directory. */
   #damaged = false;
   #rewritten: ((index: number | undefined) => void) | undefined;
@@ -119,6 +123,7 @@ export class Checkpointer {
     this.#countApplied();
     if (this.#untrimmedIntervals >= TRIM_SHARE) this.#trimMemory();
     if (this.#running || this.#stopped || !this.#replica.betweenEntries) return;
+    this.#avoidDeadlock();
     const { core, environment, machine } = this.#replica;
     const isLong =
       this.#intervalsOf(this.#entries, this.#bytes) >= 1 ||
@@ -161,6 +166,21 @@ export class Checkpointer {
   /** Whether the last checkpoint failed, possibly for lack of space. */
   get failing(): boolean {
     return this.#failing;
+  }
+
+  /**
+   * A full log waits for a checkpoint, but a checkpoint frees only applied entries. If the rest fills the log, the
+   * write that would commit or replace them must exceed the limit. That happens after a leader fails during a burst.
+   */
+  #avoidDeadlock(): void {
+    const { environment, machine } = this.#replica;
+    if (!this.#log.full || machine.appliedIndex > this.#index) {
+      this.#exhaustedAt = undefined;
+      return;
+    }
+    this.#log.release(this.#index);
+    this.#exhaustedAt ??= environment.now();
+    if (environment.now() - this.#exhaustedAt >= EXHAUSTED_MS) this.#log.exceedLimit();
   }
 
   #countApplied(): void {

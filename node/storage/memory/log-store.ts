@@ -48,6 +48,10 @@ export class MemoryLogStore implements LogStore {
     invariant(index >= 0, "An index must not be negative");
   }
 
+  exceedLimit(): void {
+    // The log has no limit.
+  }
+
   prepareSegment(): void {
     // There are no segments.
   }

@@ -153,6 +153,10 @@ export class WriteAheadLog implements LogStore {
     return this.#live.length > 1 && bytes + 2 * this.#settings.segmentBytes > this.#settings.bytesMax;
   }
 
+  exceedLimit(): void {
+    this.#flush(false);
+  }
+
   stats(): LogStats {
     const bytes = this.#live.reduce((sum, segment) => sum + segment.bytes, this.#pool.bytes);
     return { segments: this.#live.length + this.#pool.count, bytes, syncs: this.#syncs, groups: this.#groups };
@@ -166,7 +170,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   /** Writes the next group when no write is under way: the one place where a write begins. */
-  #flush(): void {
+  #flush(mayWait = true): void {
     if (this.#busy || this.#failure !== undefined) return;
     if (this.format < this.#formatRequested) {
       this.#busy = true;
@@ -176,7 +180,7 @@ export class WriteAheadLog implements LogStore {
       });
       return;
     }
-    if (this.#waits()) return;
+    if (mayWait && this.#waits()) return;
     const first = this.#queue[0];
     if (first === undefined) return;
     if (first.beginsSegment === true && !this.mayEndSegment) {
