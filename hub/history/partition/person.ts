@@ -37,7 +37,7 @@ export class Person {
   activity: Activity = { messages: 0 };
   /** The activity as of a durable change, which `Marking` saves. */
   keptActivity: Marks["activity"];
-  /** The folder may have files that are not in `files` or not durable, so the next flush must list and sync it. */
+  /** The folder may have files that are not in `files`, so the next flush must list it. */
   hasLeftovers = false;
   readonly followers = new Set<Follower>();
   /** Held while a write waits because of backpressure. */
@@ -126,6 +126,8 @@ export class Person {
     const { marking } = this.partition;
     const key = await keys.find(this.pseudonym);
     const names = key === undefined ? [] : await files.list(key);
+    // A flush that was killed may not have synced the folder, and the marks and the journal are about to rely on it.
+    if (key !== undefined && names.length > 0 && this.recovered?.length !== 0) await files.sync(key);
     if (key !== undefined && names.includes(ERASED)) {
       // A restore has brought back the key of a person who was erased.
       await erasures.deleteKey(this, key, false);
@@ -136,8 +138,6 @@ export class Person {
       this.files = resolved.files;
       for (const { name } of resolved.files) if (!names.includes(name)) files.reportMissing(key, name);
       this.hasLeftovers = resolved.files.length !== names.length || resolved.leftovers.length > 0;
-      // A flush that was killed may not have synced its last change to the folder.
-      this.hasLeftovers ||= names.length > 0 && this.recovered?.length !== 0;
       this.#replay(key);
       this.#snapshotted = this.tail.changed;
       this.key = key;

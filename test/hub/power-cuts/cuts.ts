@@ -199,7 +199,10 @@ export class Cutter implements AsyncDisposable {
   }
 }
 
-/** Returns the traces of a process that is killed just before a directory of the hub is synced, one of each kind. */
+/**
+ * Returns the traces of a process that is killed just before a directory of the hub is synced, one of each kind. Those
+ * in a flush come first.
+ */
 export function killsOf(trace: Trace): Trace[] {
   const kinds = new Map<string, Trace>();
   let [hasStarted, change] = [false, ""];
@@ -210,7 +213,8 @@ export function killsOf(trace: Trace): Trace[] {
     const kind = `${event.path} ${change}`.replace(/[0-9a-f]{8,}|\d+/g, "");
     if (!kinds.has(kind)) kinds.set(kind, killedAfter(trace, at));
   }
-  return [...kinds.values()];
+  const rank = (kind: string): number => Number(!/messages\/person=\S* rename/.test(kind));
+  return [...kinds].sort(([a], [b]) => rank(a) - rank(b)).map(([, killed]) => killed);
 }
 
 /** The whole server must start, and accept the token in its file. */

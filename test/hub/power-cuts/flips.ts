@@ -48,7 +48,7 @@ const HANG_MS = 120_000;
 const PARQUET = /^data\/.*ANN\/.*\.parquet$/;
 const footerAt = (file: Buffer): number => file.length - footerBytes(file);
 const digitAt = (file: Buffer): number => file.lastIndexOf("concord.format") + "concord.format".length + 2;
-/** The first of a row group's statistics of `time` is its maximum, in 8 bytes. */
+/** The first of a row group's statistics of `time` is its maximum. The sixth of its 8 bytes is 1 for `DAY`. */
 const maximumAt = (file: Buffer): number =>
   file.indexOf(Buffer.from(BigInt64Array.of(BigInt(Date.parse(DAY))).buffer), footerAt(file));
 
@@ -61,7 +61,7 @@ export const KINDS = {
   "Parquet trailer": { path: PARQUET, range: (file) => [file.length - 8, file.length] },
   "Parquet time statistics": {
     path: /^data\/.*BIG\/.*\.parquet$/,
-    range: (file) => [maximumAt(file) + 4, maximumAt(file) + 6],
+    range: (file) => [maximumAt(file) + 5, maximumAt(file) + 6],
   },
   "attachment header": { path: /^data\/.*\/fi_\w+$/, range: () => [0, 64] },
   attachment: { path: /^data\/.*\/fi_\w+$/ },

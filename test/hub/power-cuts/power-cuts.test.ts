@@ -28,10 +28,7 @@ describe.runIf(RUNS_SLOW)("power cuts", () => {
       const trace = await cutter.record(workload);
       expect(await cutter.check(workload, trace, 1)).toMatchObject({ violations: [] });
       if (workload !== "flushes") return;
-      const killed = killsOf(trace).find(({ events }) =>
-        events.findLast((each) => each.type === "names")?.what.startsWith("rename"),
-      );
-      const recovery = await cutter.record("recovery", killed);
+      const recovery = await cutter.record("recovery", killsOf(trace)[0]);
       expect(await cutter.check("recovery", recovery, 1)).toMatchObject({ violations: [] });
     },
   );

@@ -53,7 +53,8 @@ async function cutPower(): Promise<void> {
   for (const name of ["first start of the library", "flushes", "merge", "attachments", "erasure"] as const) {
     if (only.test(`kill, then cut ${name}`)) {
       const tally = newTally();
-      for (const killed of prng.shuffle(killsOf(await traceOf(name))).slice(0, recoveries))
+      const [first, ...others] = killsOf(await traceOf(name));
+      for (const killed of [first!, ...prng.shuffle(others)].slice(0, recoveries))
         await cutter.check("recovery", await cutter.record("recovery", killed), Math.ceil(perCut / 4), tally);
       printCuts(`kill, then cut ${name}`, tally);
     }
