@@ -19,13 +19,15 @@ const SECONDS_MAX = 60;
 
 const { values } = parseArgs({
   options: {
-    /** The names in catalogue.ts, separated by commas. */
-    faults: { type: "string", default: FAULTS.map(({ name }) => name).join(",") },
+    /** Names from catalogue.ts, separated by commas. The default is all of them. */
+    faults: { type: "string" },
     products: { type: "string", default: "concord,etcd" },
     /** The path of etcd. The default is `CONCORD_ETCD_BIN`, or the one on the PATH. */
     etcd: { type: "string" },
     /** The duration of each run. Its last round may end later. */
-    seconds: { type: "string", default: "20" },
+    seconds: { type: "string", default: "15" },
+    /** Concord's runs last longer until they have this many operations together: a million, or 0 with `--faults`. */
+    operations: { type: "string" },
     /** The maximum number of operations per second. */
     rate: { type: "string", default: "5000" },
     seed: { type: "string", default: "1" },
@@ -41,10 +43,11 @@ const { values } = parseArgs({
 });
 
 const [seconds, rate] = [Number(values.seconds), Number(values.rate)];
-if (!(seconds > 0 && seconds <= SECONDS_MAX && rate > 0))
-  throw new Error(`--seconds must be from 1 to ${SECONDS_MAX}, and --rate must be positive`);
+const operations = Number(values.operations ?? (values.faults === undefined ? 1_000_000 : 0));
+if (!(seconds > 0 && seconds <= SECONDS_MAX && rate > 0 && operations >= 0))
+  throw new Error(`--seconds must be from 1 to ${SECONDS_MAX}, and --rate and --operations must be positive`);
 
-const faults = values.faults.split(",").map((name) => {
+const faults = (values.faults?.split(",") ?? FAULTS.map(({ name }) => name)).map((name) => {
   const fault = FAULTS.find((each) => each.name === name);
   if (fault !== undefined) return fault;
   throw new Error(`--faults has "${name}", expected some of ${FAULTS.map((each) => each.name).join(", ")}`);
@@ -95,7 +98,8 @@ async function printTable(directory: string): Promise<number> {
         printRow([fault.name, product.name, "not applicable"]);
         continue;
       }
-      const problems = await runFault(fault, product, settings).then(
+      const share = product === CONCORD ? operations / faults.length : 0;
+      const problems = await runFault(fault, product, { ...settings, operations: share }).then(
         (outcome) => {
           const effects = [...outcome.effects].filter(([, count]) => count > 0);
           const text = effects.map(([effect, count]) => `${effect} ${count}`).join(", ");

@@ -2,6 +2,7 @@ import type { ServiceError } from "@grpc/grpc-js";
 import { connect } from "../../../node/client/connect.ts";
 import { ConcordTarget } from "../../../node/verify/concord-target.ts";
 import type { History } from "../../../node/verify/history.ts";
+import type { Target } from "../../../node/verify/target.ts";
 import { runWorkload } from "../../../node/verify/workload.ts";
 import { EtcdClient, fateOf } from "../etcd-client.ts";
 import type { Cluster } from "./cluster.ts";
@@ -21,6 +22,17 @@ export interface LoadSettings {
   readonly serializable: boolean;
 }
 
+const observed = (target: Target, onSuccess: () => void): Target => ({
+  endpoint: target.endpoint,
+  lock: target.lock.bind(target),
+  watch: target.watch.bind(target),
+  async execute(operation) {
+    const result = await target.execute(operation);
+    onSuccess();
+    return result;
+  },
+});
+
 /**
  * Runs the workload of `concord verify` in each folder until the signal aborts. Each client stays with one member. In
  * Concord's first folder, half of the clients use etcd's API, unless the cluster has spares, which do not serve it.
@@ -31,6 +43,7 @@ export async function runLoad(
   { members, product, joins }: Cluster,
   { rate, serializable }: LoadSettings,
   signal: AbortSignal,
+  onSuccess: () => void,
 ): Promise<{ readonly histories: readonly History[]; readonly unsettled: readonly string[] }> {
   const isEtcd = product.name === "etcd";
   // etcd does not promise that a write has no effect after one of its errors.
@@ -51,7 +64,7 @@ export async function runLoad(
       ...(isEtcd || (at === 0 && !joins) ? [new GrpcTarget(url, grpc, options)] : []),
     ]);
     const { history, settled } = await runWorkload({
-      targets,
+      targets: targets.map((target) => observed(target, onSuccess)),
       durationMs: scaled(DURATION_MS_MAX),
       signal: AbortSignal.any([signal]),
       rate: rate / folders,

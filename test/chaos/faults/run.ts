@@ -18,14 +18,16 @@ const WARM_UP_MS = scaled(1_500);
 const LEADER_SHARE = 0.7;
 /** Shorter times without an acknowledged write are left out of the schedule's log. */
 const NOTED_GAP_MS = scaled(200);
-/** A run continues for up to this many rounds beyond its time if its fault has not shown an effect yet. */
-const EXTRA_ROUNDS = 3;
+/** A run continues for up to this long if it has too few operations, or its fault has not shown an effect yet. */
+const OVERTIME_SECONDS = 90;
 
 export interface Settings extends LoadSettings {
   readonly hosts: readonly Host[];
   /** Holds the Porcupine program, and a folder for each run. */
   readonly directory: string;
   readonly seconds: number;
+  /** The minimum number of successful operations. */
+  readonly operations: number;
   readonly seed: string;
   readonly keep: boolean;
 }
@@ -89,14 +91,21 @@ async function exercise(
     return Number.NaN;
   };
   const load = new AbortController();
+  const startedAt = performance.now();
+  let succeeded = 0;
+  const isDone = (): boolean => {
+    const seconds = (performance.now() - startedAt) / 1000;
+    const hasEnough = isProven(cluster, fault) && succeeded >= settings.operations;
+    return seconds >= settings.seconds + (hasEnough ? 0 : OVERTIME_SECONDS);
+  };
   const probe = new Probe(
     cluster.members.map(({ clientUrl }) => clientUrl),
     (ms) => ms > NOTED_GAP_MS && cluster.note(`no write was acknowledged for ${Math.round(ms)} ms`),
   );
   cluster.note("the histories begin");
   const [{ histories, unsettled }, [recoveryMs, unavailableMs]] = await Promise.all([
-    runLoad(cluster, settings, load.signal).finally(() => load.abort()),
-    schedule(cluster, fault, settings, probe, load.signal)
+    runLoad(cluster, settings, load.signal, () => (succeeded += 1)).finally(() => load.abort()),
+    schedule(cluster, fault, settings.seed, probe, isDone, load.signal)
       .catch(failed)
       .then((longestMs) => [longestMs, probe.stop()] as const)
       .finally(() => load.abort()),
@@ -110,21 +119,20 @@ async function exercise(
 async function schedule(
   cluster: Cluster,
   fault: Fault,
-  { seconds, seed }: Settings,
+  seed: string,
   probe: Probe,
+  isDone: () => boolean,
   signal: AbortSignal,
 ): Promise<number> {
-  const deadline = performance.now() + seconds * 1000;
   // New processes are slow while they compile their code, which is not an effect of the fault.
   await delay(WARM_UP_MS, undefined, { signal });
   await cluster.recovered();
   probe.reset();
   let longestMs = 0;
-  for (let round = 1, extra = 0; ; round += 1) {
+  for (let round = 1; ; round += 1) {
     const random = new Prng(`${seed}/${fault.name}/${round}`);
     await delay(scaled(random.between(1_000, 2_000)), undefined, { signal });
-    if (round > 1 && performance.now() > deadline && (isProven(cluster, fault) || (extra += 1) > EXTRA_ROUNDS))
-      return longestMs;
+    if (round > 1 && isDone()) return longestMs;
     const leader = await cluster.leader();
     const [shuffled, holdMs] = [random.shuffle(cluster.members), scaled(random.between(1_500, 3_000))];
     const other = random.pick(shuffled);
@@ -132,6 +140,7 @@ async function schedule(
     const members = [first, ...shuffled.filter((member) => member !== first)] as const;
     const order = members.map(({ host }) => host.name).join(" ");
     cluster.note(`round ${round} begins: ${holdMs} ms, order ${order}, leader ${leader?.host.name ?? "unknown"}`);
+    cluster.count("rounds");
     await fault.inject({ cluster, random, members, holdMs });
     cluster.note("the fault has ended");
     const endedAt = performance.now();
