@@ -65,20 +65,17 @@ export function record(run: () => void): Step[] {
   const originals: (() => void)[] = [];
   let sent: Sent[] = [];
 
-  function wrap<T, Name extends keyof T>(
+  function wrap<Name extends string, T extends Record<Name, (...args: never[]) => unknown>>(
     target: T,
     name: Name,
-    around: (
-      self: T,
-      call: () => unknown,
-      ...args: T[Name] extends (...all: infer A) => unknown ? A : never
-    ) => unknown,
+    around: (self: T, call: () => unknown, args: Parameters<T[Name]>) => unknown,
   ): void {
-    const original = target[name] as (...args: unknown[]) => unknown;
-    originals.push(() => Object.assign(target as object, { [name]: original }));
-    target[name] = function (this: T, ...args: never) {
-      return around(this, () => original.apply(this, args), ...args);
-    } as T[Name];
+    const original = target[name];
+    function wrapper(this: T, ...args: Parameters<T[Name]>): unknown {
+      return around(this, () => Reflect.apply(original, this, args) as unknown, args);
+    }
+    Object.assign(target, { [name]: wrapper });
+    originals.push(() => Object.assign(target, { [name]: original }));
   }
 
   function add(state: CoreState, cause: Cause): void {
@@ -106,11 +103,11 @@ export function record(run: () => void): Step[] {
     return call();
   });
   for (const name of ["send", "sendAfterPersist"] as const)
-    wrap(CoreState.prototype, name, (state, call, ...[to, message]) => {
+    wrap(CoreState.prototype, name, (state, call, [to, message]) => {
       sent.push({ to, message, view: viewOf(state), isImmediate: name === "send" });
       return call();
     });
-  wrap(RaftCore.prototype, "step", ({ id }, call, input) => {
+  wrap(RaftCore.prototype, "step", ({ id }, call, [input]) => {
     const install = input.type === "snapshotInstalled" ? installOf(states.get(id) as CoreState) : undefined;
     return observe(id, call, () => install ?? input);
   });
@@ -119,7 +116,7 @@ export function record(run: () => void): Step[] {
       return { type: "ready", number, writes: hardState !== undefined || entries.length > 0 };
     }),
   );
-  wrap(RaftCore.prototype, "proposeChange", ({ id }, call, change) =>
+  wrap(RaftCore.prototype, "proposeChange", ({ id }, call, [change]) =>
     observe(id, call, () => ({ type: "change", change })),
   );
   for (const name of ["propose", "hasReady"] as const)

@@ -4,6 +4,7 @@ import { IS_DEEP } from "../../support/depth.ts";
 import { MUTANTS } from "../mutants.ts";
 import { Simulation } from "../simulation.ts";
 import type { TraceEvent } from "./convert.ts";
+import type { Msg } from "./messages.ts";
 import { record } from "./recorder.ts";
 import { missingTools, type Outcome, validate } from "./tlc.ts";
 import { runsOfMutant, traceOf } from "./traces.ts";
@@ -20,7 +21,7 @@ const edit =
 const withState = (event: TraceEvent, state: Partial<TraceEvent["state"]>): Events => [
   { ...event, state: { ...event.state, ...state } },
 ];
-const withMsg = (event: TraceEvent, msg: Partial<TraceEvent["msg"]>): Events => [
+const withMsg = (event: TraceEvent, msg: Partial<Msg>): Events => [
   { ...event, ...(event.msg && { msg: { ...event.msg, ...msg } }) },
 ];
 
