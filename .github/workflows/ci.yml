@@ -38,6 +38,7 @@ jobs:
         with:
           node-version: 24
       - uses: azure/setup-helm@v4
+      - run: sudo apt-get update && sudo apt-get install --yes strace
       - run: npm ci
       - run: node test/support/kafka.ts
       - run: npm run ${{ matrix.script }}
