@@ -125,9 +125,10 @@ export class Flipper implements Disposable {
     await this.#use(async (engine) => {
       const write = (path: string, bytes: Uint8Array): Promise<void> => {
         writeFileSync(join(this.#root, path), bytes);
-        return engine.runner.read(engine.pseudonymOf("ann"), ({ partition, existingKey }) =>
-          Promise.resolve(partition.services.files.forget(existingKey, basename(path))),
-        );
+        return engine.runner.read(engine.pseudonymOf("ann"), ({ partition, existingKey }) => {
+          partition.services.files.forget(existingKey, basename(path));
+          return Promise.resolve();
+        });
       };
       for (const flip of all) {
         await write(flip.path, flip.bytes);

@@ -2,7 +2,7 @@ import { hideSyncs, type Trace } from "../../chaos/power-cuts/trace.ts";
 import type { SourceChange } from "../../simulation/mutation.ts";
 import type { Workload } from "./workloads.ts";
 
-// Deliberate bugs. A skipped sync is hidden from the trace of the real hub, and the skipped checksum is an edit to a copy.
+// Deliberate bugs. A skipped sync is hidden from a trace of the real hub, and the skipped checksum edits a copy.
 
 interface SkippedSync {
   readonly workload: Workload;

@@ -34,7 +34,7 @@ export function smallVolume(): Disposable {
 export const openStore = (dataDir: string): Promise<Concord> =>
   Concord.open({ ...STORE_SETTINGS, dataDir: join(dataDir, "store") });
 
-/** A power cut keeps inodes, but writing an image does not. Without this, the hub would take each image for a restore. */
+/** A power cut keeps inodes, but writing an image does not. The hub would otherwise take each image for a restore. */
 export async function keepMarker(store: Concord, dataDir: string): Promise<void> {
   const origin = store.get("hub/data/restores")?.json() as { marker?: { name: string; inode: string } } | undefined;
   if (origin?.marker === undefined || !fs.existsSync(join(dataDir, origin.marker.name))) return;
