@@ -12,7 +12,7 @@ export interface WorkloadOptions {
   readonly settleMs: number;
   /** Ends the load early. */
   readonly signal?: AbortSignal | undefined;
-  /** The number of clients of each target. @default 3 */
+  /** The number of clients of each target, besides one that only reads. @default 3 */
   readonly clients?: number;
 }
 
@@ -81,10 +81,14 @@ class Workload {
       this.#watch(`watch-${at + 1}`, [target], fromRevision, watches.signal),
     );
     watching.push(this.#watch("watch-moving", targets, fromRevision, watches.signal));
+    const periodMs = (1000 * targets.length * (clients + 1) * BURST) / this.#options.rate;
+    const read = (): KeyOperation => ({ type: "get", key: this.#lastWritten });
     const working = targets.flatMap((target, at) => [
       ...Array.from({ length: clients }, (_, each) =>
-        this.#useKeys(`client-${at * clients + each + 1}`, target, targets.length * clients, load.signal),
+        this.#useKeys(`client-${at * clients + each + 1}`, target, () => this.#choose(), periodMs, load.signal),
       ),
+      // On a member that is cut off, the other clients soon wait for a write, and would miss its stale reads.
+      this.#useKeys(`reader-${at + 1}`, target, read, periodMs, load.signal),
       // Two clients compete for the lock even if there is only one endpoint.
       ...[1, 2].map((each) => this.#useLock(`locker-${at * 2 + each}`, target, load.signal)),
     ]);
@@ -129,14 +133,19 @@ class Workload {
     return this.#call(client, operation, () => target.execute(operation));
   }
 
-  async #useKeys(name: string, target: Target, clients: number, stop: AbortSignal): Promise<void> {
+  async #useKeys(
+    name: string,
+    target: Target,
+    choose: () => KeyOperation,
+    periodMs: number,
+    stop: AbortSignal,
+  ): Promise<void> {
     const client = clientOf(name, target);
-    const periodMs = (1000 * clients * BURST) / this.#options.rate;
     // Each client has its own signal, because Node.js warns about many listeners on one.
     const signal = AbortSignal.any([stop]);
     for (let burst = 0; !signal.aborted;) {
       for (let sent = 0; sent < BURST; sent += 1) {
-        const operation = this.#choose();
+        const operation = choose();
         const result = await this.#execute(client, target, operation);
         if (result === undefined && !(await pause(RETRY_MS, signal))) return;
         if (result !== undefined) this.#remember(operation, result);
