@@ -16,6 +16,8 @@ export class Administrator {
   readonly desired: Set<SimNode>;
   readonly #simulation: Simulation;
   readonly #random: Prng;
+  /** Nodes that exited because they had lost their data. No supervisor restarts them. */
+  readonly #stopped = new Set<SimNode>();
   #requests = 0;
 
   constructor(simulation: Simulation, random: Prng, founders: readonly SimNode[]) {
@@ -96,15 +98,17 @@ export class Administrator {
       if (known !== undefined && known.id !== node.memberId)
         return this.#request(view, { type: "remove", id: known.id });
       node.lostData = false;
+      this.#stopped.add(node);
     }
     // A request from a stale view can add a node by name after another has added its address.
     if (expected !== undefined && expected !== known) return this.#request(view, { type: "remove", id: expected.id });
     const isNew = known === undefined && view.machine.founding.complete;
     if (isNew && this.#random.chance(this.#simulation.settings.addedFirstProbability))
       return this.#request(view, { type: "addVoter", peerUrls: [node.address] });
+    const isStopped = this.#stopped.delete(node);
     if (!node.up) {
       // A supervisor restarts existing members, so only new ones are started here.
-      if (known === undefined || known === expected) node.start();
+      if (known === undefined || known === expected || isStopped) node.start();
       return false;
     }
     this.#forgetDamage(node, known);
