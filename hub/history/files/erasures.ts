@@ -2,6 +2,7 @@ import { deserialize, serialize } from "node:v8";
 import { op } from "../../../node/client/store/operations.ts";
 import type { Operation } from "../../../node/contract/operations.ts";
 import { Concord } from "../../../node/index.ts";
+import { targetOfPartial } from "../../../common/objects/file-location.ts";
 import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { isMissing } from "../../../common/objects/location.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
@@ -147,12 +148,20 @@ export class Erasures {
   }
 
   async #saveDeferred(personId: string): Promise<boolean> {
-    const { store, keys, folder, cleanup } = this.#parts;
+    const { store, keys, folder, cleanup, logger } = this.#parts;
     if (this.#deleting.has(personId.slice(0, 32))) return false;
     const bytes = await readBytes(folder, DEFERRED + personId).catch((error: unknown) => {
       if (!isMissing(error)) throw error;
     });
     const text = bytes && this.#decrypt(personId, bytes);
+    if (bytes !== undefined && text === undefined && targetOfPartial(personId) === undefined) {
+      logger?.error(
+        "The rest of an erasure is damaged. The person's key is gone, but their files and mentions may remain. " +
+          "Restore the file from a copy and restart, or delete it and the folders with the same id",
+        { event: "erasure.record_damaged", path: folder.name + DEFERRED + personId },
+      );
+      return true;
+    }
     const deferred = text === undefined ? undefined : (deserialize(Buffer.from(text, "base64")) as Deferred);
     // If the key still exists, the erasure was interrupted before it changed anything.
     if (deferred !== undefined && (await keys.find(deferred.pseudonym))?.id !== personId)

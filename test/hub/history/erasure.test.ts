@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
+import { cp, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -88,12 +88,15 @@ test.runIf(RUNS_SLOW)("a full store deletes the key, and the rest follows after 
   }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
   expect(await rig.engine.erase("ann")).toMatchObject({ found: true });
   expect(await keysBelow(rig, "people")).toBe(2);
+  // A damaged record is kept for its repair, and does not hold up the others.
+  const damaged = "0".repeat(32);
+  await writeFile(join(rig.directory, "history/erasures", damaged), randomBytes(100));
 
   await rig.restart();
   await rig.store.compact((await rig.store.delete({ prefix: "filler/" })).revision);
   await expectAnnGone(rig.engine);
   expect(await keysBelow(rig, "revoked")).toBe(1);
-  expect(await readdir(join(rig.directory, "history/erasures"))).toEqual([]);
+  expect(await readdir(join(rig.directory, "history/erasures"))).toEqual([damaged]);
 });
 
 test.runIf(RUNS_SLOW)(
