@@ -16,7 +16,7 @@ export interface PeerSnapshot {
   readonly droppedFrames: Readonly<Record<string, number>>;
 }
 
-/** Deletes the entries of members that are no longer peers, so that replaced members do not accumulate. */
+/** Deletes the entries of former peers, so that the map does not grow with each replaced member. */
 export function forgetFormerPeers(byMember: Map<string, unknown>, peers: readonly PeerSnapshot[]): void {
   for (const id of byMember.keys()) if (!peers.some(({ memberId }) => memberId === id)) byMember.delete(id);
 }

@@ -77,7 +77,7 @@ export class RaftCore {
     this.#state = new CoreState(options);
     this.#handedTerm = this.#state.term;
     this.#handedVote = this.#state.vote;
-    this.#handedCommit = this.#state.log.commit;
+    this.#handedCommit = this.#state.log.durableCommit;
     invariant(this.#state.term >= this.#state.log.lastTerm, "Recovered log has a higher term than the hard state");
   }
 

@@ -234,6 +234,11 @@ export class RaftLog {
     return Math.min(this.#commit, this.#handed);
   }
 
+  /** The commit index that the store has. After a restart, the log may imply a higher one, which needs a record. */
+  get durableCommit(): Index {
+    return this.#durableCommit;
+  }
+
   /** Asks for the current commit index to be recorded. */
   requestRecord(): void {
     this.#requestedCommit = this.recordableCommit;

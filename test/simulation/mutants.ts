@@ -1,5 +1,12 @@
 import { JOINING_MUTANTS } from "./joining/mutants.ts";
-import { CONDITIONAL_WRITES, RESTLESS_BOOTSTRAP, type Settings, SMALL_VOLUMES, SPLIT_PAGES } from "./settings.ts";
+import {
+  CONDITIONAL_WRITES,
+  RESTLESS_BOOTSTRAP,
+  type Settings,
+  SMALL_VOLUMES,
+  SPLIT_PAGES,
+  STORM,
+} from "./settings.ts";
 import { TENANT_MUTANTS } from "./tenants/mutants.ts";
 
 /** Stands in for Infinity, which JSON cannot represent. */
@@ -368,6 +375,15 @@ export const MUTANTS: readonly Mutant[] = [
     why: "A log that is full of uncommitted entries waits forever for a checkpoint",
     seed: 1,
     settings: SMALL_VOLUMES,
+  },
+  {
+    name: "implied-commit-not-recorded",
+    file: "node/raft/core.ts",
+    find: "this.#handedCommit = this.#state.log.durableCommit;",
+    replace: "this.#handedCommit = this.#state.log.commit;",
+    why: "A member that restarts with two membership changes in its log never applies the first, and cannot campaign",
+    seed: 1009841,
+    settings: STORM,
   },
   ...JOINING_MUTANTS,
   ...TENANT_MUTANTS,

@@ -344,8 +344,10 @@ export class Joining {
     const voters = replica?.core.configuration.voters ?? [];
     const present = voters.filter((id) => id === own.id || transport.connected(id));
     const isCutOff = replica === undefined || replica.quorum.isCutOff || present.length < quorumOf(voters.length);
-    // A removed member loses its connections at once, and must still hear that the others know of its removal.
-    const isFutile = isCutOff && (replica?.machine.isRemoved(own.id) !== true || !this.#isLed);
+    // A removed member loses its connections at once, possibly before it has applied its removal. It must still hear
+    // that the others know of it.
+    const mayBeRemoved = this.#intent === "leaving" || replica?.machine.isRemoved(own.id) === true;
+    const isFutile = isCutOff && !(mayBeRemoved && this.#isLed);
     const isOver = this.#isReleased || this.#mayClose || isFutile || this.#mayGo(own.id, own);
     const finished = this.#departures.filter(({ deadline }) => isOver || deadline <= now);
     this.#departures = this.#departures.filter((each) => !finished.includes(each));

@@ -68,6 +68,8 @@ test("web chat: an answer grows through a reload, a lost connection and an expir
   await page.reload();
   await grow("Oslo 📦 ");
   await sees(log(page), "It léft Oslo 📦");
+  // The text can come from the first list, and a page that has never been connected does not say "reconnecting".
+  await sees(state(page), /^connected$/);
 
   await server.restartApi(async () => {
     proxy.cut();

@@ -22,7 +22,7 @@ const { values } = parseArgs({
 });
 const [perCut, recoveries, flips] = (["per-cut", "recoveries", "flips"] as const).map((name) => {
   if (/^\d+$/.test(values[name])) return Number(values[name]);
-  console.error(`--${name} is "${values[name]}". Pass a whole number`);
+  console.error(`--${name} is "${values[name]}". Pass a non-negative integer`);
   return process.exit(64);
 }) as [number, number, number];
 const { seed } = values;

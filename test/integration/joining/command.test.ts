@@ -1,8 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { NodeDisk } from "../../../node/storage/node-disk.ts";
+import { NoteFiles } from "../../../node/storage/note-files.ts";
 import { runCommand } from "../../support/command.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -45,7 +47,7 @@ test.runIf(RUNS_SLOW)(
     const url = `http://127.0.0.1:${await freePort()}`;
     const first = new Node(replicas, 0, url);
     const [a, b] = await Promise.all([replicas.open(1), replicas.open(2), first.ready()]);
-    const name = readFileSync(replicas.path("node-0/default.concord/name"), "utf8").trim();
+    const name = new NoteFiles(new NodeDisk(), replicas.path("node-0/default.concord")).read("name");
     expect(first.log).toContain(`"member":"${name}"`);
     const settings = await fetch(`${url}/api/v1/cluster/settings`).then((response) => response.text());
     expect(settings).toContain("cluster-secret-file");

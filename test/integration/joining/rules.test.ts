@@ -1,7 +1,8 @@
-import { readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { describe, expect, test } from "vitest";
 import { Concord } from "../../../node/index.ts";
+import { NodeDisk } from "../../../node/storage/node-disk.ts";
+import { NoteFiles } from "../../../node/storage/note-files.ts";
 import { RUNS_SLOW } from "../../support/depth.ts";
 import {
   closeAll,
@@ -292,6 +293,6 @@ describe("repair", () => {
     const old = await replicas.track(Concord.open({ name: "old", dataDir: replicas.path("disk-0"), cluster }));
     await old.close();
     expect(nameOf(await replicas.open(0, { size: 1, ...onDisk(0) }))).toBe("old");
-    expect(readFileSync(replicas.path("disk-0/name"), "utf8")).toBe("old\n");
+    expect(new NoteFiles(new NodeDisk(), replicas.path("disk-0")).read("name")).toBe("old");
   });
 });

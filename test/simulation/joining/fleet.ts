@@ -1,5 +1,6 @@
 import { isListed } from "../../../node/runtime/member/publisher.ts";
 import type { Prng } from "../../support/prng.ts";
+import { InvariantViolation } from "../invariants.ts";
 import { addressOf, type SimNode } from "../node.ts";
 import type { Simulation } from "../simulation.ts";
 import type { Directory } from "./discovery.ts";
@@ -97,9 +98,17 @@ export class Fleet {
     if (this.#plan.drainMs > 0) yield this.after(this.#plan.drainMs * this.#random.float());
     yield this.after(REQUESTS_MS, () => isGone() || (member.replica?.unresolved ?? 0) === 0);
     if (isGone()) return;
-    node.process.later(0, () => member.joining?.depart({ forGood, timeoutMs: DEPART_MS }, () => (steps += 1)));
+    const departure = { isUnaware: false };
+    const departed = (isRemoved: boolean): void => {
+      steps += 1;
+      const knows = ({ replica }: SimNode): boolean => replica?.machine.isRemoved(member.memberId) === true;
+      departure.isUnaware = forGood && !isRemoved && this.#simulation.serving.some(knows);
+    };
+    node.process.later(0, () => member.joining?.depart({ forGood, timeoutMs: DEPART_MS }, departed));
     const isLate = this.after(DEPART_MS);
     yield () => isGone() || steps === 1;
+    if (departure.isUnaware && this.#plan.isGraceful)
+      throw new InvariantViolation(`Membership: ${node.name} has left, but reports that it could not`);
     if (isLate()) this.#simulation.count("a departure that timed out");
     if (!isGone() && node.leads && member.replica?.core.configuration.voters.length !== 1) {
       node.process.later(0, () =>

@@ -40,14 +40,17 @@ test("a deploy that kills each replica before it starts the next keeps the quoru
   }
 });
 
-test("a member whose log is too damaged to name its cluster does not found another", () => {
-  const joining = { isGraceful: true, changes: ["surge"], size: 1, replicas: 1, laterMayFound: true } as const;
+test.each([1, 3])("a member whose log is too damaged to name its cluster of %i does not found another", (size) => {
+  const joining = { isGraceful: true, changes: ["surge"], size, replicas: size, laterMayFound: true } as const;
   const simulation = new Simulation("1", { settings: { joining } });
   simulation.run();
   const [node = simulation.addNode("missing")] = simulation.serving;
   const { clusterId } = node.member ?? {};
   node.kill("kill");
   for (const path of node.disk.paths().filter((each) => each.endsWith(".wal"))) node.disk.flipBit(path, 20, 0);
+  node.damagedIn = node.incarnation;
   node.start();
-  expect(node.member).toMatchObject({ clusterId: "", seen: clusterId });
+  // The only voter may have the only copy, so it leaves its data alone and does not start.
+  if (size === 1) expect([node.up, node.lostData]).toEqual([false, true]);
+  else expect(node.member).toMatchObject({ clusterId: "", seen: clusterId });
 });

@@ -19,6 +19,15 @@ const RESTARTING_NEWCOMERS: Partial<Settings> = {
 
 export const JOINING_MUTANTS: readonly Mutant[] = [
   {
+    name: "leaver-gives-up-when-disconnected",
+    file: JOINING,
+    find: `this.#intent === "leaving" || replica?.machine.isRemoved(own.id) === true;`,
+    replace: "replica?.machine.isRemoved(own.id) === true;",
+    why: "A member that loses its connections before it applies its removal reports that it could not leave",
+    settings: only(true, ["leave"]),
+    seed: 15,
+  },
+  {
     name: "founding-without-promises",
     file: ARRIVAL,
     find: " && peers.every((card) => card.founder === own.id && card.wants === own.wants)",
