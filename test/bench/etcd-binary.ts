@@ -1,7 +1,7 @@
 import { programPath } from "../repository/programs.ts";
 
-/** Finds the etcd to compare with: the given path, `CONCORD_ETCD_BIN`, or the one on the PATH. "none" disables it. */
+/** Finds the etcd to compare with: the given path, or the one on the PATH. "none" disables it. */
 export function etcdBinary(given: string | undefined): string | undefined {
   if (given === "none") return undefined;
-  return given ?? process.env["CONCORD_ETCD_BIN"] ?? programPath("etcd");
+  return given ?? programPath("etcd");
 }

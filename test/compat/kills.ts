@@ -2,8 +2,6 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { ProcessCluster } from "../chaos/cluster.ts";
-// This import removes CONCORD_ETCD_BIN from the environment, because members would reject it.
-import "./binaries.ts";
 
 /** Kills leaders on request. A killed member restarts immediately, and the next kill waits for a healthy cluster. */
 export class LeaderKills {

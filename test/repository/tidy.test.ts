@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { loadConfiguration } from "../../node/config/load.ts";
 import { importedPath, mayImport } from "../../tools/lint/import-rule.ts";
 import { MUTANTS as ACCESS_MUTANTS } from "../model/access/mutants.ts";
 import { MUTANTS as QUERY_MUTANTS } from "../model/query/mutants.ts";
@@ -264,4 +265,10 @@ test("every dependency is used", () => {
     (name) => !(name in TOOLS) && !imported.some((each) => each === name || each.startsWith(`${name}/`)),
   );
   expect(unused).toEqual([]);
+});
+
+test("a member accepts the variables that configure tests, because it inherits them", () => {
+  const read = CODE.filter(isTest).flatMap((path) => text(path).match(/(?<=process\.env\[")CONCORD_\w+/g) ?? []);
+  expect(read).toContain("CONCORD_TEST_DEPTH");
+  expect(() => loadConfiguration([], Object.fromEntries(read.map((name) => [name, "100"])))).not.toThrow();
 });

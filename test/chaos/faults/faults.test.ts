@@ -75,7 +75,7 @@ test.runIf(IS_DEEP)(
     const missing = missingSupport();
     skip(missing !== undefined, missing);
     const flags = ["--faults=one-way", "--products=concord", "--seconds=1", "--rate=200"];
-    const env = { ...process.env, CONCORD_FAULTS_TIME_SCALE: "3" };
+    const env = { ...process.env, CONCORD_TEST_TIME_SCALE: "3" };
     const output = await new Promise<string>((resolve) => {
       const script = join(import.meta.dirname, "faults.ts");
       execFile(process.execPath, [script, ...flags], { env }, (_, stdout, stderr) => resolve(stdout + stderr));

@@ -22,7 +22,7 @@ const { values } = parseArgs({
     /** Names from catalogue.ts, separated by commas. The default is all of them. */
     faults: { type: "string" },
     products: { type: "string", default: "concord,etcd" },
-    /** The path of etcd. The default is `CONCORD_ETCD_BIN`, or the one on the PATH. */
+    /** The path of etcd. The default is the one on the PATH. */
     etcd: { type: "string" },
     /** The duration of each run. Its last round may end later. */
     seconds: { type: "string", default: "15" },

@@ -5,8 +5,8 @@ import { useBrowser } from "../support/journey.ts";
 
 const openProfile = useBrowser();
 
-/** `CONCORD_SCENES=keys,locks` limits the check to those scenes. */
-const selected = process.env["CONCORD_SCENES"]?.split(",");
+/** `CONCORD_TEST_SCENES=keys,locks` limits the check to those scenes. */
+const selected = process.env["CONCORD_TEST_SCENES"]?.split(",");
 
 test("every page passes axe in both themes at 390 and 1440 px, without horizontal scrolling", async () => {
   const scenes = (await allScenes()).filter(({ name }) => selected?.includes(name) ?? true);

@@ -8,13 +8,15 @@ export const OTHER_SITE = "other-site.example";
 const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 const ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
 
-/** Launches `CONCORD_BROWSER`, or Chromium or Chrome from the PATH. It never downloads a browser. */
+/** Launches `CONCORD_TEST_BROWSER`, or Chromium or Chrome from the PATH. It never downloads a browser. */
 export async function launchBrowser(): Promise<Browser> {
   const folders = (process.env["PATH"] ?? "").split(delimiter);
   const candidates = [...NAMES.flatMap((name) => folders.map((folder) => join(folder, name))), ON_MACOS];
-  const executablePath = process.env["CONCORD_BROWSER"] ?? candidates.find((path) => existsSync(path));
+  const executablePath = process.env["CONCORD_TEST_BROWSER"] ?? candidates.find((path) => existsSync(path));
   if (executablePath === undefined)
-    throw new Error("This needs Chromium or Chrome. Install one (apt-get install chromium), or set CONCORD_BROWSER");
+    throw new Error(
+      "This needs Chromium or Chrome. Install one (apt-get install chromium), or set CONCORD_TEST_BROWSER",
+    );
   return chromium.launch({
     executablePath,
     args: ["--disable-gpu", "--disable-quic", `--host-resolver-rules=MAP ${OTHER_SITE} 127.0.0.1`],

@@ -1,7 +1,7 @@
 import type { Browser, BrowserContext, BrowserContextOptions, Page } from "playwright-core";
 
-/** This timeout only detects hangs; the benchmark measures speed. `CONCORD_WAIT_MS` shortens it during development. */
-export const WAIT_MS = Number(process.env["CONCORD_WAIT_MS"] ?? 60_000);
+/** This timeout only detects hangs. `CONCORD_TEST_WAIT_MS` shortens it during development. */
+export const WAIT_MS = Number(process.env["CONCORD_TEST_WAIT_MS"] ?? 60_000);
 
 /** A browser profile with its own storage. It records errors that must not occur on any page. */
 export class Profile implements AsyncDisposable {

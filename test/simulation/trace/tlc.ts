@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { TraceEvent } from "./convert.ts";
 
 export const SPECIFICATION = "go.etcd.io/raft/v3@v3.7.0";
-const CLASS_PATH = process.env["CONCORD_TLA_CLASSPATH"] ?? "";
+const CLASS_PATH = process.env["CONCORD_TEST_TLA_CLASSPATH"] ?? "";
 const JAVA_OPTIONS = ["-XX:+UseSerialGC", "-Xmx2g", "-Xss16m"];
 /** In a shorter run, Java's optimizing compiler costs more time than it saves. */
 const OPTIMIZED_EVENTS_MIN = 40_000;
@@ -22,7 +22,8 @@ export interface Outcome {
 /** Returns what is missing to run TLC, if anything. */
 export function missingTools(): string | undefined {
   const advice = "See test/simulation/trace/README.md.";
-  if (CLASS_PATH === "") return `CONCORD_TLA_CLASSPATH must name the jars of TLC and its community modules. ${advice}`;
+  if (CLASS_PATH === "")
+    return `CONCORD_TEST_TLA_CLASSPATH must name the jars of TLC and its community modules. ${advice}`;
   const missing = ["java", "go"].find((program) => spawnSync(program, ["help"]).error !== undefined);
   return missing && `Trace validation needs "${missing}" on the PATH. ${advice}`;
 }
