@@ -12,7 +12,7 @@ import { attachmentsOf, isLive, messageOf, type Row } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
 import type { PendingCopy } from "./tail.ts";
 import { observed } from "../model/telemetry.ts";
-import { commitDeletion, keyForWriting } from "./writes.ts";
+import { commitDeletion, keyForWriting, removeReleased } from "./writes.ts";
 
 /** A member gets a group's changes in slices of at most this many, and of about this size. */
 const SLICE_COPIES = 64;
@@ -52,6 +52,8 @@ export class Groups {
         await member.writing.run(() => applyCopies(people, member, copies));
         pace.copied(member);
         await member.settled();
+        // If this fails, the member's next flush repeats it and reports the error.
+        await removeReleased(member).catch(ignore);
       });
     };
     this.#copy = hubs.atOwner("copy", copy, { isRepeatable: true });

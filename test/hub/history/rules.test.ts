@@ -149,6 +149,19 @@ describe("a repeated request makes one message", () => {
 });
 
 describe("order is kept", () => {
+  test("a member loses an attachment with the deleted copy, although the group keeps it", async () => {
+    await using rig = await Rig.open();
+    const file = await rig.engine.upload("group", ReadableStream.from([Buffer.from("plan")]), { name: "plan.txt" });
+    await rig.engine.append("group", [
+      { id: "shared", files: [file], copyTo: ["ann"] },
+      { id: "kept", files: [file] },
+    ]);
+    expect(await rig.engine.download("ann", file.id)).toMatchObject(file);
+    await rig.engine.delete("group", "shared");
+    await expect(rig.engine.download("ann", file.id)).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+    expect(await rig.engine.download("group", file.id)).toMatchObject(file);
+  });
+
   test("followers and members get concurrent changes in the order of the group", async () => {
     await using rig = await Rig.open({ partitions: 4 });
     const people = ["group", "ann", "bob"];
