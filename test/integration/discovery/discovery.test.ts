@@ -146,6 +146,7 @@ describe.runIf(RUNS_SLOW && canIsolate())("replicas in separate processes", () =
   });
 
   it("form a cluster during a flood of announcements and connections without the secret, and log little", async () => {
+    const startedAt = performance.now();
     const listenPeerUrls = urlsOf("0.0.0.0");
     const opened = Promise.all([a, b, dual].map((each) => open(each, ["multicast://"], { listenPeerUrls })));
     const flood = (): Promise<unknown> =>
@@ -161,6 +162,8 @@ describe.runIf(RUNS_SLOW && canIsolate())("replicas in separate processes", () =
     const lines = (await a.log()).filter((line) => line.includes(NAME_SERVER));
     expect(lines.filter((line) => !/peer\.(rejected|announcement_ignored)/.test(line))).toEqual([]);
     expect(lines.join()).toContain("it has a different cluster secret");
-    expect(lines.length).toBeLessThan(100);
+    // Each further minute of the flood may add 30 rejections and one announcement.
+    const minutes = Math.floor((performance.now() - startedAt) / 60_000);
+    expect(lines.length).toBeLessThan(100 + 31 * minutes);
   });
 });
