@@ -164,23 +164,29 @@ test("the hub after a checkpoint that was cut short sends an event once, even if
 });
 
 describe.each(FAULTS)("with the fault '%s'", (fault) => {
-  test.each([0, 1])("a checkpoint that is cut short at write %i loses no task", async (step) => {
-    const rig = await DeliveryRig.open(MANUAL);
-    const release = rig.channel.hold();
-    const first = await rig.send("ann", "first");
-    await rig.checkpoint();
-    release();
-    await rig.reached("sent", first);
-    rig.channel.fault("hang");
-    await rig.sendMany(2, () => ({ to: "ann" }));
-    await until(() => rig.channel.requests.length).toBe(2);
-    // The checkpoint removes a row, and then adds two and moves the position.
-    rig.storage.arm(fault, step, /store.txn/);
-    await expect(rig.checkpoint()).rejects.toThrow("Injected fault");
-    if (!rig.storage.isCrashed) await rig.checkpoint();
-    await rig.crash();
-    await rig.drained();
-    expect(rig.channel.texts("ann")).toEqual(["first", "0", "1"]);
+  test("a checkpoint that is cut short at any write loses no task", async () => {
+    let step = 0;
+    for (let wasHit = true; wasHit; step += 1) {
+      const rig = await DeliveryRig.open(MANUAL);
+      const release = rig.channel.hold();
+      const first = await rig.send("ann", "first");
+      await rig.checkpoint();
+      release();
+      await rig.reached("sent", first);
+      rig.channel.fault("hang");
+      await rig.sendMany(2, () => ({ to: "ann" }));
+      await until(() => rig.channel.requests.length).toBe(2);
+      // The checkpoint removes a row, marks an attempt, and then adds two rows and moves the position.
+      rig.storage.arm(fault, step, /store.txn/);
+      await rig.checkpoint().catch((error: unknown) => expect(String(error)).toContain("Injected fault"));
+      wasHit = rig.storage.faults.length > 0;
+      if (!wasHit) await rig.storage.calm();
+      if (!rig.storage.isCrashed) await rig.checkpoint();
+      await rig.crash();
+      await rig.drained();
+      expect(rig.channel.texts("ann")).toEqual(["first", "0", "1"]);
+    }
+    expect(step).toBeGreaterThan(3);
   });
 
   test("while a part is recorded, every part arrives, and only a crash repeats that part", async () => {
