@@ -6,7 +6,7 @@ import type { Message, MessageEvent } from "../../../hub/history/model/schema.ts
 import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
 import { runCampaign } from "./chaos-campaign.ts";
 import { runChaos } from "./chaos-run.ts";
-import { check, type Life } from "./ledger.ts";
+import { check, type Life, marksIn } from "./ledger.ts";
 
 test.runIf(RUNS_SLOW)("the rules hold while the hub is killed and the channels fail", async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), "concord-chaos-hub-"));
@@ -31,6 +31,11 @@ test.runIf(IS_DEEP)(
       expect(figures[label], label).toBeGreaterThan(0);
   },
 );
+
+test("a mark is not found inside a message's random id", () => {
+  const body = { id: "ms_Qmk8bR-mk9z-Tw", text: "mk4z", files: [{ url: "https://files.invalid/mk4a.pdf" }] };
+  expect(marksIn(JSON.stringify(body))).toEqual(["mk4z", "mk4a"]);
+});
 
 /** A conversation with two sent messages, of which the first has two parts. The tests below corrupt it. */
 function faultless() {

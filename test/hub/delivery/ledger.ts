@@ -84,7 +84,7 @@ const RECORDING_MAX_MS = 5000;
 
 const STORED_AS = { in: "received", out: "accepted", group: "of groups and their copies" } as const;
 
-export const marksIn = (text: string): string[] => [...new Set(text.match(/mk\d+[a-z]/g))];
+export const marksIn = (text: string): string[] => [...new Set(text.match(/(?<![\w-])mk\d+[a-z](?![\w-])/g))];
 
 export class Findings implements Result {
   readonly figures: Record<string, number> = {};
