@@ -108,6 +108,9 @@ export class Changes {
 
   *#closeAll(nodes: readonly SimNode[], forGood: boolean): Script {
     const fleet = this.#fleet;
+    // A replica of a staggered launch may still be starting, and a graceful change must leave one that serves.
+    const kept = [...fleet.desired].filter((node) => !nodes.includes(node));
+    if (this.#plan.isGraceful && !kept.some((node) => fleet.isReady(node))) yield this.#ready(...kept);
     for (const node of nodes) fleet.play(fleet.close(node, forGood));
     yield () => nodes.every((node) => !node.up || !node.isRetired);
   }

@@ -54,3 +54,7 @@ test.each([1, 3])("a member whose log is too damaged to name its cluster of %i d
   if (size === 1) expect([node.up, node.lostData]).toEqual([false, true]);
   else expect(node.member).toMatchObject({ clusterId: "", seen: clusterId });
 });
+
+test("a graceful scale-down waits until a replica that it keeps is ready", () => {
+  expect(() => new Simulation("2004717", { settings: { joining: {} } }).run()).not.toThrow();
+});
