@@ -91,8 +91,14 @@ describe.runIf(RUNS_SLOW && hasKafka())("three brokers", () => {
   });
 
   test("a silent broker neither delays the partitions of the others nor costs a new topic a replica", async () => {
-    const journal = await open("spread", 3, 1);
-    const silent = (await leaderOf("spread", 0))!;
+    // Kafka assigns no partition to a broker that has just missed its heartbeats, which happens on a busy machine.
+    const { journal, silent } = await vi.waitFor(async () => {
+      const topic = `spread-${randomUUID()}`;
+      const opened = await open(topic, 3, 1);
+      const leaders = await Promise.all([0, 1, 2].map((each) => leaderOf(topic, each)));
+      expect(leaders.map((leader) => leader?.id).sort()).toEqual([0, 1, 2]);
+      return { journal: opened, silent: leaders[0]! };
+    }, 120_000);
     for (const each of [0, 1, 2]) await journal.append(name(each), Buffer.from("a"), 0);
     silent.pause();
     onTestFinished(() => silent.resume());
