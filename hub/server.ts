@@ -82,7 +82,7 @@ export async function startHub(
     throw invalidConfiguration(
       "The hub listens on all addresses, so other hubs need to know which to use. Set --advertise-url",
     );
-  const openKafka = kafkaOpener(settings, logger);
+  const openKafka = await kafkaOpener(settings, logger);
   const connectors = await loadConnectors(settings.connectors ?? []);
   await using parts = new AsyncDisposableStack();
   const tls = parts.adopt(openTls(settings, logger), (source) => source?.close());

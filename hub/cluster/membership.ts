@@ -1,6 +1,9 @@
+import type { Lock as StartLock } from "../../node/client/store/acquire.ts";
 import type { LiveMap } from "../../node/client/store/live-map.ts";
 import { op, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { ignore } from "../../common/concurrency.ts";
+import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import { VERSION } from "../../common/package.ts";
 import { assign } from "./assignment.ts";
@@ -35,8 +38,8 @@ export interface MembershipOptions {
   readonly partitions: number;
   /** See `HubRow.reads`. */
   readonly reads: number;
-  /** Rejects if the hub must not register again. Otherwise that stays true until the result is disposed of. */
-  readonly admit: () => Promise<AsyncDisposable>;
+  /** Takes the start lock again, or rejects if the hub must not register any more. */
+  readonly admit: () => Promise<StartLock>;
   readonly logger: Logger | undefined;
 }
 
@@ -68,12 +71,17 @@ export class Membership implements Ownership {
     void this.#follow(view);
   }
 
-  /** Registers the hub as `starting`. It gets no partition before `start` is called. */
-  static async join(options: MembershipOptions): Promise<Membership> {
+  /**
+   * Registers the hub as `starting`. It gets no partition before `start` is called.
+   *
+   * @param lock - the start lock, which may have expired during a slow start
+   */
+  static async join(options: MembershipOptions, lock: StartLock): Promise<Membership> {
+    const { store, prefix } = options;
     const row: HubRow = { version: VERSION, reads: options.reads, features: FEATURE_LEVEL, state: "starting" };
     using opened = new DisposableStack();
     const view = opened.use(await openView(options));
-    const registration = await Registration.open(options.store, options.prefix, row);
+    const registration = (await Registration.open(store, prefix, row, lock)) ?? (await readmit(options, row));
     await view.waitFor(registration.revision).catch(() => undefined);
     opened.move();
     return new Membership(options, view, registration, row);
@@ -222,14 +230,10 @@ export class Membership implements Ownership {
   }
 
   async #registerAgain(): Promise<void> {
-    const { store, prefix, logger } = this.#options;
     await this.#registration.end();
-    await using _admission = await this.#options.admit();
-    // The store responds again. If it was down, it has extended the old lease, whose locks would delay the recovery.
-    await this.#registration.end();
-    this.#registration = await Registration.open(store, prefix, this.#row);
+    this.#registration = await readmit(this.#options, this.#row, this.#registration);
     this.#lastProblem = undefined;
-    logger?.warn("The hub lost its lease and its partitions, and has registered again", {
+    this.#options.logger?.warn("The hub lost its lease and its partitions, and has registered again", {
       event: "hub.lease_lost",
       id: this.#registration.id,
     });
@@ -304,6 +308,21 @@ export class Membership implements Ownership {
   #lockKey(number: number): string {
     return clusterPrefix(this.#options.prefix) + OWNERS + String(number);
   }
+}
+
+/** Takes the start lock again, and registers the hub under it. */
+async function readmit(options: MembershipOptions, row: HubRow, former?: Registration): Promise<Registration> {
+  const lock = await options.admit();
+  try {
+    // The store responds again. If it was down, it has extended the old lease, whose locks would delay the recovery.
+    await former?.end();
+    const registration = await Registration.open(options.store, options.prefix, row, lock);
+    if (registration !== undefined) return registration;
+  } finally {
+    // A lock that cannot be released expires. Failing here would leave a registration that no one ends.
+    await lock.release().catch(ignore);
+  }
+  throw new ConcordError("CONCORD_UNHEALTHY", "The start lock expired before the hub had registered. Try again");
 }
 
 function openView({ store, prefix }: MembershipOptions): Promise<LiveMap<HubRow | Lock>> {

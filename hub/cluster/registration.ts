@@ -1,5 +1,7 @@
 import { randomBytes } from "node:crypto";
+import type { Lock } from "../../node/client/store/acquire.ts";
 import type { Lease } from "../../node/client/store/lease.ts";
+import { op, when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { pause } from "../../common/timers.ts";
 import { ConcordError } from "../../common/errors.ts";
@@ -52,10 +54,17 @@ export class Registration {
     this.#validUntilMs = grantedMs + VALID_MS;
   }
 
-  static async open(store: KeyValueStore, prefix: string, row: HubRow): Promise<Registration> {
+  /** Registers a hub under the start lock. It resolves with undefined if that lock has expired. */
+  static async open(store: KeyValueStore, prefix: string, row: HubRow, lock: Lock): Promise<Registration | undefined> {
     const startedMs = performance.now();
     const registration = new Registration(store, prefix, await store.lease(LEASE_SECONDS), startedMs);
-    await registration.save(row);
+    const put = op.put(registration.key, JSON.stringify(row), { lease: registration.lease.id });
+    const { succeeded, revision } = await store.txn({ if: [when.exists(lock.key)], then: [put] });
+    if (!succeeded) {
+      await registration.end();
+      return undefined;
+    }
+    registration.revision = revision;
     void registration.#renew();
     return registration;
   }

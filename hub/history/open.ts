@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { makeDirectory } from "../../common/objects/file-location.ts";
 import { locationError } from "../../common/objects/location.ts";
 import { folderOf } from "../../common/objects/locations.ts";
+import type { Lock } from "../../node/client/store/acquire.ts";
 import { when } from "../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../common/errors.ts";
@@ -84,16 +85,18 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   const keys = new Keys(store, prefix, root);
   const holdsStore = options.dataDir !== undefined && isStandalone(store) && existsSync(join(dataDir, "store"));
   const restores = await Restores.open(store, prefix, holdsStore ? dataDir : undefined, logger);
-  const admit = async (): Promise<AsyncDisposable> => {
+  const admit = async (): Promise<Lock> => {
     await checkSameJournal(storage, prefix);
     await using locked = new AsyncDisposableStack();
-    locked.use(await lockOf(store, prefix, isShared));
+    const again = locked.use(await lockOf(store, prefix, isShared));
     await checkSameJournal(storage, prefix);
-    return locked.move();
+    locked.move();
+    return again;
   };
-  const membership = isShared
-    ? await Membership.join({ store, prefix, partitions, reads: FORMAT, admit, logger })
-    : undefined;
+  const membership =
+    isShared && lock !== undefined
+      ? await Membership.join({ store, prefix, partitions, reads: FORMAT, admit, logger }, lock)
+      : undefined;
   parts.defer(() => membership?.close());
   if (isShared) await lock?.release();
   const hubs = new Hubs(membership ?? soleOwnership(partitions), membership && keys.derive("peers"), logger);
@@ -126,13 +129,14 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     mentions,
     broadcast: new Broadcast(),
   });
-  void lock?.lost.then(({ message }) => {
-    logger?.error("The history has stopped, because it lost its lock in the store", {
-      event: "history.lock_lost",
-      detail: message,
+  if (!isShared)
+    void lock?.lost.then(({ message }) => {
+      logger?.error("The history has stopped, because it lost its lock in the store", {
+        event: "history.lock_lost",
+        detail: message,
+      });
+      return people.stop();
     });
-    return people.stop();
-  });
   return new Engine(people, parts.move());
 }
 
@@ -151,7 +155,7 @@ const isStandalone = (store: KeyValueStore): boolean => store instanceof Concord
  * Takes the history's lock. It waits long enough for the lock of a process that was killed to expire, and for another
  * hub to move the journal.
  */
-function lockOf(store: KeyValueStore, prefix: string, isShared: boolean): ReturnType<KeyValueStore["lock"]> {
+function lockOf(store: KeyValueStore, prefix: string, isShared: boolean): Promise<Lock> {
   const waitMs = isShared ? 60_000 : 1000 * (LEASE_SECONDS + 2);
   return store.lock(`${prefix}owner`, { ttlSeconds: LEASE_SECONDS, waitMs }).catch((cause: unknown) => {
     throw ConcordError.is(cause) && cause.code === "CONCORD_LOCK_HELD" ? lockedError(cause) : cause;

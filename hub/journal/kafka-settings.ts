@@ -28,7 +28,7 @@ export type KafkaOpener = (defaults: { topic: string; partitions: number }) => P
  * Validates the Kafka flags, reads their files, and returns a function that opens the journal. Without `--kafka` it
  * returns undefined, and the Kafka client is never loaded.
  */
-export function kafkaOpener(flags: KafkaFlags, logger: Logger): KafkaOpener | undefined {
+export async function kafkaOpener(flags: KafkaFlags, logger: Logger): Promise<KafkaOpener | undefined> {
   const { kafka: brokers, kafkaTopic, kafkaReplicas: replicas } = flags;
   if (brokers === undefined) {
     const [stray] = Object.entries(flags).find(([name, value]) => name.startsWith("kafka") && Boolean(value)) ?? [];
@@ -41,10 +41,10 @@ export function kafkaOpener(flags: KafkaFlags, logger: Logger): KafkaOpener | un
     logger.warn("The Kafka password is sent unencrypted. Add --kafka-tls, or use SCRAM", {
       event: "kafka.password_unencrypted",
     });
-  return async ({ topic, partitions }) => {
-    const { KafkaJournal } = await import("../journal/kafka-journal.ts");
-    return KafkaJournal.open({ brokers, topic: kafkaTopic ?? topic, partitions, replicas, tls, sasl, logger });
-  };
+  // Loading the client blocks the process, so it happens before the hub takes the start lock, which it must renew.
+  const { KafkaJournal } = await import("../journal/kafka-journal.ts");
+  return ({ topic, partitions }) =>
+    KafkaJournal.open({ brokers, topic: kafkaTopic ?? topic, partitions, replicas, tls, sasl, logger });
 }
 
 function tlsOf({ kafkaTls, kafkaCacert, kafkaCert, kafkaKey }: KafkaFlags): KafkaAccess["tls"] {

@@ -1,13 +1,13 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import type { Folder } from "../../../common/objects/location.ts";
-import { Concord } from "../../../node/index.ts";
+import { Concord, type Lock } from "../../../node/index.ts";
 import { RUNS_SLOW, sized } from "../../support/depth.ts";
 import { MockEndpoint } from "../delivery/endpoint-mock.ts";
 import { NEVER_MS, openDelivery, started, until } from "../delivery/rig.ts";
@@ -46,7 +46,7 @@ async function storage() {
         { dataDir, store, wrapFolder, partitions: 2, ...(topic && { openKafka: kafka(topic) }), ...options },
         isShared,
       );
-    return { store, open, kill: () => (writes = 0) };
+    return { store, kafka, open, kill: () => (writes = 0) };
   }
   return { real, process, open: process().open };
 }
@@ -153,4 +153,32 @@ test("a hub that lost its lease does not register again after the journal has mo
   await until(() => JSON.stringify(errors)).toContain("Restart this hub with the settings of the others");
   expect(await real.count({ prefix: "hub/data/cluster/hubs/" })).toBe(1);
   await Promise.all([stale.close(), moved.close()]);
+});
+
+/** Starts a hub that stalls until its start lock has expired and `meanwhile` has run. */
+async function startSlowly({ real, process, open }: Awaited<ReturnType<typeof storage>>, meanwhile = nothing) {
+  await (await open({ topic: "a" })).close();
+  const locks = vi.spyOn(real, "lock");
+  const openKafka = async () => {
+    const lock = (await locks.mock.results[0]!.value) as Lock;
+    await lock.lease.revoke();
+    await Promise.all([lock.lost, meanwhile()]);
+    return process().kafka("a")();
+  };
+  return open({ openKafka }, true);
+}
+
+test("a hub whose start lock has expired takes it again, and serves its partitions", async () => {
+  const engine = await startSlowly(await storage());
+  onTestFinished(() => engine.close());
+  await engine.hubs.ownership.start("http://127.0.0.1:1");
+  for (const person of PEOPLE) await engine.append(person, [{ text: "hello" }]);
+  expect(await textsOf(engine)).toEqual(PEOPLE.map(() => ["hello"]));
+});
+
+test("a hub whose start lock has expired does not register after the journal has moved", async () => {
+  const shared = await storage();
+  const move = async () => (await shared.open({ abandonJournal: "a" }, true)).close();
+  await expect(startSlowly(shared, move)).rejects.toThrow("Restart this hub with the settings of the others");
+  expect(await shared.real.count({ prefix: "hub/data/cluster/hubs/" })).toBe(0);
 });

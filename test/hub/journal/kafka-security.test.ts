@@ -18,7 +18,7 @@ function file(name: string, text: string) {
   return join(folder, name);
 }
 
-function opener(flags: string) {
+async function opener(flags: string) {
   const command = new Command().exitOverride().configureOutput({ writeErr: () => undefined });
   for (const each of kafkaOptions()) command.addOption(each);
   return kafkaOpener(command.parse(flags.split(" "), { from: "user" }).opts(), SILENT_LOGGER);
@@ -39,8 +39,8 @@ test.each([
   ["--kafka=a:1 --kafka-cert=a", "Pass both"],
   ["--kafka=a:1 --kafka-cacert=a --kafka-tls=false", "contradicts"],
   ["--kafka=a:1 --kafka-cacert=missing.pem", "for --kafka-cacert cannot be read"],
-])("%s is rejected", (flags, message) => {
-  expect(() => opener(flags)).toThrow(message);
+])("%s is rejected", async (flags, message) => {
+  await expect(opener(flags)).rejects.toThrow(message);
 });
 
 describe.runIf(RUNS_SLOW && hasKafka())("a broker with TLS, SASL and ACLs", () => {
@@ -55,7 +55,7 @@ describe.runIf(RUNS_SLOW && hasKafka())("a broker with TLS, SASL and ACLs", () =
   afterAll(() => kafka.close());
 
   async function write(address: string, flags: string, topic = "secure", partitions = 1) {
-    const journal = await opener(`--kafka=${address} ${flags}`.trim())!({ topic, partitions });
+    const journal = await (await opener(`--kafka=${address} ${flags}`.trim()))!({ topic, partitions });
     onTestFinished(() => journal.close());
     const number = await journal.append("history-0", Buffer.from("a"));
     const read = await journal.read("history-0", number, new AbortController().signal).next();
@@ -119,7 +119,7 @@ describe.runIf(RUNS_SLOW && hasKafka())("a broker with TLS, SASL and ACLs", () =
 
   test("while the broker is down operations fail with a retryable error, and then the journal signs in again", async () => {
     const flags = `--kafka=${at.saslTls} ${ca} ${signIn("scram-sha-512", "admin")}`;
-    const journal = await opener(flags)!({ topic: "outage", partitions: 1 });
+    const journal = await (await opener(flags))!({ topic: "outage", partitions: 1 });
     onTestFinished(() => journal.close());
     const append = (text: string) => journal.append("history-0", Buffer.from(text), 1);
     const read = () => journal.read("history-0", 1, new AbortController().signal).next();
