@@ -25,11 +25,12 @@ test("the same seed gives the same deployment", () => {
 });
 
 test.each(["surge", "stopFirst", "votersClose"] as const)("the graceful change %s fails no request", (change) => {
-  for (let seed = 1; seed <= GRACEFUL_SEEDS; seed += 1) {
-    // The run itself ends with a violation at the first request that fails or times out.
-    const { counts } = run(seed, { isGraceful: true, changes: [change], size: 3, replicas: 3 });
-    expect(Object.keys(counts).join()).toContain("a voter removed");
-  }
+  const states: string[] = [];
+  // The run itself ends with a violation at the first request that fails or times out.
+  for (let seed = 1; seed <= GRACEFUL_SEEDS; seed += 1)
+    states.push(...Object.keys(run(seed, { isGraceful: true, changes: [change], size: 3, replicas: 3 }).counts));
+  // Not every run removes a voter, because a replica that keeps its disk returns as the same member.
+  expect(states.join()).toContain("a voter removed");
 });
 
 test("a deploy that kills each replica before it starts the next keeps the quorum", () => {
