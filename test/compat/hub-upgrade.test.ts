@@ -52,7 +52,7 @@ test.for(SETUPS)("upgrade, rollback and conversion under load: $name", { timeout
     await Deployment.start({ ...setup, directory, flags, hubs: 3, env: HUB_ENV, command: released }),
   );
   const [first, second, third] = hubs as [HubProcess, HubProcess, HubProcess];
-  const load = await Load.open(parts, hubs, { seed: 1, rate: 15, directory });
+  const load = await Load.open(parts, hubs, { seed: 1, rate: 15, directory, hasReleasedHubs: true });
   const confirmed = (): number => load.confirmedWrites;
   const progress = async (): Promise<void> => {
     const goal = confirmed() + 20;

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
+import { withRole } from "../../../hub/history/model/row.ts";
 import type { Message, MessageEvent, MessagePage } from "../../../hub/history/model/schema.ts";
 import { Prng } from "../../support/prng.ts";
 import type { Fault, MockChannel, MockRequest } from "../channels/mock.ts";
@@ -26,6 +27,8 @@ export interface LoadOptions {
   /** The directory for the data and the logs. */
   readonly directory: string;
   readonly progress?: (line: string) => void;
+  /** Some hubs are of version 0.2.0, which does not add the `role` of a sent or received message to its events. */
+  readonly hasReleasedHubs?: boolean;
 }
 
 /** A healthy conversation meets no fault of its own, and a flaky one meets all kinds. */
@@ -376,7 +379,10 @@ export class Load {
   }
 
   async #conversationOf(who: Person | Party): Promise<Conversation> {
-    const { person, kind, entries, reads, followers } = who;
+    const { person, kind, entries, reads } = who;
+    const upgraded = (event: MessageEvent): MessageEvent =>
+      this.#options.hasReleasedHubs === true ? { ...event, data: withRole(event.data) } : event;
+    const followers = who.followers.map((events) => events.map(upgraded));
     const history = { changed: 0, messages: [] as Message[] };
     for (let query: string | undefined = ""; query !== undefined;) {
       const page: MessagePage = await this.clients.get(`people/${person}/messages?limit=1000${query}`);
@@ -389,7 +395,7 @@ export class Load {
     const marksOf = ({ body }: MockRequest) => ({ marks: marksIn(body.toString()) });
     const shown = "channel" in who ? callsAt(who.channel.mock, who.address, marksOf) : [];
     const eventOf = (request: MockRequest) => ({
-      ...eventIn(request),
+      ...upgraded(eventIn(request)),
       webhookId: String(request.headers["webhook-id"]),
     });
     const events = [...this.#endpoints].map(([name, mock]) => [name, callsAt(mock, person, eventOf)] as const);

@@ -265,7 +265,8 @@ function checkReaders(
     for (const { type, data } of follower) {
       const name = `change ${data.changed} of ${person} at a follower`;
       findings.require(data.changed > last, 3, `${name} came after change ${last}`);
-      findings.require(isDeepStrictEqual(data, changes.get(data.changed)), 3, `${name} differs from the endpoint's`);
+      const differences = differencesOf(data, changes.get(data.changed));
+      findings.require(differences.length === 0, 3, `${name} differs from the endpoint's in ${differences.join(", ")}`);
       while (++last < data.changed) skipped.add(changes.get(last)?.id);
       if (type === "message.stored") skipped.delete(data.id);
       last = data.changed;
@@ -273,6 +274,14 @@ function checkReaders(
     }
     findings.require(skipped.size === 0 && last === history.changed, 3, `A follower of ${person} missed changes`);
   }
+}
+
+/** Describes the fields in which two events differ. */
+function differencesOf(first: object, second: object = {}): string[] {
+  const [left, right] = [new Map(Object.entries(first)), new Map(Object.entries(second))];
+  return [...new Set([...left.keys(), ...right.keys()])]
+    .filter((name) => !isDeepStrictEqual(left.get(name), right.get(name)))
+    .map((name) => `${name} (${JSON.stringify(left.get(name))} and ${JSON.stringify(right.get(name))})`);
 }
 
 /** Rule 3 for the members of groups. */
