@@ -204,7 +204,8 @@ for (const [name, command] of Object.entries(BROWSER_BUILDS))
     await expectPageWorks(`${pagesUrl}/${relative(APP, folder)}/out/`);
     const sizes = globSync(join(folder, "out/**/*.js")).map((path) => gzipSync(readFileSync(path)).length);
     const bytes = sizes.reduce((sum, size) => sum + size, 0);
-    expect(bytes).toBeLessThan(20_000);
+    // The page includes the checks. package.test.ts keeps the client alone below 20 KB.
+    expect(bytes).toBeLessThan(21_000);
     return `ok, ${(bytes / 1000).toFixed(1)} KB gzip`;
   });
 
