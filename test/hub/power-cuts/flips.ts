@@ -1,17 +1,20 @@
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { ReadableStream } from "node:stream/web";
 import { isDeepStrictEqual } from "node:util";
 import { unzipSync } from "fflate";
 import { ConcordError } from "../../../common/errors.ts";
+import type { Folder } from "../../../common/objects/location.ts";
 import { within } from "../../../hub/cluster/within.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
+import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import { footerBytes } from "../../../hub/history/parquet/footer.ts";
 import { flipBit, type Image, readImage, scratchDirectory, writeImage } from "../../chaos/power-cuts/image.ts";
 import { useFormat1 } from "../../support/hub/file-formats.ts";
 import { Prng } from "../../support/prng.ts";
+import { injected } from "../model/rig.ts";
 import { demand, messagesOf } from "./ledger.ts";
 import { contentOf, openStore, restore, smallVolume } from "./site.ts";
 
@@ -102,7 +105,8 @@ export class Flipper implements Disposable {
 
   /**
    * A running hub meets most flips in people's files. The others get a new hub, which also merges and saves a backup.
-   * The first of those in a Parquet file is read with SQL too.
+   * The first of those in a Parquet file is read with SQL too. A violation among them ends the series, because a hub
+   * that misses damage can loop forever on a later flip.
    */
   async flip(name: KindName, count: number): Promise<Flips> {
     const flips: Flips = { harmless: 0, reported: 0, violations: [] };
@@ -118,11 +122,13 @@ export class Flipper implements Disposable {
     };
     const isStatistic = name === "Parquet time statistics";
     const cold = all.splice(0, isCheap(name) ? Math.ceil(count / 25) : count);
-    for (const flip of cold)
+    for (const flip of cold) {
       await tally(flip, this.#start(flip, isStatistic || (name === "Parquet pages" && flip === cold[0])));
+      if (flips.violations.length > 0) return flips;
+    }
     if (all.length === 0) return flips;
     writeImage(this.#image, this.#root);
-    await this.#use(async (engine) => {
+    const flipAll = async (engine: Engine): Promise<void> => {
       const write = (path: string, bytes: Uint8Array): Promise<void> => {
         writeFileSync(join(this.#root, path), bytes);
         return engine.runner.read(engine.pseudonymOf("ann"), ({ partition, existingKey }) => {
@@ -131,11 +137,13 @@ export class Flipper implements Disposable {
         });
       };
       for (const flip of all) {
+        demand(existsSync(join(this.#root, flip.path)), `${flip.path} is gone, so a flip in it would prove nothing`);
         await write(flip.path, flip.bytes);
         await tally(flip, this.#ask(engine, flip.path, false));
         await write(flip.path, this.#image.get(flip.path) as Uint8Array);
       }
-    });
+    };
+    await this.#use(flipAll, { wrapFolder: readOnly });
     return flips;
   }
 
@@ -189,10 +197,16 @@ export class Flipper implements Disposable {
 
   async #use(
     work: (engine: Engine, store: Awaited<ReturnType<typeof openStore>>) => Promise<void>,
-    dataDir = this.#dataDir,
+    { dataDir = this.#dataDir, wrapFolder }: OpenOptions = {},
   ): Promise<void> {
     await using store = await openStore(dataDir);
-    const engine = await openEngine({ dataDir, store, partitions: 1, encryption: this.#variant.encryption });
+    const engine = await openEngine({
+      dataDir,
+      store,
+      wrapFolder,
+      partitions: 1,
+      encryption: this.#variant.encryption,
+    });
     await work(engine, store).finally(() => engine.close());
   }
 
@@ -219,11 +233,14 @@ export class Flipper implements Disposable {
     const dataDir = isBackup ? join(this.#root, "restored") : this.#dataDir;
     try {
       if (isBackup) await restore(this.#root, dataDir);
-      await this.#use(async (engine) => {
-        state.isOpen = true;
-        state.errors = await this.#ask(engine, path, usesSql);
-        if (path.startsWith("data/history/")) await this.#carryOn(engine, path, bytes);
-      }, dataDir);
+      await this.#use(
+        async (engine) => {
+          state.isOpen = true;
+          state.errors = await this.#ask(engine, path, usesSql);
+          if (path.startsWith("data/history/")) await this.#carryOn(engine, path, bytes);
+        },
+        { dataDir },
+      );
       return state.errors;
     } catch (error) {
       if (state.isOpen) throw error;
@@ -252,10 +269,11 @@ export class Flipper implements Disposable {
   async #carryOn(engine: Engine, path: string, bytes: Buffer): Promise<void> {
     for (const person of ["ann", "bob"]) await engine.append(person, [{ text: "Later" }]);
     await engine.flush();
-    demand(bytes.equals(readFileSync(join(this.#root, path))), "A merge has changed the damaged file");
+    const file = join(this.#root, path);
+    demand(existsSync(file) && bytes.equals(readFileSync(file)), "A merge has changed the damaged file");
     const { damagedFiles } = await engine.backup(join(this.#root, "backups/second"));
     demand(`data/history/${damagedFiles.join()}` === path, `The backup reports [${damagedFiles.join()}] as damaged`);
-    writeFileSync(join(this.#root, path), this.#image.get(path)!);
+    writeFileSync(file, this.#image.get(path)!);
     const repaired = (await messagesOf(engine, "ann")).slice(0, -1);
     demand(isDeepStrictEqual(repaired, this.#right.get("a list")), "The messages are wrong after the repair");
     demand(
@@ -264,6 +282,12 @@ export class Flipper implements Disposable {
     );
   }
 }
+
+/** Rejects writes, so that no merge replaces the files that are still to be flipped. */
+const readOnly = (folder: Folder): Folder => ({
+  ...folder,
+  location: (name) => ({ ...folder.location(name), write: () => Promise.reject(injected(name)) }),
+});
 
 /** Tells whether a running hub can meet flips of this kind. */
 export const isCheap = (name: KindName): boolean => /^(Parquet (?!time)|attachment)/.test(name);

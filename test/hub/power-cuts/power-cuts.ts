@@ -94,8 +94,9 @@ async function flipBits(format: 1 | 2, encryption: boolean): Promise<void> {
     const share = isCheap(kind) ? 1 : kind === "Parquet time statistics" ? 50 : 10;
     const count = kind === "Parquet format number" ? Math.min(8, flips) : Math.ceil(flips / share);
     const { harmless, reported, violations } = await flipper.flip(kind, count);
-    totals.flips += count;
-    print(nameOf(kind), `${count} flips: ${reported} reported, ${harmless} harmless`, violations);
+    const made = harmless + reported + violations.length;
+    totals.flips += made;
+    print(nameOf(kind), `${made} flips: ${reported} reported, ${harmless} harmless`, violations);
   }
 }
 
@@ -110,7 +111,7 @@ if (only.test("bug: no checksum")) {
     `--seed=${seed}`,
   ];
   const output = await runMutant(SKIPPED_CHECKSUM, ["node", "hub", "test", "package.json"], script);
-  printBug("bug: no checksum", /^ +The (answer|backup|messages) .*/m.exec(output)?.[0]);
+  printBug("bug: no checksum", /^ +(The (answer|backup|messages)|A merge|An error) .*/m.exec(output)?.[0]);
 }
 const { user, system } = process.cpuUsage();
 const seconds = Math.round((user + system) / 1e6);
