@@ -1,51 +1,13 @@
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { defineConfig, type ViteUserConfig } from "vitest/config";
+import { parseCLI } from "vitest/node";
+import { SLOW_FILES } from "./slow-files.ts";
 
 /** These run last. One checks the requests that other tests recorded, and the other needs the cores for its faults. */
 const LAST = ["test/operator/rbac.test.ts", "test/hub/delivery/chaos.test.ts"];
 const MANUAL = ["test/repository/docs-examples.test.ts"];
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
-/** These files run only with `--mode=all`, so that `npm test` stays within six minutes on two cores. */
-const SLOW = [
-  "conformance/client",
-  "conformance/log-damage",
-  "hub/api/shares",
-  "hub/backup/damage",
-  "hub/backup/restore",
-  "hub/cluster/history",
-  "hub/delivery/recovery",
-  "hub/history/erasure",
-  "hub/history/import",
-  "hub/history/import-samples",
-  "hub/history/model",
-  "hub/history/numbers",
-  "hub/history/sql-processes",
-  "hub/history/storage",
-  "hub/journal/kafka-security",
-  "integration/access/audit-process",
-  "integration/access/root-token",
-  "integration/backup/encrypted-backups",
-  "integration/backup/restored-clients",
-  "integration/backup/restored-cluster",
-  "integration/backup/shipped-log",
-  "integration/client/client",
-  "integration/client/cluster",
-  "integration/client/odd-arguments",
-  "integration/cluster/lease-chaos",
-  "integration/cluster/member-life",
-  "integration/cluster/rolling-restart",
-  "integration/cluster/watch-chaos",
-  "integration/etcd/http2",
-  "integration/etcd/migrate",
-  "integration/expensive-requests",
-  "integration/watch-apis",
-  "model/operator-plan",
-  "repository/chart",
-  "repository/hub-chart",
-  "security/matrix",
-  "security/stalled-responses",
-].map((name) => `test/${name}.test.ts`);
 const rbacDirectory = join(tmpdir(), `concord-rbac-${process.pid}`);
 process.env["CONCORD_TEST_RBAC"] = rbacDirectory;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
@@ -82,8 +44,8 @@ export const SHARED = {
   hookTimeout: 300_000,
   expect: { poll: { timeout: 60_000 } },
   pool: "forks",
-  // Many tests spend most of their time waiting for members.
-  maxWorkers: availableParallelism() + 3,
+  // One extra worker uses the time in which tests wait for members. More would only load and compile the same code.
+  maxWorkers: availableParallelism() + 1,
   // The workers keep all cores busy, so parallel garbage collection would only add about a tenth to the CPU time.
   execArgv: ["--single-threaded-gc", "--min-semi-space-size=32"],
   // Node.js runs the sources directly, and test files share loaded modules, which cuts the time to a third. No test
@@ -99,7 +61,8 @@ export const SHARED = {
 export const HUB_TESTS = ["hub/**/*.test.ts", "test/hub/**/*.test.ts"];
 
 export default defineConfig(({ mode }) => {
-  const exclude = [...ELSEWHERE, ...(mode === "all" ? [] : SLOW), ...MANUAL, ...LAST];
+  const namesFiles = parseCLI(["vitest", ...process.argv.slice(2)]).filter.length > 0;
+  const exclude = [...ELSEWHERE, ...(mode === "all" || namesFiles ? [] : SLOW_FILES), ...MANUAL, ...LAST];
   // With order 0 and a single worker, vitest would run a group after all others.
   const sequence = { groupOrder: 1 };
   const include = ["{common,node,operator,test}/**/*.test.ts"];

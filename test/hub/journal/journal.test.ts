@@ -45,7 +45,7 @@ function onDisk(): Promise<Subject> {
   return inConcord({ dataDir });
 }
 
-/** Starting a broker takes seconds, so all tests of `npm test` that need one are in this file and share it. */
+/** Starting a broker takes seconds, so the tests in this file share one. */
 let kafka: KafkaCluster;
 let relayPort: number | undefined;
 let proxy: FaultProxy;
