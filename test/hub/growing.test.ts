@@ -8,7 +8,7 @@ import { unzipSync } from "fflate";
 import { expect, onTestFinished, test } from "vitest";
 import { createSelfSigned } from "../../common/certificates/pki.ts";
 import { packagePath } from "../../common/package.ts";
-import { RUNS_SLOW, sized } from "../support/depth.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { FakeBucket } from "../support/aws/fake-bucket.ts";
 import { freePort } from "../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../support/kafka.ts";
@@ -80,7 +80,7 @@ async function startCluster({ start, run, path }: ReturnType<typeof shell>, stor
   return { members, endpoints, rootFile, asRoot };
 }
 
-test.runIf(RUNS_SLOW && hasKafka()).for(sized(["restored"], ["new", "restored"]))(
+test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
   "a single hub moves to a %s cluster and then to Kafka, with equal exports",
   async (route) => {
     const bucket = await FakeBucket.open();

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Backend } from "../../../hub/history/model/backend.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { NewMessage } from "../../../hub/history/model/schema.ts";
-import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
+import { IS_DEEP } from "../../support/depth.ts";
 import { HAS_SAMPLES, samplePath } from "../../support/hub/samples.ts";
 import { dataDirectory, parquetFiles, queryFiles, rowsOf } from "../../support/hub/history-sql.ts";
 
@@ -91,7 +91,7 @@ async function open(dataDir: string) {
   return history;
 }
 
-const run = test.runIf(RUNS_SLOW && HAS_SAMPLES);
+const run = test.runIf(IS_DEEP && HAS_SAMPLES);
 
 run("SQL matches the counts before and after a flush", async () => {
   const dataDir = dataDirectory();
@@ -126,7 +126,7 @@ run("SQL matches the counts after a merge", async () => {
   expect(Math.max(...[...folders.values()].map((files) => files.length))).toBeLessThanOrEqual(16);
   expect(await counts(history)).toEqual(expected());
   await history.close();
-  if (IS_DEEP) expect(await counts(await open(dataDir))).toEqual(expected());
+  expect(await counts(await open(dataDir))).toEqual(expected());
 });
 
 run("SQL matches the counts after kill -9 during a flush", async () => {

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { KafkaJournal } from "../../../hub/journal/kafka-journal.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
+import { IS_DEEP } from "../../support/depth.ts";
 import { hasKafka, type KafkaBroker, KafkaCluster } from "../../support/kafka.ts";
 
 const name = (partition: number) => `history-${partition}`;
@@ -46,7 +46,7 @@ async function recover(journal: KafkaJournal, partition: number) {
   return entries;
 }
 
-describe.runIf(RUNS_SLOW && hasKafka())("three brokers", () => {
+describe.runIf(IS_DEEP && hasKafka())("three brokers", () => {
   let kafka: KafkaCluster;
   beforeAll(async () => {
     kafka = await KafkaCluster.start({ brokers: 3, sessionTimeoutMs: 3000 });
