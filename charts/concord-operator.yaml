@@ -3344,7 +3344,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/concord-kv/concord:0.3.0
+          image: ghcr.io/concord-kv/concord:0.4.0
           imagePullPolicy: IfNotPresent
           command:
             - concord
