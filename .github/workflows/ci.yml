@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         script:
-          - check -- --mode=all
+          - check
           - test:coverage
           - contract
           - test:console

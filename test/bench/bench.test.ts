@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { CHANNELS } from "../../node/observability/channels.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { measureChannels } from "./channels.ts";
 import { generate } from "./generator.ts";
 import { type CallResult, GrpcConnection } from "./grpc-connection.ts";
@@ -70,22 +69,19 @@ test("measures the cost of the diagnostics channels, and unsubscribes afterwards
   expect(Object.values(CHANNELS).some(({ hasSubscribers }) => hasSubscribers)).toBe(false);
 });
 
-test.runIf(RUNS_SLOW)(
-  "runs every operation on all keys, and reports its duration and the delays that it causes",
-  async () => {
-    const { steps } = await workThrough(subject, 3_000, 256);
-    expect(steps.map(({ name }) => name)).toEqual([
-      "fill",
-      "full snapshot download",
-      "paginated list with counts",
-      "hash",
-      "restart of all members",
-      "delete by prefix",
-    ]);
-    for (const { name, seconds, waits, stallMs } of steps) {
-      expect(seconds).toBeGreaterThan(0);
-      if (name !== "restart of all members")
-        expect([waits?.longestReadMs, stallMs]).toEqual([expect.any(Number), expect.any(Number)]);
-    }
-  },
-);
+test("runs every operation on all keys, and reports its duration and the delays that it causes", async () => {
+  const { steps } = await workThrough(subject, 3_000, 256);
+  expect(steps.map(({ name }) => name)).toEqual([
+    "fill",
+    "full snapshot download",
+    "paginated list with counts",
+    "hash",
+    "restart of all members",
+    "delete by prefix",
+  ]);
+  for (const { name, seconds, waits, stallMs } of steps) {
+    expect(seconds).toBeGreaterThan(0);
+    if (name !== "restart of all members")
+      expect([waits?.longestReadMs, stallMs]).toEqual([expect.any(Number), expect.any(Number)]);
+  }
+});

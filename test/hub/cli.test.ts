@@ -21,7 +21,6 @@ import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import { History } from "../../hub/history/index.ts";
 import { packagePath } from "../../common/package.ts";
 import { runCommand } from "../support/command.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 import { textOf } from "../repository/documents.ts";
 import { programPath } from "../repository/programs.ts";
@@ -326,7 +325,7 @@ test("the help and the completion scripts know the hub", async () => {
   expect(completion.out).toContain('"members list")');
 });
 
-describe.runIf(RUNS_SLOW)("other settings", () => {
+describe("other settings", () => {
   test("with a certificate, the hub speaks only TLS 1.3 and reloads the files", async () => {
     const certs = join(directory, "certs");
     await runCommand(["cert", "ca", `--dir=${certs}`]);

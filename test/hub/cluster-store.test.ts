@@ -10,7 +10,6 @@ import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
 import { Concord } from "../../node/index.ts";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { runCommand } from "../support/command.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { securedHub } from "./secured-hub.ts";
@@ -83,43 +82,40 @@ test("tokens are checked at the next member if one is silent, and no member at a
   await Promise.all([users.close(), cutOff.close(), silent[Symbol.asyncDispose](), other[Symbol.asyncDispose]()]);
 });
 
-test.runIf(RUNS_SLOW)(
-  "a hub authenticates with a certificate, and follows a change of the CA without a restart",
-  async () => {
-    const file = (name: string) => join(directory, name);
-    async function issue() {
-      const ca = await createCa({ commonName: "ca", days: 1 });
-      const usages = ["serverAuth", "clientAuth"] as const;
-      const pair = await issueCertificate(ca, { commonName: "root", days: 1, ipAddresses: ["127.0.0.1"], usages });
-      writeFileSync(file("ca.crt"), ca.certificate);
-      writeFileSync(file("tls.crt"), pair.certificate);
-      writeFileSync(file("tls.key"), pair.privateKey, { mode: 0o600 });
-    }
-    await issue();
-    const url = `https://127.0.0.1:${await freePort()}`;
-    const tls = [
-      `--cert-file=${file("tls.crt")}`,
-      `--key-file=${file("tls.key")}`,
-      `--trusted-ca-file=${file("ca.crt")}`,
-    ];
-    const flags = [`--listen-client-urls=${url}`, `--data-dir=${file("secure")}`, "--auth=on", ...tls];
-    const secure = await ServerCluster.start(SILENT_LOGGER, flags, ["a"]);
-    onTestFinished(() => secure.stop());
-    const settings = { endpoints: [url], storeCert: file("tls.crt"), storeKey: file("tls.key") };
-    await expect(securedHub({ ...settings, dataDir: file("never") })).rejects.toThrow(/certificate.*--store-cacert/);
-    await using hub = await securedHub({ ...settings, storeCacert: file("ca.crt") });
-    // The hub's own certificate must not stand in for a caller's token.
-    expect((await hub.call("cnc_wrong", "GET /v1/people/ann/messages")).status).toBe(401);
+test("a hub authenticates with a certificate, and follows a change of the CA without a restart", async () => {
+  const file = (name: string) => join(directory, name);
+  async function issue() {
+    const ca = await createCa({ commonName: "ca", days: 1 });
+    const usages = ["serverAuth", "clientAuth"] as const;
+    const pair = await issueCertificate(ca, { commonName: "root", days: 1, ipAddresses: ["127.0.0.1"], usages });
+    writeFileSync(file("ca.crt"), ca.certificate);
+    writeFileSync(file("tls.crt"), pair.certificate);
+    writeFileSync(file("tls.key"), pair.privateKey, { mode: 0o600 });
+  }
+  await issue();
+  const url = `https://127.0.0.1:${await freePort()}`;
+  const tls = [
+    `--cert-file=${file("tls.crt")}`,
+    `--key-file=${file("tls.key")}`,
+    `--trusted-ca-file=${file("ca.crt")}`,
+  ];
+  const flags = [`--listen-client-urls=${url}`, `--data-dir=${file("secure")}`, "--auth=on", ...tls];
+  const secure = await ServerCluster.start(SILENT_LOGGER, flags, ["a"]);
+  onTestFinished(() => secure.stop());
+  const settings = { endpoints: [url], storeCert: file("tls.crt"), storeKey: file("tls.key") };
+  await expect(securedHub({ ...settings, dataDir: file("never") })).rejects.toThrow(/certificate.*--store-cacert/);
+  await using hub = await securedHub({ ...settings, storeCacert: file("ca.crt") });
+  // The hub's own certificate must not stand in for a caller's token.
+  expect((await hub.call("cnc_wrong", "GET /v1/people/ann/messages")).status).toBe(401);
 
-    await secure.servers[0]!.stop();
-    const token = readFileSync(file("secure/root-token"), "utf8").trim();
-    const append = async () => (await hub.call(token, "POST /v1/people/ann/messages", { text: "hello" })).status;
-    expect(await append()).toBe(503);
-    await issue();
-    await secure.restart(0);
-    await expect.poll(append, { timeout: 60_000 }).toBe(201);
-  },
-);
+  await secure.servers[0]!.stop();
+  const token = readFileSync(file("secure/root-token"), "utf8").trim();
+  const append = async () => (await hub.call(token, "POST /v1/people/ann/messages", { text: "hello" })).status;
+  expect(await append()).toBe(503);
+  await issue();
+  await secure.restart(0);
+  await expect.poll(append, { timeout: 60_000 }).toBe(201);
+});
 
 test("client commands do not take the server's token, and the server does not ignore a cluster flag", async () => {
   await using hub = await securedHub();

@@ -7,7 +7,6 @@ import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import { History } from "../../hub/history/index.ts";
 import { Concord } from "../../node/index.ts";
 import { runCommand } from "../support/command.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { FakeBucket } from "../support/aws/fake-bucket.ts";
 
 const listenClientUrls = ["http://127.0.0.1:0"];
@@ -81,7 +80,7 @@ test("a target that is in use is rejected before anything changes", async () => 
   expect(existsSync(join(source.dataDir, "moved.json"))).toBe(false);
 });
 
-test.runIf(RUNS_SLOW)("a cluster that was restored from the hub's store needs only the files", async () => {
+test("a cluster that was restored from the hub's store needs only the files", async () => {
   const source = await newSource();
   const [dataDir, folder] = [join(source.directory, "member"), join(source.directory, "shared")];
   const restore = ["snapshot", "restore", join(source.dataDir, "store"), `--data-dir=${dataDir}`];

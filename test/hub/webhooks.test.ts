@@ -7,7 +7,6 @@ import { Webhook } from "standardwebhooks";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import type { EndpointInfo, FailedEvent } from "../../hub/delivery/schema.ts";
 import type { MessageEvent, Page } from "../../hub/history/model/schema.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 import { startTestHub, type TestHub } from "../support/hub/hub.ts";
 import { ROOT, textOf } from "../repository/documents.ts";
@@ -229,24 +228,21 @@ const EXAMPLES = [
   ...(PYTHON === undefined ? [] : [{ language: "python", program: PYTHON, flag: "-c" }]),
 ];
 
-it.runIf(RUNS_SLOW).each(EXAMPLES)(
-  "the $language example of the manual replies",
-  async ({ language, program, flag }) => {
-    const port = await freePort();
-    const url = `http://127.0.0.1:${port}/events`;
-    const { secret } = await call<EndpointInfo>(shared, "PUT", "/endpoints/example", { url });
-    const code = textOf("docs/hub/webhooks.md").split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
-    const env = { WEBHOOK_SECRET: secret, HUB_URL: shared.url, TOKEN: shared.token, PORT: String(port) };
-    const child = spawn(program, [flag, code], { cwd: ROOT, env, stdio: "ignore" });
-    onTestFinished(async () => {
-      await call(shared, "DELETE", "/endpoints/example");
-      child.kill();
-    });
-    const forge = () => fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body: "{}" });
-    await until(forge).toMatchObject({ status: 401 });
-    await call(shared, "POST", "/hooks/sandbox", { messages: [{ from: language, text: "Grüße" }] });
-    await until(() => call(shared, "GET", `/people/sandbox:${language}/messages`)).toMatchObject({
-      items: [{ text: "You wrote: Grüße", status: "read" }, { text: "Grüße" }],
-    });
-  },
-);
+it.each(EXAMPLES)("the $language example of the manual replies", async ({ language, program, flag }) => {
+  const port = await freePort();
+  const url = `http://127.0.0.1:${port}/events`;
+  const { secret } = await call<EndpointInfo>(shared, "PUT", "/endpoints/example", { url });
+  const code = textOf("docs/hub/webhooks.md").split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
+  const env = { WEBHOOK_SECRET: secret, HUB_URL: shared.url, TOKEN: shared.token, PORT: String(port) };
+  const child = spawn(program, [flag, code], { cwd: ROOT, env, stdio: "ignore" });
+  onTestFinished(async () => {
+    await call(shared, "DELETE", "/endpoints/example");
+    child.kill();
+  });
+  const forge = () => fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body: "{}" });
+  await until(forge).toMatchObject({ status: 401 });
+  await call(shared, "POST", "/hooks/sandbox", { messages: [{ from: language, text: "Grüße" }] });
+  await until(() => call(shared, "GET", `/people/sandbox:${language}/messages`)).toMatchObject({
+    items: [{ text: "You wrote: Grüße", status: "read" }, { text: "Grüße" }],
+  });
+});

@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { historyLimitName } from "../../node/machine/access/tenants.ts";
 import { tenant } from "../model/access/fixture.ts";
 import { named, put } from "../model/machine-fixture.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { SimClock } from "../support/simulated/clock.ts";
 import { QUOTA_BYTES, SimMember } from "../support/simulated/member.ts";
@@ -59,35 +58,32 @@ test("history is compacted according to the current policy, which can change at 
   expect(member.replica.machine.compactRevision).toBe(compactRevision);
 });
 
-test.runIf(RUNS_SLOW)(
-  "history is kept for durable watches until their positions expire or the store is nearly full",
-  () => {
-    const { member, write, history } = started();
-    const { machine } = member.replica;
-    const save = (name: string, revision: unknown, ttlMs: number): void => {
-      const position = { ...put(`.concord/watch/${name}`, JSON.stringify({ revision, of: "" })), ttlMs };
-      member.replica.propose(position, 5_000, () => undefined);
-    };
-    // These keys exceed one read slice, and none of them holds a valid position.
-    for (let count = 0; count < 50; count += 1) save(String(count), "1", 60 * MINUTE_MS);
-    save("brief", 10, 1.5 * MINUTE_MS);
-    save("lasting", 20, 60 * MINUTE_MS);
-    member.autoCompaction = { mode: "revision", revisions: 5 };
-    write(62);
-    expect(machine.compactRevision).toBe(10);
-    save("overtaken", 3, 60 * MINUTE_MS);
-    write(62);
-    expect(machine.compactRevision).toBe(20);
-    while (machine.stats().bytes < 0.8 * QUOTA_BYTES) {
-      member.replica.propose(put("k", "x".repeat(QUOTA_BYTES / 64)), 5_000, () => undefined);
-      write(1);
-    }
-    write(62);
-    expect(history()).toBeLessThan(70);
-  },
-);
+test("history is kept for durable watches until their positions expire or the store is nearly full", () => {
+  const { member, write, history } = started();
+  const { machine } = member.replica;
+  const save = (name: string, revision: unknown, ttlMs: number): void => {
+    const position = { ...put(`.concord/watch/${name}`, JSON.stringify({ revision, of: "" })), ttlMs };
+    member.replica.propose(position, 5_000, () => undefined);
+  };
+  // These keys exceed one read slice, and none of them holds a valid position.
+  for (let count = 0; count < 50; count += 1) save(String(count), "1", 60 * MINUTE_MS);
+  save("brief", 10, 1.5 * MINUTE_MS);
+  save("lasting", 20, 60 * MINUTE_MS);
+  member.autoCompaction = { mode: "revision", revisions: 5 };
+  write(62);
+  expect(machine.compactRevision).toBe(10);
+  save("overtaken", 3, 60 * MINUTE_MS);
+  write(62);
+  expect(machine.compactRevision).toBe(20);
+  while (machine.stats().bytes < 0.8 * QUOTA_BYTES) {
+    member.replica.propose(put("k", "x".repeat(QUOTA_BYTES / 64)), 5_000, () => undefined);
+    write(1);
+  }
+  write(62);
+  expect(history()).toBeLessThan(70);
+});
 
-test.runIf(RUNS_SLOW)("the write that fills a tenant is not rejected when it is retried before it is applied", () => {
+test("the write that fills a tenant is not rejected when it is retried before it is applied", () => {
   const { member, write } = started();
   const { replica } = member;
   replica.propose({ type: "raiseVersion", version: 2 }, 5_000, () => undefined);

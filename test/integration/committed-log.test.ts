@@ -7,7 +7,6 @@ import { type LogMark, type LogRecord, LogStreamDecoder } from "../../node/codec
 import { CHANNELS } from "../../node/observability/channels.ts";
 import type { Checkpointed } from "../../node/observability/events.ts";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 
 let cluster: ServerCluster;
@@ -51,45 +50,40 @@ test("any member streams the log after an entry, reports the cluster's progress,
   expect(keys).toEqual(["a", "b"]);
 });
 
-test.runIf(RUNS_SLOW)("a shutdown does not wait for the end of a stream that follows the log", async () => {
+test("a shutdown does not wait for the end of a stream that follows the log", async () => {
   const stream = await admin.log((await admin.status()).appliedIndex);
   stream.on("error", () => undefined).resume();
   await cluster.servers[0]!.drain();
   expect(stream.destroyed).toBe(false);
 });
 
-test.runIf(RUNS_SLOW)(
-  "a member retains the entries that its last reader may have lost, while others discard them after a checkpoint",
-  async () => {
-    await using store = await connect({ endpoints: cluster.urls });
-    await using other = new AdminClient(cluster.urls[1]!);
-    const { appliedIndex: after } = await admin.status();
-    const { revision: lost } = await store.put("sent", "and lost");
-    await readUntil(await admin.log(after), (mark) => mark.revision >= lost);
-    const checkpoints = new Map<string, number>();
-    const listener = (event: unknown): void => {
-      const { node, index, step } = event as Checkpointed;
-      if (step === "written") checkpoints.set(node.name, index);
-    };
-    CHANNELS.checkpoint.subscribe(listener);
-    try {
-      const value = Buffer.alloc(250);
-      for (let at = 0; at < 7_000; at += 500) {
-        await Promise.all(Array.from({ length: 500 }, (_, more) => store.put(`k${at + more}`, value)));
-        // The reader reconnects after every batch, so that it is in time however slow the machine is.
-        (await admin.log(after)).on("error", () => undefined).destroy();
-      }
-      // The checkpoint need not cover the last write: a stall can trigger it early, leaving too little log for another.
-      const done = () => ["a", "b"].every((name) => (checkpoints.get(name) ?? 0) >= after + 2_000);
-      await expect.poll(done).toBe(true);
-    } finally {
-      CHANNELS.checkpoint.unsubscribe(listener);
+test("a member retains the entries that its last reader may have lost, while others discard them after a checkpoint", async () => {
+  await using store = await connect({ endpoints: cluster.urls });
+  await using other = new AdminClient(cluster.urls[1]!);
+  const { appliedIndex: after } = await admin.status();
+  const { revision: lost } = await store.put("sent", "and lost");
+  await readUntil(await admin.log(after), (mark) => mark.revision >= lost);
+  const checkpoints = new Map<string, number>();
+  const listener = (event: unknown): void => {
+    const { node, index, step } = event as Checkpointed;
+    if (step === "written") checkpoints.set(node.name, index);
+  };
+  CHANNELS.checkpoint.subscribe(listener);
+  try {
+    const value = Buffer.alloc(250);
+    for (let at = 0; at < 7_000; at += 500) {
+      await Promise.all(Array.from({ length: 500 }, (_, more) => store.put(`k${at + more}`, value)));
+      // The reader reconnects after every batch, so that it is in time however slow the machine is.
+      (await admin.log(after)).on("error", () => undefined).destroy();
     }
-    await expect(other.log(after)).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
-    const { revision } = await admin.status();
-    const records = await readUntil(await admin.log(after), (mark) => mark.revision === revision);
-    expect(records.flatMap((record) => (record.type === "entries" ? record.entries : [])).length).toBeGreaterThan(
-      6_999,
-    );
-  },
-);
+    // The checkpoint need not cover the last write: a stall can trigger it early, leaving too little log for another.
+    const done = () => ["a", "b"].every((name) => (checkpoints.get(name) ?? 0) >= after + 2_000);
+    await expect.poll(done).toBe(true);
+  } finally {
+    CHANNELS.checkpoint.unsubscribe(listener);
+  }
+  await expect(other.log(after)).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
+  const { revision } = await admin.status();
+  const records = await readUntil(await admin.log(after), (mark) => mark.revision === revision);
+  expect(records.flatMap((record) => (record.type === "entries" ? record.entries : [])).length).toBeGreaterThan(6_999);
+});

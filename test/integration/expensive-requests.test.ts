@@ -22,7 +22,6 @@ import {
   withCompares,
   withWrite,
 } from "../support/expensive-requests.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { get, put, SessionTester, utf8 } from "../support/session-tester.ts";
 
@@ -113,7 +112,7 @@ describe("a member", () => {
     expect((await sorted).revision).toBe(before + 1);
   });
 
-  test.runIf(RUNS_SLOW)("applies 51,200 puts at one revision", async () => {
+  test("applies 51,200 puts at one revision", async () => {
     const puts = nested([32, 40, 40], (at) => put(`most/${at}`, "v"));
     expect((await sender("gRPC", url, puts)()).outcome).toBe("ok");
     const remove = { type: "delete", key: utf8("most/"), rangeEnd: utf8("most0"), previous: false } as const;

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from "vitest";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import type { JsonObject } from "../support/fake-apiserver/json.ts";
-import { RUNS_SLOW, sized } from "../support/depth.ts";
+import { sized } from "../support/depth.ts";
 
 /** Several times as many restarts as the longest operation needs. A time limit would fail on a busy machine. */
 const LIVES_MAX = 1_000;
@@ -69,7 +69,7 @@ describe("an operator that crashes after every side effect", () => {
     await fake.close();
   });
 
-  test.runIf(RUNS_SLOW)("completes every operation exactly once", async () => {
+  test("completes every operation exactly once", async () => {
     fake = await FakeCluster.open();
     const killer = new Killer(fake, 1);
     fake.createCluster("demo");

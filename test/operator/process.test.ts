@@ -3,7 +3,6 @@ import { residentBytesOf } from "../bench/system.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import { OperatorProcess } from "../support/operator-process.ts";
 import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 
 // These tests run the operator in its own process, to check its flags and its memory use.
 
@@ -77,7 +76,7 @@ test("each reconcile has one span, with its requests as children", async () => {
   }
 });
 
-test.runIf(RUNS_SLOW)("memory use does not grow with unrelated objects", async () => {
+test("memory use does not grow with unrelated objects", async () => {
   const COUNT = 10_000;
   const data = { value: "x".repeat(8192) };
   let edits = 0;

@@ -11,7 +11,6 @@ import type { NodeInfo } from "../../node/runtime/node-api.ts";
 import { ExampleLoad, send } from "../e2e/support/example-load.ts";
 import { canIsolate } from "../integration/discovery/networks.ts";
 import { runCommand } from "../support/command.ts";
-import { RUNS_SLOW } from "../support/depth.ts";
 import { freePort } from "../support/free-port.ts";
 import { ROOT, shellBlock, textOf } from "./documents.ts";
 
@@ -62,7 +61,7 @@ class Program {
 const votersOf = ({ members }: Pick<NodeInfo, "members">): string[] =>
   members.filter(({ learner }) => !learner).map(({ name }) => name);
 
-test.runIf(RUNS_SLOW)("node:cluster reloads without a failed request, and keeps its data through a crash", async () => {
+test("node:cluster reloads without a failed request, and keeps its data through a crash", async () => {
   const [port, ...peerPorts] = await freePorts(6);
   const env = { PORT: String(port), PEER_PORTS: peerPorts.join(), CLUSTER_SECRET: SECRET, DRAIN_MS: "1000" };
   const [folder, url] = [temporaryFolder(), `http://127.0.0.1:${port}`];
@@ -113,7 +112,7 @@ const COMPOSE_UP = `
   kill $replicas
   for replica in $replicas; do wait $replica; done`;
 
-test.runIf(RUNS_SLOW && canIsolate())("the Compose service keeps its data when all addresses change", async () => {
+test.runIf(canIsolate())("the Compose service keeps its data when all addresses change", async () => {
   const compose = textOf("examples/cluster/compose.yaml").replace("${CLUSTER_SECRET:?}", SECRET);
   const { services } = parseYaml(compose) as {
     services: { app: { deploy: { replicas: number }; environment: Record<string, string> } };
@@ -143,7 +142,7 @@ async function runBlock(text: string, cwd: string, clientUrl = ""): Promise<void
   await promisify(execFile)("sh", ["-ec", script.replace("http://127.0.0.1:2379", clientUrl)], { cwd, env });
 }
 
-test.runIf(RUNS_SLOW)("the manual's commands recover `concord node` from a survivor's disk", async () => {
+test("the manual's commands recover `concord node` from a survivor's disk", async () => {
   const [peerPorts, clientPorts] = [await freePorts(3), await freePorts(3)];
   const command = (at: number, ...argv: string[]) => runCommand(argv, { endpoints: `127.0.0.1:${clientPorts[at]}` });
   const start = (at: number, folder = temporaryFolder()): Program => {
@@ -169,7 +168,7 @@ test.runIf(RUNS_SLOW)("the manual's commands recover `concord node` from a survi
   expect((await command(2, "get", "flag")).out).toContain("on");
 });
 
-test.runIf(RUNS_SLOW)("the manual's commands recover an embedded cluster from a survivor in memory", async () => {
+test("the manual's commands recover an embedded cluster from a survivor in memory", async () => {
   const ports = await freePorts(3);
   const cluster = (at: number): JoinOptions => ({
     join: ports.map((port) => `127.0.0.1:${port}`),

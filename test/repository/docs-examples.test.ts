@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { RUNS_SLOW } from "../support/depth.ts";
 import {
   commandLines,
   commentExamples,
@@ -153,9 +152,8 @@ test.each(["queries", "watches", "conditional-writes", "diff-and-revert"])(
 );
 
 // Each example takes a process of its own, so those of the manual count as slow tests.
-const RUN_NOW = RUNNABLE.filter(({ path }) => RUNS_SLOW || !path.startsWith("docs/"));
 
-test.each(RUN_NOW.map((example, at) => [titleOf(example), example, at] as const))(
+test.each(RUNNABLE.map((example, at) => [titleOf(example), example, at] as const))(
   "%s exits cleanly and prints the stated output",
   async (_, example, at) => {
     const program = programDirectory(String(at));

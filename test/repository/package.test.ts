@@ -9,7 +9,7 @@ import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { minifySync } from "rolldown/utils";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { IS_DEEP, RUNS_SLOW } from "../support/depth.ts";
+import { IS_DEEP } from "../support/depth.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
 import { OUTSIDE } from "../../tools/build/bundle.ts";
 import { NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
@@ -133,7 +133,7 @@ console.log((await history.sql("ann", "select text from messages")).rows[0].text
 await history.close();
 `;
 
-describe.runIf(RUNS_SLOW)("outside the checkout", () => {
+describe("outside the checkout", () => {
   let directory: string;
   const run = (folder: string, command: string, ...argv: readonly string[]): string =>
     execFileSync(command, argv, {

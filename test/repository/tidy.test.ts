@@ -11,7 +11,6 @@ import { MUTANTS } from "../simulation/mutants.ts";
 import { DOCUMENTS, fencedExamples } from "./documents.ts";
 import { MODULES } from "../../tools/lint/import-table.ts";
 import { STARTED_FILE } from "../../tools/build/bundle.ts";
-import { SLOW_FILES } from "../../tools/test/slow-files.ts";
 
 /** These tests enforce the repository's rules that no compiler checks. Each failure lists the offending files. */
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -127,10 +126,6 @@ test("the delivery has one entrance to the history, and only types point back wi
 test("every path in the import table exists", () => {
   const paths = MODULES.flatMap(({ folder, imports, types = [] }) => [folder, ...imports, ...types]);
   expect(paths.filter((path) => !FILES.some((file) => file.startsWith(path.replace(/\*$/, ""))))).toEqual([]);
-});
-
-test("every file in the list of slow tests exists", () => {
-  expect(SLOW_FILES.filter((path) => !FILES.includes(path))).toEqual([]);
 });
 
 test("no folder of the hub has more than 20 source files, and no folder of the tests more than 40 files", () => {

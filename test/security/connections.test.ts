@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
-import { RUNS_SLOW, sized } from "../support/depth.ts";
+import { sized } from "../support/depth.ts";
 import { etcdClient, startTestServer, type TestServer, rawExchange } from "../support/test-server.ts";
 import { get, put, SessionTester } from "../support/session-tester.ts";
 
@@ -53,7 +53,7 @@ test("connections beyond the limit do not fill the log [C96]", async () => {
 });
 
 // These wait for the real time limit of 10 seconds.
-describe.runIf(RUNS_SLOW)("a slow client", () => {
+describe("a slow client", () => {
   test("that never finishes its headers cannot keep its connection [C87]", async () => {
     const server = await open({ maxConnections: 1 });
     // After one complete request the connection is not evicted, so only the timeout frees its slot.

@@ -1,15 +1,23 @@
 /** Runs before each test file. Files share a process, in an order that differs from run to run. */
 import fc from "fast-check";
 import { afterAll, vi } from "vitest";
+import { killChildren } from "../../test/support/child.ts";
 import { IS_DEEP } from "../../test/support/depth.ts";
+import { removeFolders } from "../../test/support/folder.ts";
+import { cpuSeconds } from "./file-times.ts";
 
 // Only the deep tests look for new counterexamples in properties that have no seed of their own.
 if (!IS_DEEP) fc.configureGlobal({ seed: 1 });
 
 const environment = { ...process.env };
+const cpuSecondsBefore = cpuSeconds();
 
-afterAll(() => {
+// oxlint-disable-next-line no-empty-pattern -- Vitest requires a pattern here, from which it reads the fixtures.
+afterAll(async ({}, file) => {
   vi.useRealTimers();
+  await killChildren();
+  removeFolders();
+  file.meta.cpuSeconds = cpuSeconds() - cpuSecondsBefore;
   vi.unstubAllEnvs();
   // Commands that ran in this process have set variables too, such as those of AWS.
   for (const name of Object.keys(process.env)) if (!(name in environment)) Reflect.deleteProperty(process.env, name);

@@ -22,7 +22,9 @@ function newest(path: string): number {
   if (!statSync(join(ROOT, path)).isDirectory()) return modifiedAt(path);
   const names = readdirSync(join(ROOT, path), { recursive: true, encoding: "utf8" });
   return Math.max(
-    ...names.filter((name) => /\.(tsx?|json|css|html|svg)$/.test(name)).map((name) => modifiedAt(join(path, name))),
+    ...names
+      .filter((name) => /(?<!\.test)\.(tsx?|json|css|html|svg)$/.test(name))
+      .map((name) => modifiedAt(join(path, name))),
   );
 }
 

@@ -1,15 +1,12 @@
-import { availableParallelism, tmpdir } from "node:os";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig, type ViteUserConfig } from "vitest/config";
-import { parseCLI } from "vitest/node";
-import { SLOW_FILES } from "./slow-files.ts";
+import { POLL } from "../../test/support/wait.ts";
 
 /** These run last. One checks the requests that other tests recorded, and the other needs the cores for its faults. */
 const LAST = ["test/operator/rbac.test.ts", "test/hub/delivery/chaos.test.ts"];
 const MANUAL = ["test/repository/docs-examples.test.ts"];
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
-const rbacDirectory = join(tmpdir(), `concord-rbac-${process.pid}`);
-process.env["CONCORD_TEST_RBAC"] = rbacDirectory;
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
 
 /**
@@ -38,11 +35,11 @@ export const SLOW_TIMEOUT_MS = 1_800_000;
 /** Settings shared by all runs. */
 export const SHARED = {
   root: new URL("../..", import.meta.url).pathname,
-  reporters: ["default", ...JUNIT],
+  reporters: ["default", tool("file-times.ts"), ...JUNIT],
   // The timeouts only catch hangs, since a busy machine can be ten times slower. Benchmarks measure speed.
   testTimeout: 300_000,
   hookTimeout: 300_000,
-  expect: { poll: { timeout: 60_000 } },
+  expect: { poll: POLL },
   pool: "forks",
   // One extra worker uses the time in which tests wait for members. More would only load and compile the same code.
   maxWorkers: availableParallelism() + 1,
@@ -52,30 +49,27 @@ export const SHARED = {
   // mocks a module, so the loader that would parse every test file for `vi.mock` is off.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   isolate: false,
-  env: { CONCORD_TEST_RBAC: rbacDirectory, NODE_COMPILE_CACHE, ...WITHOUT_AWS },
+  env: { NODE_COMPILE_CACHE, ...WITHOUT_AWS },
   setupFiles: [tool("file-setup.ts")],
-  globalSetup: [tool("fresh-program.ts"), tool("rbac-directory.ts")],
+  globalSetup: [tool("fresh-program.ts"), tool("run-folders.ts")],
 } satisfies ViteUserConfig["test"];
 
 /** The hub's tests are a project of their own, so that `npm test -- --project=hub` runs only them. */
 export const HUB_TESTS = ["hub/**/*.test.ts", "test/hub/**/*.test.ts"];
 
-export default defineConfig(({ mode }) => {
-  const namesFiles = parseCLI(["vitest", ...process.argv.slice(2)]).filter.length > 0;
-  const exclude = [...ELSEWHERE, ...(mode === "all" || namesFiles ? [] : SLOW_FILES), ...MANUAL, ...LAST];
-  // With order 0 and a single worker, vitest would run a group after all others.
-  const sequence = { groupOrder: 1 };
-  const include = ["{common,node,operator,test}/**/*.test.ts"];
-  return {
-    test: {
-      ...SHARED,
-      ...(mode === "all" && { testTimeout: SLOW_TIMEOUT_MS, env: { ...SHARED.env, CONCORD_TEST_DEPTH: "all" } }),
-      projects: [
-        { extends: true, test: { name: "main", include, exclude: [...exclude, ...HUB_TESTS], sequence } },
-        { extends: true, test: { name: "hub", include: HUB_TESTS, exclude, sequence } },
-        { extends: true, test: { name: "manual", include: MANUAL, sequence } },
-        { extends: true, test: { name: "last", include: LAST, sequence: { groupOrder: 2 } } },
-      ],
-    },
-  };
+const exclude = [...ELSEWHERE, ...MANUAL, ...LAST];
+// With order 0 and a single worker, vitest would run a group after all others.
+const sequence = { groupOrder: 1 };
+const include = ["{common,node,operator,test}/**/*.test.ts"];
+
+export default defineConfig({
+  test: {
+    ...SHARED,
+    projects: [
+      { extends: true, test: { name: "main", include, exclude: [...exclude, ...HUB_TESTS], sequence } },
+      { extends: true, test: { name: "hub", include: HUB_TESTS, exclude, sequence } },
+      { extends: true, test: { name: "manual", include: MANUAL, sequence } },
+      { extends: true, test: { name: "last", include: LAST, sequence: { groupOrder: 2 } } },
+    ],
+  },
 });

@@ -10,7 +10,7 @@ export default defineConfig({
     include: HUB_TESTS,
     testTimeout: SLOW_TIMEOUT_MS,
     // V8 reports less precisely for code from the cache.
-    env: { ...SHARED.env, CONCORD_TEST_DEPTH: "all", NODE_DISABLE_COMPILE_CACHE: "1" },
+    env: { ...SHARED.env, NODE_DISABLE_COMPILE_CACHE: "1" },
     setupFiles: [...SHARED.setupFiles, new URL("coverage-setup.ts", import.meta.url).pathname],
     coverage: {
       enabled: true,

@@ -2,7 +2,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { filesWith } from "../../support/data-files.ts";
-import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
+import { IS_DEEP } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
 import { scratchDirectory } from "./image.ts";
 import { Lab } from "./lab.ts";
@@ -14,7 +14,7 @@ import { cut, flip } from "./trials.ts";
 
 const missing = whyNoRecorder();
 
-describe.runIf(RUNS_SLOW && missing === undefined)(`power cuts${missing === undefined ? "" : ` (${missing})`}`, () => {
+describe.runIf(missing === undefined)(`power cuts${missing === undefined ? "" : ` (${missing})`}`, () => {
   let started: Lab | undefined;
   const lab = (): Lab => (started ??= new Lab());
   afterAll(() => started?.close());
@@ -65,7 +65,7 @@ describe.runIf(RUNS_SLOW && missing === undefined)(`power cuts${missing === unde
   });
 });
 
-describe.runIf(RUNS_SLOW)("a member whose ID is lost with the header of its log", () => {
+describe("a member whose ID is lost with the header of its log", () => {
   /** Starts a cluster, and stops and damages its last member. */
   async function damaged(names: string, joins: boolean): Promise<Members> {
     const directory = scratchDirectory();

@@ -5,7 +5,6 @@ import { afterAll, expect, test } from "vitest";
 import { exportAll } from "../../../hub/cli/across/export-all.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { ExportPage } from "../../../hub/history/model/schema.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { dataDirectory } from "../../support/hub/history-sql.ts";
 import { Prng } from "../../support/prng.ts";
 import { HubCluster } from "../cluster/rig.ts";
@@ -107,7 +106,7 @@ test("a person who is erased after an interrupted run leaves no trace, even if t
   await expectCurrent(folder, engine);
 });
 
-test.runIf(RUNS_SLOW)("a history that is larger than a page and than the buffer is exported once", async () => {
+test("a history that is larger than a page and than the buffer is exported once", async () => {
   await using rig = await Rig.open();
   const [{ engine }, folder] = [rig, dataDirectory()];
   for (let batch = 0; batch < 3; batch++)

@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { ALL_LIMITS } from "../../../hub/history/sql/joint.ts";
 import type { SqlAllQuery, SqlResult } from "../../../hub/history/model/schema.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { Prng } from "../../support/prng.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { Rig } from "../model/rig.ts";
@@ -25,7 +24,7 @@ function watchReads(rig: Rig): () => string[] {
   return () => paths.splice(0);
 }
 
-test.each(RUNS_SLOW ? [true, false] : [true])(
+test.each([true, false])(
   "every query agrees with the lists after random changes, encryption: %s",
   async (encryption) => {
     await using rig = await Rig.open({ partitions: 2, encryption });
@@ -102,32 +101,29 @@ test("the table of people follows every change of the directory, also of a link 
   expect((await ann())?.["linked"]).toHaveLength(2);
 });
 
-test.runIf(RUNS_SLOW)(
-  "a history of many pages is read once, with its edits, and a large file outside the period is skipped",
-  async () => {
-    await using rig = await Rig.open();
-    const random = new Prng(1);
-    for (let day = 1; day <= 4; day++) {
-      const text = () => Array.from({ length: 18_000 }, () => random.below(1e9).toString(36)).join("");
-      await rig.engine.append(
-        "ann",
-        Array.from({ length: 12 }, (_, at) => ({ ...on(day, text()), id: `${day}-${at}` })),
-      );
-      await rig.engine.flush();
-    }
-    await rig.engine.update("ann", "1-0", { text: "edited" });
-    await rig.engine.delete("ann", "3-0");
-    await rig.engine.append("ann", [on(4)]);
-    const counts =
-      "select count(*) as n, count(distinct id) as ids, count(*) filter (text = 'edited') as edited from messages";
-    expect(await all(rig.engine, counts)).toEqual([{ n: 48, ids: 48, edited: 1 }]);
-    const reads = watchReads(rig);
-    expect(await all(rig.engine, counts, { since: "2026-01-04" })).toEqual([{ n: 13, ids: 13, edited: 0 }]);
-    expect(reads(), "four footers and one file").toHaveLength(5);
-  },
-);
+test("a history of many pages is read once, with its edits, and a large file outside the period is skipped", async () => {
+  await using rig = await Rig.open();
+  const random = new Prng(1);
+  for (let day = 1; day <= 4; day++) {
+    const text = () => Array.from({ length: 18_000 }, () => random.below(1e9).toString(36)).join("");
+    await rig.engine.append(
+      "ann",
+      Array.from({ length: 12 }, (_, at) => ({ ...on(day, text()), id: `${day}-${at}` })),
+    );
+    await rig.engine.flush();
+  }
+  await rig.engine.update("ann", "1-0", { text: "edited" });
+  await rig.engine.delete("ann", "3-0");
+  await rig.engine.append("ann", [on(4)]);
+  const counts =
+    "select count(*) as n, count(distinct id) as ids, count(*) filter (text = 'edited') as edited from messages";
+  expect(await all(rig.engine, counts)).toEqual([{ n: 48, ids: 48, edited: 1 }]);
+  const reads = watchReads(rig);
+  expect(await all(rig.engine, counts, { since: "2026-01-04" })).toEqual([{ n: 13, ids: 13, edited: 0 }]);
+  expect(reads(), "four footers and one file").toHaveLength(5);
+});
 
-test.runIf(RUNS_SLOW)("a damaged or missing file fails the query, which succeeds once the file is back", async () => {
+test("a damaged or missing file fails the query, which succeeds once the file is back", async () => {
   // Unlike the rig's folder, the real one lets the thread read the files.
   await using rig = await Rig.open({ wrapFolder: (folder) => folder });
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [on(1)]);
@@ -176,28 +172,25 @@ test("a query over too many messages is rejected with its size before any file i
   expect(await all(rig.engine, TEXTS, { since: "2026-01-28" })).toHaveLength(3);
 });
 
-test.runIf(RUNS_SLOW)(
-  "a greedy caller delays another by one query, and delays no person's query or write",
-  async () => {
-    await using rig = await Rig.open();
-    await rig.engine.append("ann", [on(1)]);
-    await rig.restart();
-    const { engine } = rig;
-    await engine.people({ sort: "active" });
-    const held = rig.hold(/^folder.read/);
-    const order: string[] = [];
-    const ask = (caller: string) => all(engine, TEXTS, {}, caller).then(() => order.push(caller));
-    const greedy = Array.from({ length: ALL_LIMITS.queries }, () => ask("greedy"));
-    await expect(ask("greedy")).rejects.toMatchObject({ code: "CONCORD_TOO_MANY_REQUESTS" });
-    await held.reached;
-    const other = ask("other");
-    await engine.append("bob", [on(2)]);
-    expect(parsed(await engine.sql("bob", { sql: "select text from messages" }, "json"))).toEqual([{ text: "day 2" }]);
-    held.release();
-    await Promise.all([...greedy, other]);
-    expect(order.indexOf("other")).toBe(1);
-  },
-);
+test("a greedy caller delays another by one query, and delays no person's query or write", async () => {
+  await using rig = await Rig.open();
+  await rig.engine.append("ann", [on(1)]);
+  await rig.restart();
+  const { engine } = rig;
+  await engine.people({ sort: "active" });
+  const held = rig.hold(/^folder.read/);
+  const order: string[] = [];
+  const ask = (caller: string) => all(engine, TEXTS, {}, caller).then(() => order.push(caller));
+  const greedy = Array.from({ length: ALL_LIMITS.queries }, () => ask("greedy"));
+  await expect(ask("greedy")).rejects.toMatchObject({ code: "CONCORD_TOO_MANY_REQUESTS" });
+  await held.reached;
+  const other = ask("other");
+  await engine.append("bob", [on(2)]);
+  expect(parsed(await engine.sql("bob", { sql: "select text from messages" }, "json"))).toEqual([{ text: "day 2" }]);
+  held.release();
+  await Promise.all([...greedy, other]);
+  expect(order.indexOf("other")).toBe(1);
+});
 
 test("any hub answers for all hubs, also after a handover and after an erasure at another hub", async () => {
   const cluster = await HubCluster.open();

@@ -3,7 +3,6 @@ import { expect, onTestFinished, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { ExportPage, SqlResult } from "../../../hub/history/model/schema.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { useFormat1 } from "../../support/hub/file-formats.ts";
 import { DeliveryRig } from "../delivery/rig.ts";
 import { ignore, Rig } from "../model/rig.ts";
@@ -12,7 +11,7 @@ const all = async (engine: Engine, sql: string, since?: string) =>
   (JSON.parse(Buffer.from(await engine.sqlAll({ sql, ...(since && { since }) }, "json")).toString()) as SqlResult).rows;
 const TEXTS = "select person, text from messages order by all";
 
-test.runIf(RUNS_SLOW).each([
+test.each([
   { format: 1, encryption: true },
   { format: 1, encryption: false },
   { format: 2, encryption: true },
@@ -55,7 +54,7 @@ test.runIf(RUNS_SLOW).each([
   expect(JSON.parse(page.toString()) as ExportPage).toEqual({ items: listed, rest: [] });
 });
 
-test.runIf(RUNS_SLOW)("after a restore, a query has the newer files and lacks whoever was erased", async () => {
+test("after a restore, a query has the newer files and lacks whoever was erased", async () => {
   const rig = await DeliveryRig.open();
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [{ text: "old", time: "2026-01-01T00:00:00Z" }]);
   await rig.engine.flush();
@@ -69,7 +68,7 @@ test.runIf(RUNS_SLOW)("after a restore, a query has the newer files and lacks wh
   expect(await all(rig.engine, "select name from people")).toEqual([{ name: "ann" }]);
 });
 
-test.runIf(RUNS_SLOW)("a full store answers queries, also after a flush, an erasure and a restart", async () => {
+test("a full store answers queries, also after a flush, an erasure and a restart", async () => {
   await using rig = await Rig.open({}, { quotaBytes: 2 ** 21 });
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [{ text: "old", time: "2026-01-01T00:00:00Z" }]);
   await rig.engine.flush();

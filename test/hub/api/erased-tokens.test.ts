@@ -1,6 +1,5 @@
 import { SignJWT } from "jose";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { openIdProvider, send } from "../secured-hub.ts";
 
@@ -25,28 +24,25 @@ async function start() {
   };
 }
 
-test.runIf(RUNS_SLOW)(
-  "no token from before an erasure, and none of its streams, reaches the next owner of the name",
-  async () => {
-    const { hub, own, provided, statuses } = await start();
-    const beforeHistory = await own();
-    await hub.engine.append("ann", [{ text: "I am Ann" }]);
-    const released = await new SignJWT({ iss: "concord-hub", sub: "ann", verbs: ["read"], exp: seconds(DAY_MS) })
-      .setProtectedHeader({ alg: "HS256" })
-      .sign(hub.engine.secret("person-tokens"));
-    const old = [beforeHistory, await own(), released, await provided({ iat: seconds() }), await provided({})];
-    expect(await statuses(old)).toEqual(old.map(() => 200));
-    const stream = await fetch(`${hub.url}${P}/events?token=${beforeHistory}`);
+test("no token from before an erasure, and none of its streams, reaches the next owner of the name", async () => {
+  const { hub, own, provided, statuses } = await start();
+  const beforeHistory = await own();
+  await hub.engine.append("ann", [{ text: "I am Ann" }]);
+  const released = await new SignJWT({ iss: "concord-hub", sub: "ann", verbs: ["read"], exp: seconds(DAY_MS) })
+    .setProtectedHeader({ alg: "HS256" })
+    .sign(hub.engine.secret("person-tokens"));
+  const old = [beforeHistory, await own(), released, await provided({ iat: seconds() }), await provided({})];
+  expect(await statuses(old)).toEqual(old.map(() => 200));
+  const stream = await fetch(`${hub.url}${P}/events?token=${beforeHistory}`);
 
-    await hub.engine.erase("ann");
-    await hub.engine.append("ann", [{ text: "I am Bob" }]);
-    expect(await statuses(old)).toEqual(old.map(() => 401));
-    const events = await stream.text();
-    expect(events).toMatch(/person\.erased[^]*CONCORD_TOKEN_INVALID/);
-    expect(events).not.toContain("Bob");
-    expect(await statuses([await own(), await provided({ iat: seconds(2000) })])).toEqual([200, 200]);
-  },
-);
+  await hub.engine.erase("ann");
+  await hub.engine.append("ann", [{ text: "I am Bob" }]);
+  expect(await statuses(old)).toEqual(old.map(() => 401));
+  const events = await stream.text();
+  expect(events).toMatch(/person\.erased[^]*CONCORD_TOKEN_INVALID/);
+  expect(events).not.toContain("Bob");
+  expect(await statuses([await own(), await provided({ iat: seconds(2000) })])).toEqual([200, 200]);
+});
 
 test("the record of an erasure is dropped after a week, and a provider's longer token stays revoked", async () => {
   const { hub, provided, statuses } = await start();

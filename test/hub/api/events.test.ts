@@ -6,7 +6,6 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type ClientOptions, WebSocket } from "ws";
 import type { HistoryEvent } from "../../../hub/history/model/schema.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 
@@ -46,7 +45,7 @@ async function webSocket(url: string, options: ClientOptions = {}) {
 }
 
 // EventSource waits three seconds before it reconnects.
-test.runIf(RUNS_SLOW)("Node's EventSource misses nothing when it is disconnected before its first event", async () => {
+test("Node's EventSource misses nothing when it is disconnected before its first event", async () => {
   await report("browser", "before");
   const proxy = await FaultProxy.open(() => hub.port);
   onTestFinished(() => proxy.close());
@@ -105,7 +104,7 @@ test("a WebSocket handshake gets the same checks as any request", async () => {
   await expect.poll(() => hub.engine.status().followers).toBe(0);
 });
 
-test.runIf(RUNS_SLOW)("followers that stop reading are disconnected", async () => {
+test("followers that stop reading are disconnected", async () => {
   const { url } = await hub.serve({ testing: { tickMs: 5 } });
   const events = `${url}/v1/people/slow/events`;
   (await eventStream(events, { "x-request-id": "slow-1" })).response.pause();

@@ -11,7 +11,6 @@ import { Overload } from "../../../hub/api/overload.ts";
 import type { ApiOptions } from "../../../hub/api/server.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { packagePath } from "../../../common/package.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { serverTls } from "../../support/server-tls.ts";
@@ -132,7 +131,7 @@ describe("history", () => {
     expect((arrow as Buffer).readInt32LE(0)).toBe(-1);
   });
 
-  test.runIf(RUNS_SLOW)("Query rejects rows that would block the hub while they are converted", async () => {
+  test("Query rejects rows that would block the hub while they are converted", async () => {
     const outcome = await client.call("Query", { person: "sql", sql: "SELECT repeat('x', 1000) FROM range(20000)" });
     expect(outcome).toMatchObject({
       code: "CONCORD_REQUEST_TOO_LARGE",
@@ -457,7 +456,7 @@ describe("the server", () => {
     await expect(securedHub({ listenGrpc: { host: "0.0.0.0", port: 0 } })).rejects.toThrow("needs TLS");
   });
 
-  test.runIf(RUNS_SLOW)("the built program serves gRPC, and ends its streams on SIGTERM", async () => {
+  test("the built program serves gRPC, and ends its streams on SIGTERM", async () => {
     const flags = [
       "--listen=127.0.0.1:0",
       "--listen-grpc=127.0.0.1:0",
@@ -477,7 +476,7 @@ describe("the server", () => {
     expect(await exited).toEqual([0, null]);
   });
 
-  test.runIf(RUNS_SLOW)("both transports share one rate limit", async () => {
+  test("both transports share one rate limit", async () => {
     await using limited = await securedHub({ listenGrpc: LOOPBACK, userRate: 2 });
     using other = grpcClient(limited.grpcAddress, limited.root);
     await limited.call(limited.root, "GET /v1/status");

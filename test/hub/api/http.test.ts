@@ -16,7 +16,6 @@ import { Shares } from "../../../hub/api/shares/shares.ts";
 import { History } from "../../../hub/history/index.ts";
 import { LIMITS } from "../../../hub/history/model/limits.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub, type TestHub, type TestRequest } from "../../support/hub/hub.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
@@ -250,7 +249,7 @@ describe("limits and errors", () => {
     expect(Number(limited.headers.get("retry-after"))).toBeGreaterThan(1);
   });
 
-  test.runIf(RUNS_SLOW)("a query is stopped after 30 seconds", async () => {
+  test("a query is stopped after 30 seconds", async () => {
     const json = { sql: "select sum(range) from range(1e13::bigint)" };
     const response = await hub.fetch("POST", "/v1/people/limits/sql", { json });
     expect(await response.json()).toMatchObject({ status: 504, code: "CONCORD_TIMEOUT" });
@@ -269,7 +268,7 @@ describe("limits and errors", () => {
     expect((await fetch(`${hub.url}/readyz`)).status).toBe(200);
   });
 
-  test.runIf(RUNS_SLOW)("large bodies share a bounded pool, which clients free when they leave", async () => {
+  test("large bodies share a bounded pool, which clients free when they leave", async () => {
     const large = { text: "a".repeat(100_000) };
     const shares = new Shares();
     const { url } = await hub.serve({ shares });
@@ -368,7 +367,7 @@ describe("files", () => {
     expect(stored()).toBe(before);
   });
 
-  test.runIf(RUNS_SLOW)("a client that leaves ends its download", async () => {
+  test("a client that leaves ends its download", async () => {
     const { request, response } = open("GET", await fileOf("leaving", 24 << 20), { "x-request-id": "leaving" });
     request.end();
     (await response).destroy();
@@ -393,7 +392,7 @@ describe("files", () => {
   });
 });
 
-test.runIf(RUNS_SLOW)("a query is aborted when its client leaves", async () => {
+test("a query is aborted when its client leaves", async () => {
   const sql = vi.spyOn(hub.engine, "sql");
   onTestFinished(() => sql.mockRestore());
   const { request } = open("POST", "/v1/people/slow/sql", { "x-request-id": "slow" });
@@ -489,7 +488,7 @@ test("an address in use is reported", async () => {
   await expect(hub.serve({ port: hub.port })).rejects.toThrow(`Cannot listen on 127.0.0.1:${hub.port} (EADDRINUSE)`);
 });
 
-test.runIf(RUNS_SLOW)("the overload monitor notices a thread that keeps computing", async () => {
+test("the overload monitor notices a thread that keeps computing", async () => {
   const overload = new Overload();
   onTestFinished(overload.monitor());
   for (let round = 0; round < 12; round += 1) {

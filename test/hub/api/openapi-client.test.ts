@@ -2,7 +2,6 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openApiDocument } from "../../../hub/api/openapi.ts";
 import { ROUTES } from "../../../hub/api/routes.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { hasPython, PythonClient } from "../../support/python.ts";
 
@@ -34,7 +33,7 @@ test("every body has a media type that client generators know, and every model h
     }
 });
 
-test.runIf(RUNS_SLOW && hasPython())("openapi-python-client generates a working client", async () => {
+test.runIf(hasPython())("openapi-python-client generates a working client", async () => {
   await using hub = await startTestHub();
   using client = new PythonClient();
   await client.generate(`${hub.url}/openapi.json`);

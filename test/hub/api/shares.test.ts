@@ -7,7 +7,6 @@ import { Connections } from "../../../hub/api/shares/connections.ts";
 import { Shares } from "../../../hub/api/shares/shares.ts";
 import { Pool } from "../../../hub/history/model/pool.ts";
 import { SqlRunner } from "../../../hub/history/sql/runner.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { ListSource } from "../../support/message-source.ts";
 import { send } from "../secured-hub.ts";
@@ -139,7 +138,7 @@ test("gRPC rejects a large message before it arrives or is decompressed, and acc
   expect(await call(session, list.path, gzipSync(list.requestSerialize({ person: "bob" })), root)).toBe("ok");
 });
 
-test.runIf(RUNS_SLOW)("a caller who runs all queries loses the oldest to another caller", async () => {
+test("a caller who runs all queries loses the oldest to another caller", async () => {
   const runner = new SqlRunner();
   onTestFinished(() => runner.close());
   const query = (caller: string, sql: string) =>

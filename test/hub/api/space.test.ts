@@ -7,7 +7,6 @@ import { ConcordError } from "../../../common/errors.ts";
 import { Shares } from "../../../hub/api/shares/shares.ts";
 import { Space, type SpaceSources } from "../../../hub/api/shares/space.ts";
 import { Concord } from "../../../node/index.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { send } from "../secured-hub.ts";
@@ -38,7 +37,7 @@ async function serve(hub: TestHub, store: Concord, sources: Partial<SpaceSources
   };
 }
 
-test.runIf(RUNS_SLOW)("one person cannot fill the disk, and health recovers once they are erased", async () => {
+test("one person cannot fill the disk, and health recovers once they are erased", async () => {
   await using store = await Concord.open({ memory: true });
   await using hub = await startTestHub({ engine: { store } });
   const historyDir = join(hub.dataDir, "history");
@@ -60,7 +59,7 @@ test.runIf(RUNS_SLOW)("one person cannot fill the disk, and health recovers once
   expect(await probes()).toEqual([200, 200, 200]);
 });
 
-test.runIf(RUNS_SLOW)("one person cannot fill the store, and health reports when another client has", async () => {
+test("one person cannot fill the store, and health reports when another client has", async () => {
   await using store = await Concord.open({ memory: true, quotaBytes: 4 * MIB });
   await using hub = await startTestHub({ engine: { store } });
   const { asRoot, fill } = await serve(hub, store, { storeDir: undefined });
@@ -79,7 +78,7 @@ test.runIf(RUNS_SLOW)("one person cannot fill the store, and health reports when
   await expect.poll(unaware.probes).toEqual([200, 200, 200]);
 });
 
-test.runIf(RUNS_SLOW)("a hub on a full cluster still reads a partition whose write was rejected", async () => {
+test("a hub on a full cluster still reads a partition whose write was rejected", async () => {
   const cluster = await HubCluster.open();
   const { engine, call } = await cluster.join();
   await engine.append("ann", [{ text: "Kept" }]);

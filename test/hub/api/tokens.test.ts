@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import { decodeJwt, SignJWT, UnsecuredJWT } from "jose";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { openIdProvider, type SecuredHub, securedHub } from "../secured-hub.ts";
 
@@ -98,7 +97,7 @@ test("an access token of the same provider authenticates a user, below the hub's
   expect((await hub.call(undefined, `GET /v1/people/ann/messages?token=${token}`)).code).toBe(INVALID);
 });
 
-test.runIf(RUNS_SLOW)("a revoked token and a revoked permission stop working when the cache expires", async () => {
+test("a revoked token and a revoked permission stop working when the cache expires", async () => {
   const [first, second] = [
     await hub.user("first", "read shop/hub/person/ann"),
     await hub.user("second", "read shop/hub/person/ann"),
@@ -109,7 +108,7 @@ test.runIf(RUNS_SLOW)("a revoked token and a revoked permission stop working whe
   await expect.poll(() => Promise.all([read(first), read(second)])).toEqual([INVALID, "CONCORD_PERMISSION_DENIED"]);
 });
 
-test.runIf(RUNS_SLOW)("an open stream ends after its token is revoked", async () => {
+test("an open stream ends after its token is revoked", async () => {
   await using at = await startTestHub({ api: { testing: { tickMs: 5 } } });
   const stream = await at.fetch("GET", "/v1/people/ann/events");
   const argv = ["token", "revoke", at.token.split("_")[1]!, "--token-file", `${at.dataDir}/store/root-token`];

@@ -3,7 +3,7 @@ import { join, relative } from "node:path";
 import { describe, expect, test } from "vitest";
 import { History } from "../../../hub/history/index.ts";
 import { Release } from "../../compat/released/release.ts";
-import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
+import { IS_DEEP } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { hubCommand, temporaryPaths, textsOf } from "./rig.ts";
 
@@ -42,7 +42,7 @@ const DAMAGE = [
   { what: "a missing description", find: description, spoil: rmSync },
 ];
 
-describe.runIf(RUNS_SLOW)("damage", () => {
+describe("damage", () => {
   test.for(DAMAGE)("a backup names $what, and saves everything else", async ({ what, find, spoil }) => {
     const at = temporaryPaths();
     await (await filled(at("hub"))).close();

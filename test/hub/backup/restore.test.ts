@@ -11,7 +11,6 @@ import { connect } from "../../../node/client/connect.ts";
 import { Concord } from "../../../node/index.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { filesWith, hubCommand, temporaryPaths, textsOf } from "./rig.ts";
@@ -47,7 +46,7 @@ async function backedUp() {
   return { at, engine, restore, keyEntry, options: { encryptionKeyFile, partitions: 2 } };
 }
 
-describe.runIf(RUNS_SLOW)("a restore", () => {
+describe("a restore", () => {
   test("applies later erasures when it is given the current folder, and warns otherwise", async () => {
     const { at, engine, restore, keyEntry, options } = await backedUp();
     // LevelDB compresses the start of the entry, because it resembles that of Bob's. The rest is random.
@@ -215,7 +214,7 @@ describe.runIf(RUNS_SLOW)("a restore", () => {
   });
 });
 
-describe.runIf(RUNS_SLOW)("a backup of a cluster", () => {
+describe("a backup of a cluster", () => {
   test.for(["the store", "a topic"])("with the journal in %s goes to a cluster or to a single hub", async (where) => {
     const [at, cluster, other, bucket] = [temporaryPaths(), await newCluster(), await newCluster(), await newBucket()];
     await using store = await connect({ endpoints: cluster.clientUrls });

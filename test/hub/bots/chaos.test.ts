@@ -2,10 +2,9 @@ import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { checkCustomer, runBots } from "./chaos-run.ts";
 
-test.runIf(RUNS_SLOW)("every question gets one answer while the bots and the hub are killed", async () => {
+test("every question gets one answer while the bots and the hub are killed", async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), "concord-chaos-bots-"));
   const { figures, violations } = await runBots({ seed: 1, seconds: 10, rate: 18, directory: directory.path });
   expect(violations).toEqual([]);

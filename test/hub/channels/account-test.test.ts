@@ -2,7 +2,6 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import { HUB_COMMANDS, hubAdviceFor } from "../../../hub/cli/hub.ts";
 import type { Step } from "../../../hub/cli/account-test/trial.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { MockInstagram, MockMessenger } from "./messenger-mock.ts";
 import { graphError } from "./meta-mock.ts";
@@ -51,7 +50,7 @@ test("a sandbox passes on its own, and each step is a line", async () => {
   expect(out).toMatch(/^ok +account +The sandbox account is active\n(ok .*\n){11}The account "sandbox" passed/);
 });
 
-test.runIf(RUNS_SLOW)("a Telegram bot waits until the person has started it", async () => {
+test("a Telegram bot waits until the person has started it", async () => {
   const { name, mock } = await add(new MockTelegram());
   mock.blocked.add(ANN);
   const running = trial(name);
@@ -66,19 +65,16 @@ test.runIf(RUNS_SLOW)("a Telegram bot waits until the person has started it", as
   );
 });
 
-test.runIf(RUNS_SLOW).each([new MockMessenger(), new MockInstagram()])(
-  "an account of $id passes after a reply",
-  async (given) => {
-    const { name, mock } = await add(given);
-    await eventually(() => mock.subscriptions.size).toBe(1);
-    const running = trial(name);
-    await asked(mock);
-    await rest.hook(name, mock.hook(mock.message(ANN, "Yes")));
-    expect(await running).toMatchObject({ passed: true, results: { ...ALL_OK, token: "ok", webhook: "ok" } });
-  },
-);
+test.each([new MockMessenger(), new MockInstagram()])("an account of $id passes after a reply", async (given) => {
+  const { name, mock } = await add(given);
+  await eventually(() => mock.subscriptions.size).toBe(1);
+  const running = trial(name);
+  await asked(mock);
+  await rest.hook(name, mock.hook(mock.message(ANN, "Yes")));
+  expect(await running).toMatchObject({ passed: true, results: { ...ALL_OK, token: "ok", webhook: "ok" } });
+});
 
-test.runIf(RUNS_SLOW)("WhatsApp's receipts reveal a closed window, and a file that fails later", async () => {
+test("WhatsApp's receipts reveal a closed window, and a file that fails later", async () => {
   const { name, mock } = await add(new MockWhatsApp());
   const running = trial(name);
   for (let at = 0; at < 9; at++) {
@@ -95,7 +91,7 @@ test.runIf(RUNS_SLOW)("WhatsApp's receipts reveal a closed window, and a file th
   expect(out).toMatch(/video.*failed as content/);
 });
 
-test.runIf(RUNS_SLOW)("a webhook account without a reply fails", async () => {
+test("a webhook account without a reply fails", async () => {
   const { name } = await add(new MockService());
   const { results } = await trial(name, "--timeout=1s");
   expect(Object.values(results)).toContain("failed");

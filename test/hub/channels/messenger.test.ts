@@ -2,7 +2,6 @@ import { buffer, text } from "node:stream/consumers";
 import { unzipSync } from "fflate";
 import { describe, expect, test } from "vitest";
 import type { Message } from "../../../hub/history/model/schema.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { MockInstagram, MockMessenger } from "./messenger-mock.ts";
 import { startWith, until } from "./meta-hub.ts";
 
@@ -165,7 +164,7 @@ test("Instagram's media stay links, and an unsent message leaves nothing behind"
   for (const mid of ["m_1", "m_3"]) await hub.deliver(mock.message(ANN, content, mid));
   const person = `instagram:${ANN}`;
   const exported = unzipSync(await buffer(hub.engine.export(person)))["messages.jsonl"]!;
-  const rows = RUNS_SLOW ? await hub.engine.sql(person, { sql: "select * from messages" }, "json") : [];
+  const rows = await hub.engine.sql(person, { sql: "select * from messages" }, "json");
   for (const view of [JSON.stringify(await hub.messages()), exported, rows])
     expect(Buffer.from(view as string).toString()).not.toContain("private");
   expect(mock.requests.filter(({ path }) => path.startsWith("/cdn/"))).toEqual([]);

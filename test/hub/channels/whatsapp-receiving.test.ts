@@ -1,6 +1,5 @@
 import { hash } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { ALWAYS, DeliveryRig, started, until } from "../delivery/rig.ts";
 import { allMessages } from "./expected.ts";
 import { graphError } from "./meta-mock.ts";
@@ -25,7 +24,7 @@ async function open() {
   return { rig, whatsapp, post, history: (address = ANN) => rig.history(`whatsapp:${address}`) };
 }
 
-describe.runIf(RUNS_SLOW)("WhatsApp's sync of earlier chats", () => {
+describe("WhatsApp's sync of earlier chats", () => {
   test("stores each message and file once, in any order, and announces none as new", async () => {
     const { rig, post, history } = await open();
     const app = await rig.addEndpoint();
@@ -66,7 +65,7 @@ describe.runIf(RUNS_SLOW)("WhatsApp's sync of earlier chats", () => {
   });
 });
 
-describe.runIf(RUNS_SLOW)("WhatsApp", () => {
+describe("WhatsApp", () => {
   test("a live message replaces its placeholder or its synced copy, and is announced once", async () => {
     const { rig, post, history } = await open();
     const app = await rig.addEndpoint();

@@ -2,7 +2,6 @@ import { readFileSync } from "node:fs";
 import { Ajv } from "ajv";
 import { load } from "js-yaml";
 import { expect, test } from "vitest";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { samplePath, HAS_SAMPLES } from "../../support/hub/samples.ts";
 import { startWith } from "./meta-hub.ts";
 import { MockWhatsApp } from "./whatsapp-mock.ts";
@@ -27,7 +26,7 @@ function validatorOf(schema: string) {
   return ajv.compile({ $ref: `#/components/schemas/${schema}`, components: { schemas } });
 }
 
-test.runIf(HAS_SAMPLES && RUNS_SLOW)("every kind of request matches Meta's description of the API", async () => {
+test.runIf(HAS_SAMPLES)("every kind of request matches Meta's description of the API", async () => {
   const isValid = validatorOf("Message");
   const hub = await startWith(new MockWhatsApp());
   await hub.deliver(hub.mock.message(ANN, "hello"));

@@ -2,7 +2,6 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ParquetFiles } from "../../../hub/history/parquet/files.ts";
 import type { MessageEvent } from "../../../hub/history/model/schema.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startWith, until } from "./meta-hub.ts";
 import { graphError } from "./meta-mock.ts";
 import { MockService } from "./webhook-mock.ts";
@@ -161,7 +160,7 @@ test.each([
   await until(() => hub.mock.texts(ANN)).toEqual([undefined, "goodbye"]);
 });
 
-test.runIf(RUNS_SLOW)("without a receipt, the wait ends by itself", async () => {
+test("without a receipt, the wait ends by itself", async () => {
   const hub = await start();
   await hub.send(ANN, { files: [IMAGE] });
   expect(await hub.settle(ANN, { text: "goodbye" })).toMatchObject({ status: "sent" });

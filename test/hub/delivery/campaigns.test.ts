@@ -4,7 +4,7 @@ import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/campaigns/states.ts
 import { DELIVERY_LIMITS } from "../../../hub/delivery/schema.ts";
 import { DELIVERIES } from "../../../hub/delivery/telemetry.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
-import { RUNS_SLOW, sized } from "../../support/depth.ts";
+import { sized } from "../../support/depth.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
@@ -409,7 +409,7 @@ test("a campaign with a waiting message stays, and the rows of its finished mess
   await settle(rig, { sent: 2 });
 });
 
-test.runIf(RUNS_SLOW)("an account has a limit of campaigns, which does not affect another account", async () => {
+test("an account has a limit of campaigns, which does not affect another account", async () => {
   const rig = await DeliveryRig.open();
   await rig.addAccount("other", new MockService());
   rig.channel.fault("hang", ALWAYS);

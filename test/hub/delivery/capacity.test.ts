@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
 
@@ -15,7 +14,7 @@ async function write(rig: DeliveryRig, mebibytes: number): Promise<void> {
 
 const statesOf = async (rig: DeliveryRig) => (await rig.delivery.endpoints.list()).items.map(({ state }) => state);
 
-describe.runIf(RUNS_SLOW)("the queues stay within the store", () => {
+describe("the queues stay within the store", () => {
   test.each([
     ["its quota", { quotaBytes: 8 * MIB, usedBytes: 0 }],
     ["what other data leaves free", { quotaBytes: 64 * MIB, usedBytes: 64 * MIB }],
@@ -93,7 +92,7 @@ describe.runIf(RUNS_SLOW)("the queues stay within the store", () => {
   });
 });
 
-test.runIf(RUNS_SLOW)("a large hook is applied in slices, and keeps its order", async () => {
+test("a large hook is applied in slices, and keeps its order", async () => {
   const rig = await DeliveryRig.open();
   const messages = Array.from({ length: 1500 }, (_, at) => ({ from: "ann", text: String(at) }));
   const journal = rig.storage.hold(/journal.append/);

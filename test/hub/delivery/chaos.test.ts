@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Message, MessageEvent } from "../../../hub/history/model/schema.ts";
-import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
+import { IS_DEEP } from "../../support/depth.ts";
 import { runCampaign } from "./chaos-campaign.ts";
 import { runChaos } from "./chaos-run.ts";
 import { check, type Life, marksIn } from "./ledger.ts";
 
-test.runIf(RUNS_SLOW)("the rules hold while the hub is killed and the channels fail", async () => {
+test("the rules hold while the hub is killed and the channels fail", async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), "concord-chaos-hub-"));
   const { figures, violations } = await runChaos({ seed: 1, seconds: 12, rate: 60, directory: directory.path });
   expect(violations).toEqual([]);

@@ -2,7 +2,6 @@ import { describe, expect, test } from "vitest";
 import { anonymous } from "../../../hub/delivery/anonymous.ts";
 import { decodeTask } from "../../../hub/delivery/queue/backlog.ts";
 import { changeIn } from "../../../hub/history/internal.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { MockInstagram } from "../channels/messenger-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../cluster/rig.ts";
@@ -25,7 +24,7 @@ async function stored({ storage, engine }: DeliveryRig): Promise<string> {
 const post = (rig: DeliveryRig, json: object) => rig.receive(rig.channel.hook(json));
 const textsIn = async (rig: DeliveryRig, name: string) => (await rig.history(name)).map(({ text }) => text);
 
-describe.runIf(RUNS_SLOW)("an erasure", () => {
+describe("an erasure", () => {
   test("removes the person's waiting and failed events, sends, downloads and aliases, and no one else's", async () => {
     const rig = await DeliveryRig.open({ setAsideMs: 0 });
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
@@ -167,24 +166,21 @@ describe.runIf(RUNS_SLOW)("an erasure", () => {
   });
 });
 
-test.runIf(RUNS_SLOW)(
-  "retention keeps a message until it is sent, and a person until their events arrive",
-  async () => {
-    const rig = await DeliveryRig.open({}, {}, { keepHistoryMs: 100 });
-    const app = await rig.addEndpoint();
-    const [repairChannel, repairApp] = [rig.channel.fault("fail", ALWAYS), app.fault("fail", ALWAYS)];
-    await rig.send("1", "Waiting");
-    await rig.engine.append("ann", [{ text: "Expires" }]);
-    await until(() => rig.history("ann")).toEqual([]);
-    repairChannel();
-    await until(() => rig.channel.texts("1")).toEqual(["Waiting"]);
-    await until(() => rig.history("shop:1")).toEqual([]);
-    repairApp();
-    await until(() => rig.engine.people()).toEqual({ items: [] });
-    expect(app.events("ann").map(({ type }) => type)).toEqual(["message.stored", "message.deleted"]);
-    await until(() => stored(rig)).toBe("");
-  },
-);
+test("retention keeps a message until it is sent, and a person until their events arrive", async () => {
+  const rig = await DeliveryRig.open({}, {}, { keepHistoryMs: 100 });
+  const app = await rig.addEndpoint();
+  const [repairChannel, repairApp] = [rig.channel.fault("fail", ALWAYS), app.fault("fail", ALWAYS)];
+  await rig.send("1", "Waiting");
+  await rig.engine.append("ann", [{ text: "Expires" }]);
+  await until(() => rig.history("ann")).toEqual([]);
+  repairChannel();
+  await until(() => rig.channel.texts("1")).toEqual(["Waiting"]);
+  await until(() => rig.history("shop:1")).toEqual([]);
+  repairApp();
+  await until(() => rig.engine.people()).toEqual({ items: [] });
+  expect(app.events("ann").map(({ type }) => type)).toEqual(["message.stored", "message.deleted"]);
+  await until(() => stored(rig)).toBe("");
+});
 
 test.each([
   [`Cannot reach ${ANN}`, "Cannot reach [address]"],

@@ -1,12 +1,11 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { Engine } from "../../../hub/history/engine.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { ALWAYS, DeliveryRig, until } from "./rig.ts";
 
 const ANN = "4915123456789";
 
-describe.runIf(RUNS_SLOW)("after the store is restored beside newer files", () => {
+describe("after the store is restored beside newer files", () => {
   test("accepted messages are sent once and in order, downloads resume, and open messages are closed", async () => {
     const rig = await DeliveryRig.open();
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());

@@ -1,6 +1,5 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
 
 const [HOUR_MS, DAY_MS, MIB] = [3_600_000, 86_400_000, 1024 * 1024];
@@ -133,7 +132,7 @@ test("deleting, cancelling, erasing and removing the account each remove the par
   expect(rig.channel.requests).toEqual([]);
 });
 
-describe.runIf(RUNS_SLOW)("with many messages or much time", () => {
+describe("with many messages or much time", () => {
   test("a full store delays a message that is due, which is sent once when there is space", async () => {
     const rig = await DeliveryRig.open({}, {}, {}, { quotaBytes: 2 * MIB });
     const { store } = rig.storage;

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { History } from "../../../hub/history/index.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
@@ -192,7 +191,7 @@ async function expectNoTraces({ hub, call, traces, keys }: Shop, secrets: readon
   expect(await traces(secrets)).toEqual({});
 }
 
-test.runIf(RUNS_SLOW)("an erasure leaves no trace of a person who has used every feature", async () => {
+test("an erasure leaves no trace of a person who has used every feature", async () => {
   const shop = await startShop();
   // An alias is stored only as a pseudonym.
   const secrets = [...(await useEverything(shop)), shop.hub.engine.pseudonymOf(`whatsapp:${USER_ID}`)];
@@ -212,7 +211,7 @@ test.runIf(RUNS_SLOW)("an erasure leaves no trace of a person who has used every
   await expectNoTraces(shop, secrets);
 });
 
-test.runIf(RUNS_SLOW)("the retention leaves none either, once no message or event is waiting", async () => {
+test("the retention leaves none either, once no message or event is waiting", async () => {
   const shop = await startShop(10_000);
   const { hub, call, keepFor, traces } = shop;
   const secrets = await useEverything(shop);

@@ -6,7 +6,6 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import { Concord } from "../../../node/index.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { Rig } from "../model/rig.ts";
 import { piecesOfFolder } from "./traces.ts";
 
@@ -78,7 +77,7 @@ test("an erased group leaves its members' copies and their descriptions of its a
   expect(await engine.erase("bob")).toMatchObject({ messages: 1, files: 0 });
 });
 
-test.runIf(RUNS_SLOW)("a full store deletes the key, and the rest follows after a restart with space", async () => {
+test("a full store deletes the key, and the rest follows after a restart with space", async () => {
   const quotaBytes = 2 * 1024 * 1024;
   await using rig = await Rig.open({}, { quotaBytes });
   await chat(rig.engine);
@@ -99,33 +98,30 @@ test.runIf(RUNS_SLOW)("a full store deletes the key, and the rest follows after 
   expect(await readdir(join(rig.directory, "history/erasures"))).toEqual([damaged]);
 });
 
-test.runIf(RUNS_SLOW)(
-  "the key leaves the disk of an idle history, also after a crash, in one purge for many",
-  async () => {
-    const [dataDir, crashed] = [await temporaryFolder(), await temporaryFolder()];
-    const engine = await openEngine({ dataDir, partitions: 1 });
-    onTestFinished(() => engine.close());
-    const names = ["ann", "bob", "eve"];
-    for (const name of names) await engine.append(name, [{ text: "Hello" }]);
-    const { store } = await servicesOf(engine);
-    const key = Buffer.from((await store.read(`hub/data/people/${engine.pseudonymOf("ann")}`))!.value);
-    const hasKey = async (folder: string) => (await piecesOfFolder(folder)).some(([, bytes]) => bytes.includes(key));
-    // The purge is held back until the directory has been copied, as a crash would have left it.
-    const copied = Promise.withResolvers<undefined>();
-    const purge = (store as Concord).purge.bind(store);
-    const purges = vi.spyOn(store as Concord, "purge").mockImplementation(() => copied.promise.then(purge));
-    for (const name of names) await engine.erase(name);
-    await cp(dataDir, crashed, { recursive: true, filter: (path) => !path.endsWith(".tmp") });
-    copied.resolve(undefined);
-    await expect.poll(() => hasKey(dataDir), POLL).toBe(false);
-    expect(purges).toHaveBeenCalledTimes(1);
+test("the key leaves the disk of an idle history, also after a crash, in one purge for many", async () => {
+  const [dataDir, crashed] = [await temporaryFolder(), await temporaryFolder()];
+  const engine = await openEngine({ dataDir, partitions: 1 });
+  onTestFinished(() => engine.close());
+  const names = ["ann", "bob", "eve"];
+  for (const name of names) await engine.append(name, [{ text: "Hello" }]);
+  const { store } = await servicesOf(engine);
+  const key = Buffer.from((await store.read(`hub/data/people/${engine.pseudonymOf("ann")}`))!.value);
+  const hasKey = async (folder: string) => (await piecesOfFolder(folder)).some(([, bytes]) => bytes.includes(key));
+  // The purge is held back until the directory has been copied, as a crash would have left it.
+  const copied = Promise.withResolvers<undefined>();
+  const purge = (store as Concord).purge.bind(store);
+  const purges = vi.spyOn(store as Concord, "purge").mockImplementation(() => copied.promise.then(purge));
+  for (const name of names) await engine.erase(name);
+  await cp(dataDir, crashed, { recursive: true, filter: (path) => !path.endsWith(".tmp") });
+  copied.resolve(undefined);
+  await expect.poll(() => hasKey(dataDir), POLL).toBe(false);
+  expect(purges).toHaveBeenCalledTimes(1);
 
-    expect(await hasKey(crashed)).toBe(true);
-    const restarted = await openEngine({ dataDir: crashed, partitions: 1 });
-    onTestFinished(() => restarted.close());
-    await expect.poll(() => hasKey(crashed), POLL).toBe(false);
-  },
-);
+  expect(await hasKey(crashed)).toBe(true);
+  const restarted = await openEngine({ dataDir: crashed, partitions: 1 });
+  onTestFinished(() => restarted.close());
+  await expect.poll(() => hasKey(crashed), POLL).toBe(false);
+});
 
 test("a store that belongs to the caller is never compacted", async () => {
   await using store = await Concord.open({ memory: true });
@@ -148,7 +144,7 @@ test("the retention removes people without messages, but not while they have an 
   await expect.poll(() => messages(rig.engine, "bob"), POLL).toEqual([]);
 });
 
-test.runIf(RUNS_SLOW)("a large batch reaches every member in order, while the journal stays small", async () => {
+test("a large batch reaches every member in order, while the journal stays small", async () => {
   await using rig = await Rig.open({ partitions: 16 });
   const { engine } = rig;
   const copyTo = Array.from({ length: 40 }, (_, at) => `member-${at}`);

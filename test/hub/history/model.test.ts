@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RUNS_SLOW, sized } from "../../support/depth.ts";
+import { sized } from "../../support/depth.ts";
 import { FAULTS } from "../model/rig.ts";
 import { GROUP, type Profile, Run } from "../model/run.ts";
 
@@ -65,7 +65,7 @@ const CASES = Object.keys(SCENARIOS).flatMap((scenario) => WRITE_FAULTS.map((fau
 /** At the quick size, each write meets one of the faults. At the long size, it meets all of them. */
 const STRIDE = sized(WRITE_FAULTS.length, 1);
 
-test.runIf(RUNS_SLOW).each(CASES)("nothing is lost if we %s each write of %s", async (fault, scenario) => {
+test.each(CASES)("nothing is lost if we %s each write of %s", async (fault, scenario) => {
   let steps = WRITE_FAULTS.indexOf(fault) % STRIDE;
   for (let wasHit = true; wasHit; steps += STRIDE) {
     await using run = await Run.start(1, { size: "small", hasSql: false });

@@ -11,7 +11,6 @@ import { ROUTES } from "../../../hub/api/routes.ts";
 import { decompress } from "../../../node/audit/decompress.ts";
 import { packagePath } from "../../../common/package.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { SpanReceiver } from "../../support/span-receiver.ts";
 import { MockTelegram, telegramError } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
@@ -310,12 +309,12 @@ async function leaks(...flags: string[]): Promise<string[]> {
   return [...found];
 }
 
-test.runIf(RUNS_SLOW)("no name, address, content or secret is on disk, or in a log, a metric or a span", async () => {
+test("no name, address, content or secret is on disk, or in a log, a metric or a span", async () => {
   expect(await leaks()).toEqual([]);
 });
 
 // This also shows that the search finds what is there.
-test.runIf(RUNS_SLOW)("without encryption, only stored messages are readable", async () => {
+test("without encryption, only stored messages are readable", async () => {
   const found = await leaks("--encryption=off");
   expect(found).toContainEqual(expect.stringMatching(/^text in .*\.parquet$/));
   expect(found.filter((leak) => !/ in \/data\/(history|store\/(log|checkpoint))| in \/backup/.test(leak))).toEqual([]);

@@ -9,7 +9,6 @@ import type { MessageSource } from "../../../hub/history/parquet/message-source.
 import type { SqlResult } from "../../../hub/history/model/schema.ts";
 import { SqlRunner } from "../../../hub/history/sql/runner.ts";
 import { cpuSecondsOf } from "../../bench/system.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { ListSource } from "../../support/message-source.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
@@ -57,7 +56,7 @@ test("a database is updated with changes, and loaded again only after it was dro
   expect(children).toHaveLength(1);
 });
 
-test.runIf(RUNS_SLOW)("a process keeps eight databases", async () => {
+test("a process keeps eight databases", async () => {
   const { query } = open();
   const people = Array.from({ length: 9 }, (_, index) => new ListSource(`p${index}`, [`text ${index}`]));
   for (const person of [...people, people[8]!, people[0]!])
@@ -109,14 +108,12 @@ test("a history that is too large or cannot be read fails with the cause", async
   await expect(query(broken)).rejects.toThrow("The file is damaged");
 });
 
-test
-  .runIf(RUNS_SLOW)
-  .each([
-    "select count(distinct range) from range(1000000000)",
-    "select length(repeat('x', 2000000000))",
-    "select range(30000000)",
-    "select repeat('x', 3000) from range(100000)",
-  ])("%s is too large, and the next query works", async (sql) => {
+test.each([
+  "select count(distinct range) from range(1000000000)",
+  "select length(repeat('x', 2000000000))",
+  "select range(30000000)",
+  "select repeat('x', 3000) from range(100000)",
+])("%s is too large, and the next query works", async (sql) => {
   // A busy machine must not reach the time limit first.
   const { query } = open({ queryMs: 120_000 });
   const ann = new ListSource("ann", ["one"]);
@@ -144,7 +141,7 @@ function program(root: string, body: string) {
 const isRunning = (pid: number) =>
   existsSync(`/proc/${pid}`) && !readFileSync(`/proc/${pid}/stat`, "utf8").includes(") Z ");
 
-test.runIf(RUNS_SLOW)("a process does not keep a program alive", async () => {
+test("a process does not keep a program alive", async () => {
   const { parent, output } = program(ROOT, `await query(runner, "select 1"); console.log(String(child.pid));`);
   const exit = once(parent, "exit");
   const pid = Number(await output);
@@ -152,7 +149,7 @@ test.runIf(RUNS_SLOW)("a process does not keep a program alive", async () => {
   await expect.poll(() => isRunning(pid)).toBe(false);
 });
 
-test.runIf(RUNS_SLOW)("a running query does not outlive a killed program", async () => {
+test("a running query does not outlive a killed program", async () => {
   const body = `await query(runner, "select 1"); console.log(String(child.pid)); await query(runner, "${ENDLESS}");`;
   const { parent, output } = program(ROOT, body);
   const pid = Number(await output);
@@ -162,7 +159,7 @@ test.runIf(RUNS_SLOW)("a running query does not outlive a killed program", async
   await expect.poll(() => isRunning(pid)).toBe(false);
 });
 
-test.runIf(RUNS_SLOW)("without DuckDB, the error names the package and the version that the project uses", async () => {
+test("without DuckDB, the error names the package and the version that the project uses", async () => {
   const root = mkdtempSync(join(tmpdir(), "concord-sql-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
   for (const path of ["common", "hub/history", "package.json"])

@@ -8,7 +8,7 @@ import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import { Concord, type Lock } from "../../../node/index.ts";
-import { RUNS_SLOW, sized } from "../../support/depth.ts";
+import { sized } from "../../support/depth.ts";
 import { MockEndpoint } from "../delivery/endpoint-mock.ts";
 import { NEVER_MS, openDelivery, started, until } from "../delivery/rig.ts";
 import { ignore, injected } from "../model/rig.ts";
@@ -106,7 +106,7 @@ test("a history opens only with its own topic, until that topic is abandoned", a
   await expect(open({ abandonJournal: "a" })).rejects.toThrow("is in Kafka (b)");
 });
 
-test.runIf(RUNS_SLOW).for([
+test.for([
   { where: "in the store", options: {}, kept: ["saved", "flushed"] },
   { where: "in a topic", options: { topic: "a" }, kept: ["saved", "flushed", "last"] },
 ])("a restored store opens with newer files and a journal $where", async ({ options, kept }) => {
@@ -130,7 +130,7 @@ test.runIf(RUNS_SLOW).for([
   await restored.close();
 });
 
-test.runIf(RUNS_SLOW)("the partitions do not change while another hub runs", async () => {
+test("the partitions do not change while another hub runs", async () => {
   const { open } = await storage();
   const running = await open({}, true);
   await expect(open({ partitions: 3 }, true)).rejects.toThrow("Other hubs (1) run with 2 partitions");

@@ -10,7 +10,6 @@ import { KafkaJournal, type KafkaJournalOptions } from "../../../hub/journal/kaf
 import { JournalWriter, recordsOf } from "../../../hub/journal/writer.ts";
 import { Concord } from "../../../node/index.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../../support/kafka.ts";
@@ -77,7 +76,7 @@ function inKafka(): Promise<Subject> {
 const IMPLEMENTATIONS = [
   { name: "Concord in memory", isAvailable: true, restarts: false, create: () => inConcord({ memory: true }) },
   { name: "Concord on disk", isAvailable: true, restarts: true, create: onDisk },
-  { name: "Kafka", isAvailable: HAS_KAFKA, restarts: RUNS_SLOW, create: inKafka },
+  { name: "Kafka", isAvailable: HAS_KAFKA, restarts: true, create: inKafka },
 ];
 
 const failing = (failed: (error: Error) => void) => ({ appended: () => undefined, failed });

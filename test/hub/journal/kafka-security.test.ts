@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { kafkaOptions } from "../../../hub/cli/kafka-options.ts";
 import { kafkaOpener } from "../../../hub/journal/kafka-settings.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { hasKafka, KAFKA_USERS, KafkaCluster } from "../../support/kafka.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "concord-kafka-flags-"));
@@ -43,7 +42,7 @@ test.each([
   await expect(opener(flags)).rejects.toThrow(message);
 });
 
-describe.runIf(RUNS_SLOW && hasKafka())("a broker with TLS, SASL and ACLs", () => {
+describe.runIf(hasKafka())("a broker with TLS, SASL and ACLs", () => {
   let kafka: KafkaCluster;
   let at: Record<"plain" | "mtls" | "sasl" | "saslTls", string>;
   let ca: string;

@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { History } from "../../../hub/history/index.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { DeliveryRig, started, until } from "../delivery/rig.ts";
@@ -80,7 +79,7 @@ describe("a name", () => {
     expect(await shop.texts("+15555550103")).toEqual([]);
   });
 
-  test.runIf(RUNS_SLOW)("reveals nothing to a caller without the permission on the person", async () => {
+  test("reveals nothing to a caller without the permission on the person", async () => {
     const own = await shop.hub.user("numbers", "read,write,delete hub/person/+ --prefix");
     const stranger = await shop.hub.personToken("bob");
     const responses = async (name: string) => {
@@ -102,7 +101,7 @@ describe("a name", () => {
   });
 });
 
-describe.runIf(RUNS_SLOW)("a write under another spelling", () => {
+describe("a write under another spelling", () => {
   test("goes to the person, and so do a group's copy, an import and a token", async () => {
     const [person, typed] = ["whatsapp:15555550110", "+1 555 555 0110"];
     await shop.fromWhatsApp("15555550110", "hello");
@@ -212,7 +211,7 @@ describe("an erasure", () => {
     await until(() => store.read(key)).toBeUndefined();
   });
 
-  test.runIf(RUNS_SLOW)("finds the person at either of two hubs", async () => {
+  test("finds the person at either of two hubs", async () => {
     const cluster = await HubCluster.open();
     const hubs = [await cluster.join(), await cluster.join()] as const;
     const meta = await started(new MockWhatsApp());

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { RemoteBackend } from "../../../hub/history/client/remote.ts";
 import { History, type Message } from "../../../hub/history/index.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { queryFiles } from "../../support/hub/history-sql.ts";
 import { DeliveryRig } from "../delivery/rig.ts";
 import { ALL_VERBS, of, openShop, type Shop } from "./shop.ts";
@@ -21,46 +20,43 @@ async function customer(person: string) {
 }
 
 describe("a person's token", () => {
-  test.each(RUNS_SLOW ? [false, true] : [false])(
-    "changes and deletes nothing of a channel (flushed: %s)",
-    async (isFlushed) => {
-      const [to, person] = [`a-${isFlushed}`, `sms:a-${isFlushed}`];
-      const file = (await shop.root(`POST ${of(person)}/files?name=invoice.txt&type=text/plain`, "10 euros")).json[
-        "id"
-      ] as string;
-      await shop.send("sms", to, { text: "We will refund 10 euros", files: [{ id: file }] });
-      await shop.fromSms(to, "I agree");
-      if (isFlushed) await shop.root("POST /v1/flush");
-      const before = await shop.messages(person);
-      const own = await customer(person);
-      using client = shop.grpc(own.token);
-      for (const { id } of before) {
-        for (const patch of [
-          { text: "1000 euros" },
-          { metadata: {} },
-          { content: 1 },
-          { delta: "0" },
-          { attach: [{ id: file }] },
-        ])
-          expect((await own(`PATCH /messages/${id}`, patch)).status).toBe(403);
-        expect((await own(`DELETE /messages/${id}`)).status).toBe(403);
-        expect((await client.call("Update", { person, id, text: "x" })).code).toBe("CONCORD_PERMISSION_DENIED");
-        expect((await own("POST /messages", { id, text: "x" })).status).toBe(409);
-      }
-      expect((await own("POST /messages", { text: "x", account: "sms", direction: "out" })).status).toBe(400);
-      expect((await own(`DELETE /files/${file}`)).status).toBe(403);
-      expect((await own("DELETE /conversations/sms")).status).toBe(403);
+  test.each([false, true])("changes and deletes nothing of a channel (flushed: %s)", async (isFlushed) => {
+    const [to, person] = [`a-${isFlushed}`, `sms:a-${isFlushed}`];
+    const file = (await shop.root(`POST ${of(person)}/files?name=invoice.txt&type=text/plain`, "10 euros")).json[
+      "id"
+    ] as string;
+    await shop.send("sms", to, { text: "We will refund 10 euros", files: [{ id: file }] });
+    await shop.fromSms(to, "I agree");
+    if (isFlushed) await shop.root("POST /v1/flush");
+    const before = await shop.messages(person);
+    const own = await customer(person);
+    using client = shop.grpc(own.token);
+    for (const { id } of before) {
+      for (const patch of [
+        { text: "1000 euros" },
+        { metadata: {} },
+        { content: 1 },
+        { delta: "0" },
+        { attach: [{ id: file }] },
+      ])
+        expect((await own(`PATCH /messages/${id}`, patch)).status).toBe(403);
+      expect((await own(`DELETE /messages/${id}`)).status).toBe(403);
+      expect((await client.call("Update", { person, id, text: "x" })).code).toBe("CONCORD_PERMISSION_DENIED");
+      expect((await own("POST /messages", { id, text: "x" })).status).toBe(409);
+    }
+    expect((await own("POST /messages", { text: "x", account: "sms", direction: "out" })).status).toBe(400);
+    expect((await own(`DELETE /files/${file}`)).status).toBe(403);
+    expect((await own("DELETE /conversations/sms")).status).toBe(403);
 
-      // Deleting one's own message must not release the attachment that it shares with the channel's.
-      await own("POST /messages", { conversation: "sms", text: "mine", files: [{ id: file }] });
-      const { status, headers } = await own("DELETE /conversations/sms");
-      expect([status, headers.get("warning")]).toEqual([204, expect.stringContaining("Messages kept: 2")]);
-      expect(await shop.messages(person)).toEqual(before);
-      expect((await own(`GET /files/${file}`)).text).toBe("10 euros");
-      expect((await shop.root(`DELETE ${of(person)}/conversations/sms`)).status).toBe(204);
-      expect(await shop.messages(person)).toEqual([]);
-    },
-  );
+    // Deleting one's own message must not release the attachment that it shares with the channel's.
+    await own("POST /messages", { conversation: "sms", text: "mine", files: [{ id: file }] });
+    const { status, headers } = await own("DELETE /conversations/sms");
+    expect([status, headers.get("warning")]).toEqual([204, expect.stringContaining("Messages kept: 2")]);
+    expect(await shop.messages(person)).toEqual(before);
+    expect((await own(`GET /files/${file}`)).text).toBe("10 euros");
+    expect((await shop.root(`DELETE ${of(person)}/conversations/sms`)).status).toBe(204);
+    expect(await shop.messages(person)).toEqual([]);
+  });
 
   test("keeps its other powers", async () => {
     await shop.send("sms", "b", { text: "Hello" });
@@ -105,7 +101,7 @@ describe("a person's token", () => {
     expect(rig.channel.texts("ann")).toEqual(["first", "true"]);
   });
 
-  test.runIf(RUNS_SLOW)("blocks no send by taking its id or its idempotency key", async () => {
+  test("blocks no send by taking its id or its idempotency key", async () => {
     const own = await customer("sms:c");
     const key = { "idempotency-key": "order-17" };
     await own("POST /messages", { id: "reminder", text: "mine" });
@@ -175,7 +171,7 @@ describe("an idempotency key beside an id", () => {
     expect(rig.channel.texts("ann")).toEqual(["On its way"]);
   });
 
-  test.runIf(RUNS_SLOW)("leaves all files with the same columns", async () => {
+  test("leaves all files with the same columns", async () => {
     await shop.root(`POST ${of("keyed")}/messages`, { id: "a", text: "one" }, { "idempotency-key": "k" });
     await shop.root(`POST ${of("plain")}/messages`, { text: "two" });
     await shop.root("POST /v1/flush");

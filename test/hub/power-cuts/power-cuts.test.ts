@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
 import { whyNoRecorder } from "../../chaos/power-cuts/record.ts";
 import { textOf } from "../../repository/documents.ts";
-import { IS_DEEP, RUNS_SLOW } from "../../support/depth.ts";
+import { IS_DEEP } from "../../support/depth.ts";
 import { Cutter, killsOf, newTally } from "./cuts.ts";
 import { Flipper } from "./flips.ts";
 import { SKIPPED_CHECKSUM, SKIPPED_SYNCS } from "./mutants.ts";
 
 const NO_RECORDER = whyNoRecorder();
 
-describe.runIf(RUNS_SLOW)("power cuts", () => {
+describe("power cuts", () => {
   test("attachments and deletions survive them, and a skipped sync is found", async ({ skip }) => {
     skip(NO_RECORDER !== undefined, NO_RECORDER);
     await using cutter = await Cutter.open("test");
@@ -34,7 +34,7 @@ describe.runIf(RUNS_SLOW)("power cuts", () => {
   );
 });
 
-test.runIf(RUNS_SLOW)("a flipped bit is reported with its file, and a merge or a backup does not hide it", async () => {
+test("a flipped bit is reported with its file, and a merge or a backup does not hide it", async () => {
   using flipper = await Flipper.open({ format: 2, encryption: true }, "test");
   const kinds = [
     "Parquet format number",

@@ -6,7 +6,6 @@ import { connect } from "../../../node/client/connect.ts";
 import type { ConcordError } from "../../../common/errors.ts";
 import { CHANNELS } from "../../../node/observability/channels.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 
 const [KIB, MIB] = [1 << 10, 1 << 20];
@@ -93,7 +92,7 @@ describe("the history of a tenant", () => {
     await shop.put("shop/new", "");
   });
 
-  test.runIf(RUNS_SLOW)("is the same after a restart, a snapshot and a change of leader", async () => {
+  test("is the same after a restart, a snapshot and a change of leader", async () => {
     const { cluster, admin, admins, storeOf, historyAt, compact } = await started(["a", "b", "c"], 16 * MIB);
     const ids = await Promise.all(admins.map(async (each) => (await each.status()).id));
     await admin.transfer(ids[0]);

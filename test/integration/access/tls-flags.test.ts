@@ -11,7 +11,6 @@ import { revocationList } from "../../../common/certificates/revocation-list.ts"
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { keepSelfSigned } from "../../../node/security/self-signed.ts";
 import { TlsSource, type TlsSourceOptions } from "../../../node/security/tls.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { startTestServer, rawExchange } from "../../support/test-server.ts";
 
 /** These tests check the effect of etcd's TLS flags on real connections. */
@@ -127,7 +126,7 @@ it("a client cannot renegotiate [C27]", async () => {
 });
 
 // This test waits for the real timeout of 10 seconds.
-it.runIf(RUNS_SLOW)("hundreds of stalled handshakes are closed, while other clients are served [C26]", async () => {
+it("hundreds of stalled handshakes are closed, while other clients are served [C26]", async () => {
   const { running } = await start({});
   const ends = Array.from({ length: 400 }, () => rawExchange(running.port, "\x16\x03\x01"));
   expect(await tryWith(running.url, await leaf("app"))).toBe("in");

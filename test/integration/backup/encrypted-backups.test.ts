@@ -12,7 +12,6 @@ import { ConfigurationSource } from "../../../node/config/source.ts";
 import { Concord } from "../../../node/index.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
 
@@ -198,36 +197,33 @@ describe("an encrypted continuous backup", () => {
 
   const fullBackups = (): number => [...bucket.objects.keys()].filter((key) => key.includes("/snapshot-")).length;
 
-  test.runIf(RUNS_SLOW)(
-    "can be enabled, resumed and given a new key, and each key restores its own period",
-    async () => {
-      const folder = "s3://bucket/prod/";
-      let stop = ship(folder);
-      const plain = await shipped("plain", folder);
-      await stop();
-      const changing = keyFlag("changing", FIRST);
-      stop = ship(folder, changing);
-      await expect.poll(fullBackups, GRACE_PERIOD).toBe(2);
-      expect(await restored(folder, first)).toBe("plain");
-      const early = await shipped("early", folder, first);
-      await stop();
-      stop = ship(folder, changing);
-      await shipped("resumed", folder, first);
-      expect(fullBackups()).toBe(2);
-      keyFlag("changing", SECOND, FIRST);
-      await expect.poll(fullBackups, GRACE_PERIOD).toBe(3);
-      await shipped("late", folder, second);
-      expect((await stop()).out).not.toContain(SECOND);
+  test("can be enabled, resumed and given a new key, and each key restores its own period", async () => {
+    const folder = "s3://bucket/prod/";
+    let stop = ship(folder);
+    const plain = await shipped("plain", folder);
+    await stop();
+    const changing = keyFlag("changing", FIRST);
+    stop = ship(folder, changing);
+    await expect.poll(fullBackups, GRACE_PERIOD).toBe(2);
+    expect(await restored(folder, first)).toBe("plain");
+    const early = await shipped("early", folder, first);
+    await stop();
+    stop = ship(folder, changing);
+    await shipped("resumed", folder, first);
+    expect(fullBackups()).toBe(2);
+    keyFlag("changing", SECOND, FIRST);
+    await expect.poll(fullBackups, GRACE_PERIOD).toBe(3);
+    await shipped("late", folder, second);
+    expect((await stop()).out).not.toContain(SECOND);
 
-      expect(await restored(folder, second, "--shipped-by=ours")).toBe("late");
-      expect(await restored(folder, changing, early)).toBe("early");
-      expectRejection(await snapshot("verify", folder, second, early), "is encrypted with the key");
-      expectRejection(await snapshot("verify", folder, changing, plain), "is not encrypted");
-      expect(await restored(folder, changing, plain, "--allow-unsealed")).toBe("plain");
-      expect((await snapshot("verify", folder, changing)).err.match(/is not encrypted/g)).toHaveLength(1);
-      expect(await snapshot("verify", folder, changing, "--allow-unsealed")).toMatchObject(SUCCESS);
-    },
-  );
+    expect(await restored(folder, second, "--shipped-by=ours")).toBe("late");
+    expect(await restored(folder, changing, early)).toBe("early");
+    expectRejection(await snapshot("verify", folder, second, early), "is encrypted with the key");
+    expectRejection(await snapshot("verify", folder, changing, plain), "is not encrypted");
+    expect(await restored(folder, changing, plain, "--allow-unsealed")).toBe("plain");
+    expect((await snapshot("verify", folder, changing)).err.match(/is not encrypted/g)).toHaveLength(1);
+    expect(await snapshot("verify", folder, changing, "--allow-unsealed")).toMatchObject(SUCCESS);
+  });
 
   test("is not extended by a shipper without a key, which reports why", async () => {
     const folder = "s3://bucket/prod/";
@@ -252,33 +248,30 @@ describe("an encrypted continuous backup", () => {
     await verifies(at("b/"), first);
   });
 
-  test.runIf(RUNS_SLOW)(
-    "does not accept another cluster's log, an unencrypted log or a data directory as its own",
-    async () => {
-      const other = await startMember("other");
-      await using theirs = await connect({ endpoints: [other] });
-      const stops = [ship(at("b"), first), ship(at("plain")), ship(at("theirs"), first, `--endpoints=${other}`)];
-      await Promise.all([verifies(at("b/"), first), verifies(at("plain/")), verifies(at("theirs/"), first)]);
-      const target = await shipped("ours", at("b"), first);
-      for (const value of ["1", "2", "3"]) await theirs.put("secret", value);
-      await Promise.all([verifies(at("theirs"), first, target), verifies(at("plain"), target)]);
-      await Promise.all(stops.map((stop) => stop()));
-      const logIn = (name: string): string =>
-        join(
-          at(name),
-          readdirSync(at(name), { recursive: true, encoding: "utf8" }).find((each) => each.includes("log-"))!,
-        );
-      for (const [name, reason] of [
-        ["theirs", "It starts after entry"],
-        ["plain", "is not encrypted"],
-      ] as const) {
-        writeFileSync(logIn("b"), readFileSync(logIn(name)));
-        expectRejection(await snapshot("verify", at("b"), first, target), reason);
-      }
-      for (const name of ["log", "lock"]) mkdirSync(at(`theirs/${name}`));
-      expectRejection(await snapshot("verify", at("theirs"), first), "is not encrypted");
-    },
-  );
+  test("does not accept another cluster's log, an unencrypted log or a data directory as its own", async () => {
+    const other = await startMember("other");
+    await using theirs = await connect({ endpoints: [other] });
+    const stops = [ship(at("b"), first), ship(at("plain")), ship(at("theirs"), first, `--endpoints=${other}`)];
+    await Promise.all([verifies(at("b/"), first), verifies(at("plain/")), verifies(at("theirs/"), first)]);
+    const target = await shipped("ours", at("b"), first);
+    for (const value of ["1", "2", "3"]) await theirs.put("secret", value);
+    await Promise.all([verifies(at("theirs"), first, target), verifies(at("plain"), target)]);
+    await Promise.all(stops.map((stop) => stop()));
+    const logIn = (name: string): string =>
+      join(
+        at(name),
+        readdirSync(at(name), { recursive: true, encoding: "utf8" }).find((each) => each.includes("log-"))!,
+      );
+    for (const [name, reason] of [
+      ["theirs", "It starts after entry"],
+      ["plain", "is not encrypted"],
+    ] as const) {
+      writeFileSync(logIn("b"), readFileSync(logIn(name)));
+      expectRejection(await snapshot("verify", at("b"), first, target), reason);
+    }
+    for (const name of ["log", "lock"]) mkdirSync(at(`theirs/${name}`));
+    expectRejection(await snapshot("verify", at("theirs"), first), "is not encrypted");
+  });
 
   test("is found next to an older one with another key, but not guessed next to a newer one", async () => {
     const stop = ship(at("b"), second, `--endpoints=${await startMember("other", "--cluster-uid=theirs")}`);

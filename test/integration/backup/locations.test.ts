@@ -11,7 +11,6 @@ import type { ConcordBackupStatus } from "../../../operator/api/v1alpha1/backup.
 import { type BackupInfo, type BackupPlan, FINALIZER, planBackup } from "../../../operator/plan/backup.ts";
 import { continuousLocation } from "../../../operator/resources/shipper.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
 import { NOW } from "../../support/operator-observed.ts";
@@ -165,38 +164,35 @@ describe("backups with the same name in one bucket", () => {
   });
 });
 
-test.runIf(RUNS_SLOW)(
-  "each cluster deletes and restores only its own continuous backup when the names are the same",
-  async () => {
-    const location = continuousLocation(DESTINATION, NAMES);
-    const shippedBy = async (uid: string): Promise<string | undefined> => {
-      const env = { ...bucket.env, CONCORD_SHIPPED_BY: uid };
-      const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env });
-      return status === 0 ? (JSON.parse(out) as { readonly clusterId: string }).clusterId : undefined;
-    };
-    const ship = (cluster: Cluster, ...flags: string[]): ShipperProcess => {
-      const shipper = new ShipperProcess(location, [cluster.url], flags, bucket.env);
-      ends.push(() => shipper.end("SIGKILL"));
-      return shipper;
-    };
-    const long = { timeout: 60_000, interval: 300 };
-    const shipper = ship(east!);
-    await expect.poll(() => shippedBy("east"), long).toBe(east!.clusterId);
-    await shipper.end("SIGTERM");
-    const before = [...bucket.objects.keys()];
+test("each cluster deletes and restores only its own continuous backup when the names are the same", async () => {
+  const location = continuousLocation(DESTINATION, NAMES);
+  const shippedBy = async (uid: string): Promise<string | undefined> => {
+    const env = { ...bucket.env, CONCORD_SHIPPED_BY: uid };
+    const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env });
+    return status === 0 ? (JSON.parse(out) as { readonly clusterId: string }).clusterId : undefined;
+  };
+  const ship = (cluster: Cluster, ...flags: string[]): ShipperProcess => {
+    const shipper = new ShipperProcess(location, [cluster.url], flags, bucket.env);
+    ends.push(() => shipper.end("SIGKILL"));
+    return shipper;
+  };
+  const long = { timeout: 60_000, interval: 300 };
+  const shipper = ship(east!);
+  await expect.poll(() => shippedBy("east"), long).toBe(east!.clusterId);
+  await shipper.end("SIGTERM");
+  const before = [...bucket.objects.keys()];
 
-    const removing = ship(west!, "--whole-every=1s", "--keep=1s");
-    await using store = await connect({ endpoints: [west!.url] });
-    const removed = async (): Promise<number> => {
-      await store.put("k", "something new for another whole backup");
-      return bucket.requests.filter((each) => /^DELETE .*\/snapshot-/.test(each)).length;
-    };
-    await expect.poll(removed, long).toBeGreaterThan(0);
-    // A running shipper could delete files while they are being read.
-    await removing.end("SIGTERM");
-    expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining(before));
-    // Without the shipper's name, the newest backup would be used, which belongs to the other cluster.
-    expect([await shippedBy("east"), await shippedBy("west")]).toEqual([east!.clusterId, west!.clusterId]);
-    expect(await shippedBy("south")).toBeUndefined();
-  },
-);
+  const removing = ship(west!, "--whole-every=1s", "--keep=1s");
+  await using store = await connect({ endpoints: [west!.url] });
+  const removed = async (): Promise<number> => {
+    await store.put("k", "something new for another whole backup");
+    return bucket.requests.filter((each) => /^DELETE .*\/snapshot-/.test(each)).length;
+  };
+  await expect.poll(removed, long).toBeGreaterThan(0);
+  // A running shipper could delete files while they are being read.
+  await removing.end("SIGTERM");
+  expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining(before));
+  // Without the shipper's name, the newest backup would be used, which belongs to the other cluster.
+  expect([await shippedBy("east"), await shippedBy("west")]).toEqual([east!.clusterId, west!.clusterId]);
+  expect(await shippedBy("south")).toBeUndefined();
+});

@@ -13,7 +13,6 @@ import type { MemberStatus } from "../../../node/contract/admin.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 
 const EXECUTABLE = fileURLToPath(new URL("../../../node/cli/concord.js", import.meta.url));
 const BUMP = 1_000_000_000;
@@ -110,7 +109,7 @@ test("three members restored from one file have the lost cluster's data under a 
   expect(await run("get", "more")).toMatchObject({ out: "v\n" });
 });
 
-test.runIf(RUNS_SLOW)("a single member can be restored with its original revisions", async () => {
+test("a single member can be restored with its original revisions", async () => {
   const lost = await lose();
   const cluster = await start(1, async ([member]) => {
     const own = ["--name", member!.name, "--initial-advertise-peer-urls", member!.peerUrl, "--revision-bump", "0"];
@@ -122,7 +121,7 @@ test.runIf(RUNS_SLOW)("a single member can be restored with its original revisio
   expect(await kv.read("k7")).toMatchObject({ modRevision: lost.k7 });
 });
 
-test.runIf(RUNS_SLOW)("a killed restore leaves a directory that cannot start, and can be repeated", async () => {
+test("a killed restore leaves a directory that cannot start, and can be repeated", async () => {
   const cluster = await start(1);
   await using kv = await connect({ endpoints: [cluster.members[0]!.clientUrl] });
   for (let at = 0; at < 20; at += 1) await kv.put(`k${at}`, randomBytes(1_000_000));

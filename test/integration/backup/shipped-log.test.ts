@@ -13,7 +13,7 @@ import { CHANNELS } from "../../../node/observability/channels.ts";
 import type { Checkpointed } from "../../../node/observability/events.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW, sized } from "../../support/depth.ts";
+import { sized } from "../../support/depth.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
@@ -151,43 +151,40 @@ describe("a cluster whose log is shipped", () => {
     expect(await contentsOf(bootstrapped)).toEqual(history.get(middle)!.contents);
   });
 
-  test.runIf(RUNS_SLOW)(
-    "starts over with a full backup and reports the gap if no member still has the log",
-    async () => {
-      const dataDir = join(directory, "a");
-      const before = await startMember(dataDir);
-      const store = await connect({ endpoints: [before.url] });
-      const { revision } = await store.put("k", "before");
-      const shipper = ship([before.url]);
-      await shippedUpTo(revision);
-      expect(await shipper.end("SIGTERM")).toBe(0);
-      const lost = (await store.put("k", "in between")).revision;
-      const checkpoint = nextCheckpoint();
-      for (let at = 0; at < 3; at += 1) await store.put("large", randomBytes(500_000));
-      await checkpoint;
-      await store.close();
-      await before.server.stop();
+  test("starts over with a full backup and reports the gap if no member still has the log", async () => {
+    const dataDir = join(directory, "a");
+    const before = await startMember(dataDir);
+    const store = await connect({ endpoints: [before.url] });
+    const { revision } = await store.put("k", "before");
+    const shipper = ship([before.url]);
+    await shippedUpTo(revision);
+    expect(await shipper.end("SIGTERM")).toBe(0);
+    const lost = (await store.put("k", "in between")).revision;
+    const checkpoint = nextCheckpoint();
+    for (let at = 0; at < 3; at += 1) await store.put("large", randomBytes(500_000));
+    await checkpoint;
+    await store.close();
+    await before.server.stop();
 
-      const after = await startMember(dataDir);
-      await using again = await connect({ endpoints: [after.url] });
-      ship([after.url]);
-      const last = await again.put("k", "after");
-      await shippedUpTo(last.revision);
-      const { ranges, gaps } = (await verified())!;
-      expect(ranges).toHaveLength(2);
-      expect(gaps).toHaveLength(1);
-      const { status, err } = await runCommand(["snapshot", "verify", prefix, "--to-revision", String(lost)]);
-      expect(status).toBe(74);
-      for (const { from, to } of ranges) {
-        expect(err).toContain(`revision ${from.revision} (`);
-        expect(err).toContain(`revision ${to.revision} (`);
-      }
-    },
-  );
+    const after = await startMember(dataDir);
+    await using again = await connect({ endpoints: [after.url] });
+    ship([after.url]);
+    const last = await again.put("k", "after");
+    await shippedUpTo(last.revision);
+    const { ranges, gaps } = (await verified())!;
+    expect(ranges).toHaveLength(2);
+    expect(gaps).toHaveLength(1);
+    const { status, err } = await runCommand(["snapshot", "verify", prefix, "--to-revision", String(lost)]);
+    expect(status).toBe(74);
+    for (const { from, to } of ranges) {
+      expect(err).toContain(`revision ${from.revision} (`);
+      expect(err).toContain(`revision ${to.revision} (`);
+    }
+  });
 });
 
 describe("a bucket", () => {
-  test.runIf(RUNS_SLOW)("has no gap after a temporary outage, or with two concurrent shippers", async () => {
+  test("has no gap after a temporary outage, or with two concurrent shippers", async () => {
     const bucket = await FakeBucket.open();
     ends.push(() => bucket.close());
     const location = "s3://bucket/pre/fix";

@@ -7,7 +7,7 @@ import { op } from "../../../node/client/store/operations.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { FORMATS } from "../../../node/transfer/formats.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW, sized } from "../../support/depth.ts";
+import { sized } from "../../support/depth.ts";
 import { Prng } from "../../support/prng.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 
@@ -75,5 +75,5 @@ test.each(FORMATS)(`${KEYS} keys survive a round trip byte for byte in the forma
   const actual = (await store.list({ prefix: "" })).map((row) => line(row.keyBytes, row.value, row.contentType));
   expect(actual.length).toBe(KEYS);
   expect(actual.filter((each, index) => each !== expected[index]).slice(0, 3)).toEqual([]);
-  if (RUNS_SLOW) console.log(`${format}: ${KEYS} keys identical, export ${exported}, import ${imported}`);
+  console.log(`${format}: ${KEYS} keys identical, export ${exported}, import ${imported}`);
 });

@@ -6,7 +6,6 @@ import { connect } from "../../../node/client/connect.ts";
 import type { Summary } from "../../../node/verify/summary.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { rewritingProxy } from "../../support/rewriting-proxy.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
@@ -130,39 +129,36 @@ describe("one member", () => {
   });
 });
 
-test.runIf(RUNS_SLOW)(
-  "a token for the prefix or of a tenant is enough, and endpoints of two clusters are an error",
-  async () => {
-    const [cluster, other] = await Promise.all([
-      ServerCluster.start(SILENT_LOGGER, [], ["a"]),
-      ServerCluster.start(SILENT_LOGGER, [], ["b"]),
-    ]);
-    for (const each of [cluster, other]) onTestFinished(() => each.stop());
-    const endpoints = cluster.urls.join(",");
-    const mixed = await verify(`${endpoints},${other.urls.join(",")}`, "--duration=1");
-    expect([mixed.status, mixed.err]).toEqual([65, expect.stringContaining("belong to different clusters")]);
-    const ok = async (line: string, env = {}): Promise<string> => {
-      const { status, out, err } = await runCommand([...line.split(" "), "--timeout=1m"], { endpoints, env });
-      expect(status, err).toBe(0);
-      return out.trim();
-    };
-    for (const line of ["raise-version", "user add root --no-password"]) await ok(line);
-    const root = { CONCORD_TOKEN: await ok("token create root") };
-    for (const line of ["auth enable", "tenant add shop shop/", "user add shop/web --no-password --roles shop"])
-      await ok(line, root);
-    const env = { CONCORD_TOKEN: await ok("token create shop/web", root) };
-    expect((await verify(endpoints, "--duration=1")).status).toBe(77);
-    const denied = await verify(endpoints, "--duration=1", { env });
-    expect([denied.status, denied.err]).toEqual([77, expect.stringContaining("Pass a --prefix")]);
-    expect((await conclude(endpoints, "--prefix=shop/verify/", { env })).status).toBe(0);
-    const limited = {
-      CONCORD_TOKEN: await ok("token create verify --read concord-verify/ --write concord-verify/", root),
-    };
-    expect((await conclude(endpoints, "-o text", { env: limited })).status).toBe(0);
-  },
-);
+test("a token for the prefix or of a tenant is enough, and endpoints of two clusters are an error", async () => {
+  const [cluster, other] = await Promise.all([
+    ServerCluster.start(SILENT_LOGGER, [], ["a"]),
+    ServerCluster.start(SILENT_LOGGER, [], ["b"]),
+  ]);
+  for (const each of [cluster, other]) onTestFinished(() => each.stop());
+  const endpoints = cluster.urls.join(",");
+  const mixed = await verify(`${endpoints},${other.urls.join(",")}`, "--duration=1");
+  expect([mixed.status, mixed.err]).toEqual([65, expect.stringContaining("belong to different clusters")]);
+  const ok = async (line: string, env = {}): Promise<string> => {
+    const { status, out, err } = await runCommand([...line.split(" "), "--timeout=1m"], { endpoints, env });
+    expect(status, err).toBe(0);
+    return out.trim();
+  };
+  for (const line of ["raise-version", "user add root --no-password"]) await ok(line);
+  const root = { CONCORD_TOKEN: await ok("token create root") };
+  for (const line of ["auth enable", "tenant add shop shop/", "user add shop/web --no-password --roles shop"])
+    await ok(line, root);
+  const env = { CONCORD_TOKEN: await ok("token create shop/web", root) };
+  expect((await verify(endpoints, "--duration=1")).status).toBe(77);
+  const denied = await verify(endpoints, "--duration=1", { env });
+  expect([denied.status, denied.err]).toEqual([77, expect.stringContaining("Pass a --prefix")]);
+  expect((await conclude(endpoints, "--prefix=shop/verify/", { env })).status).toBe(0);
+  const limited = {
+    CONCORD_TOKEN: await ok("token create verify --read concord-verify/ --write concord-verify/", root),
+  };
+  expect((await conclude(endpoints, "-o text", { env: limited })).status).toBe(0);
+});
 
-test.runIf(RUNS_SLOW)("three members pass when their leader is killed", async () => {
+test("three members pass when their leader is killed", async () => {
   const cluster = await ProcessCluster.start();
   onTestFinished(() => cluster.stop());
   await cluster.healthy();

@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { CHANNELS, Concord, type OpenOptions, op, when } from "../../../node/index.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { NameServer } from "../../support/name-server.ts";
@@ -295,7 +294,7 @@ test("everything that follows a store reports its failure", async () => {
   await expect(store.observe("nobody").next()).rejects.toBe(cause);
 });
 
-test.runIf(RUNS_SLOW)("an abort ends every wait, even without a quorum", async () => {
+test("an abort ends every wait, even without a quorum", async () => {
   const [leader, other, store] = await startCluster();
   const stop = new AbortController();
   const { signal } = stop;

@@ -7,7 +7,6 @@ import { AdminClient } from "../../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { ConfigurationSource } from "../../../node/config/source.ts";
 import { NodeServer } from "../../../node/server.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
 import { STEADY_LEADER } from "../../support/server-cluster.ts";
 
@@ -117,23 +116,20 @@ test("members can be added before they start, and keep the ids that they were as
   expect(left.members?.map(({ name }) => name).sort()).toEqual(["a", "b", "c"]);
 });
 
-test.runIf(RUNS_SLOW)(
-  "a member added as a voter never responds as a learner, unlike one added as a learner",
-  async () => {
-    const [a, b, c] = [await allocate("a"), await allocate("b"), await allocate("c")];
-    const rejection = "etcdserver: rpc not supported for learner";
-    await start(a, [a], []);
-    await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
-    await call(a, "cluster/member/add", { peerURLs: [b.peer] });
-    await call(a, "cluster/member/add", { peerURLs: [c.peer], isLearner: true });
-    for (const joins of [c, b]) await start(joins, [a, b, c], ["--initial-cluster-state=existing"]);
-    const votes = async (): Promise<boolean> =>
-      (await listed(a)).some(({ name, isLearner }) => name === "b" && isLearner !== true);
-    // The loop does not pause, so that requests arrive between the member's joining and its promotion.
-    while (!(await votes())) expect((await put(b)).message).not.toBe(rejection);
-    await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: rejection }), WAIT);
-  },
-);
+test("a member added as a voter never responds as a learner, unlike one added as a learner", async () => {
+  const [a, b, c] = [await allocate("a"), await allocate("b"), await allocate("c")];
+  const rejection = "etcdserver: rpc not supported for learner";
+  await start(a, [a], []);
+  await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
+  await call(a, "cluster/member/add", { peerURLs: [b.peer] });
+  await call(a, "cluster/member/add", { peerURLs: [c.peer], isLearner: true });
+  for (const joins of [c, b]) await start(joins, [a, b, c], ["--initial-cluster-state=existing"]);
+  const votes = async (): Promise<boolean> =>
+    (await listed(a)).some(({ name, isLearner }) => name === "b" && isLearner !== true);
+  // The loop does not pause, so that requests arrive between the member's joining and its promotion.
+  while (!(await votes())) expect((await put(b)).message).not.toBe(rejection);
+  await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: rejection }), WAIT);
+});
 
 test("a learner is in the member list once it is ready, and the first promotion request succeeds", async () => {
   const [a, b] = [await allocate("a"), await allocate("b")];

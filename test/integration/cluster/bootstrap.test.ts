@@ -10,7 +10,6 @@ import { ConfigurationSource } from "../../../node/config/source.ts";
 import { systemEnvironment } from "../../../node/runtime/system-environment.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { EtcdClient } from "../../chaos/etcd-client.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
 
 // These tests show how clients see a cluster that was bootstrapped for two members and has only one so far.
@@ -89,35 +88,32 @@ test("a member that stops ends the requests that are waiting for the bootstrap",
   expect(await written).toMatchObject({ code: "CONCORD_STOPPED", outcome: "failed" });
 });
 
-test.runIf(RUNS_SLOW)(
-  "with two of three members running, the log names the missing one once and suggests a list without it",
-  async () => {
-    const list: Record<string, string> = {};
-    for (const name of ["a", "b", "c"]) list[name] = `http://127.0.0.1:${await freePort()}`;
-    const initialCluster = (names: readonly string[]): string =>
-      `--initial-cluster=${names.map((name) => `${name}=${list[name] ?? ""}`).join(",")}`;
-    const warnings: unknown[] = [];
-    const run = async (name: string, flag: string): Promise<NodeServer> => {
-      const warn = (_message: string, fields: object = {}): void => {
-        // On a slow machine, a and c may also briefly report each other as missing.
-        if ("missing" in fields && String(fields.missing) === "b") warnings.push(fields);
-      };
-      const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, `--listen-peer-urls=${list[name] ?? ""}`];
-      const all = [...own, `--listen-client-urls=http://127.0.0.1:${await freePort()}`, flag];
-      const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), { ...LOGGER_OFF, warn });
-      open.push(server);
-      await server.start();
-      return server;
+test("with two of three members running, the log names the missing one once and suggests a list without it", async () => {
+  const list: Record<string, string> = {};
+  for (const name of ["a", "b", "c"]) list[name] = `http://127.0.0.1:${await freePort()}`;
+  const initialCluster = (names: readonly string[]): string =>
+    `--initial-cluster=${names.map((name) => `${name}=${list[name] ?? ""}`).join(",")}`;
+  const warnings: unknown[] = [];
+  const run = async (name: string, flag: string): Promise<NodeServer> => {
+    const warn = (_message: string, fields: object = {}): void => {
+      // On a slow machine, a and c may also briefly report each other as missing.
+      if ("missing" in fields && String(fields.missing) === "b") warnings.push(fields);
     };
-    for (const name of ["a", "c"]) await run(name, initialCluster(["a", "b", "c"]));
-    await vi.waitFor(() => expect(warnings).toHaveLength(2), { timeout: WAIT_MS });
-    const withoutThem = initialCluster(["a", "c"]);
-    expect(warnings).toEqual([
-      { event: "bootstrap.members_missing", missing: ["b"], withoutThem },
-      { event: "bootstrap.members_missing", missing: ["b"], withoutThem },
-    ]);
-    await Promise.all(open.splice(0).map((server) => server.stop()));
-    await Promise.all((await Promise.all(["a", "c"].map((name) => run(name, withoutThem)))).map((it) => it.ready()));
-    expect(warnings).toHaveLength(2);
-  },
-);
+    const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, `--listen-peer-urls=${list[name] ?? ""}`];
+    const all = [...own, `--listen-client-urls=http://127.0.0.1:${await freePort()}`, flag];
+    const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), { ...LOGGER_OFF, warn });
+    open.push(server);
+    await server.start();
+    return server;
+  };
+  for (const name of ["a", "c"]) await run(name, initialCluster(["a", "b", "c"]));
+  await vi.waitFor(() => expect(warnings).toHaveLength(2), { timeout: WAIT_MS });
+  const withoutThem = initialCluster(["a", "c"]);
+  expect(warnings).toEqual([
+    { event: "bootstrap.members_missing", missing: ["b"], withoutThem },
+    { event: "bootstrap.members_missing", missing: ["b"], withoutThem },
+  ]);
+  await Promise.all(open.splice(0).map((server) => server.stop()));
+  await Promise.all((await Promise.all(["a", "c"].map((name) => run(name, withoutThem)))).map((it) => it.ready()));
+  expect(warnings).toHaveLength(2);
+});

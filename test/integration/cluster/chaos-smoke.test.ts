@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { grpcPut } from "../../chaos/request-loop.ts";
 import { blackouts, keyedWrites, killLeaders, terminateLeaders } from "../../chaos/rounds.ts";
-import { RUNS_SLOW, sized } from "../../support/depth.ts";
+import { sized } from "../../support/depth.ts";
 
 // This is a short version of `npm run chaos`, with real processes, disks and signals.
 
@@ -32,7 +32,7 @@ test("a leader that shuts down transfers leadership, and no request fails", asyn
   expect(ends).toMatchObject([{ status: 0, signal: null }]);
 });
 
-test.runIf(RUNS_SLOW)("retried writes with an idempotency key or a sequence number are applied once", async () => {
+test("retried writes with an idempotency key or a sequence number are applied once", async () => {
   const { writes, retries, wrong, differing } = await keyedWrites(cluster, 1, CLIENTS);
   expect({ wrong, differing }).toEqual({ wrong: [], differing: [] });
   expect(writes).toBeGreaterThan(400);
@@ -40,7 +40,7 @@ test.runIf(RUNS_SLOW)("retried writes with an idempotency key or a sequence numb
   expect(retries).toBeGreaterThan(10);
 });
 
-test.runIf(RUNS_SLOW)("killing all members at once loses no acknowledged write", async () => {
+test("killing all members at once loses no acknowledged write", async () => {
   const { result } = await blackouts(cluster, 1, CLIENTS);
   expect(result).toMatchObject({ lost: [], resurrected: [] });
 });

@@ -1,7 +1,7 @@
 // Each kind of discovery, with one process per replica, on hosts that are network namespaces.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { JoinOptions } from "../../../node/api/embed/join-options.ts";
-import { RUNS_SLOW, sized } from "../../support/depth.ts";
+import { sized } from "../../support/depth.ts";
 import type { Zone } from "../../support/name-server.ts";
 import { canIsolate, Networks, type Process } from "./networks.ts";
 
@@ -12,7 +12,7 @@ const urlsOf = (...hosts: string[]): string[] => hosts.map((host) => `https://${
 const atAnyPort = (...hosts: string[]): unknown[] =>
   hosts.map((host): unknown => expect.stringContaining(`//${host}:`));
 
-describe.runIf(RUNS_SLOW && canIsolate())("replicas in separate processes", () => {
+describe.runIf(canIsolate())("replicas in separate processes", () => {
   let networks: Networks;
   /** `a` and `b` have no default route. The first interface and the default route of `dual` lead to another network. */
   let a: Process, b: Process, dual: Process, tools: Process;

@@ -12,7 +12,6 @@ import { EtcdSource } from "../../../node/migration/etcd-source.ts";
 import { migrate as migrateFrom } from "../../../node/migration/migrate.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
 
 // Concord serves etcd's API, so it can be the source of a migration. test/compat runs the same against etcd.
@@ -90,7 +89,7 @@ test("keys that exist on only one side are differences", async () => {
   });
 });
 
-test.runIf(RUNS_SLOW)("a cancelled or failed migration leaves no file", async () => {
+test("a cancelled or failed migration leaves no file", async () => {
   const interrupted = AbortSignal.abort();
   const cancelled = await runCommand(["migrate", "save", file], { endpoints: url, interrupted });
   expect(cancelled).toMatchObject({ status: 130, err: expect.stringContaining("CONCORD_CANCELLED") });

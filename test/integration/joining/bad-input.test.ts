@@ -1,7 +1,6 @@
 import { cpSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { Concord, type JoinOptions, type OpenOptions } from "../../../node/index.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { collectWarnings } from "../../support/warnings.ts";
@@ -70,7 +69,7 @@ test("programs for earlier releases keep their types, and their unknown options 
   await expect.poll(() => warnings.take().join()).toContain("ignored");
 });
 
-describe.runIf(RUNS_SLOW)("a replica that cannot join", () => {
+describe("a replica that cannot join", () => {
   test.each<[string, (replicas: Replicas) => Partial<JoinOptions>, (replicas: Replicas) => string]>([
     ["a wrong secret", () => ({ secret: "the secret of another cluster" }), () => "secret"],
     ["another size", () => ({ size: 3 }), () => 'This replica has size 3, but "first" has size 1'],

@@ -6,7 +6,6 @@ import { expect, onTestFinished, test } from "vitest";
 import { NodeDisk } from "../../../node/storage/node-disk.ts";
 import { NoteFiles } from "../../../node/storage/note-files.ts";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
 import { expectVoters, Load, Replicas, SECRET, votersOf } from "./replicas.ts";
 
@@ -40,37 +39,34 @@ class Node {
   }
 }
 
-test.runIf(RUNS_SLOW)(
-  "concord node joins embedded replicas, hands its vote over at SIGTERM, and can leave",
-  async () => {
-    const replicas = await Replicas.at(4);
-    const url = `http://127.0.0.1:${await freePort()}`;
-    const first = new Node(replicas, 0, url);
-    const [a, b] = await Promise.all([replicas.open(1), replicas.open(2), first.ready()]);
-    const name = new NoteFiles(new NodeDisk(), replicas.path("node-0/default.concord")).read("name");
-    expect(first.log).toContain(`"member":"${name}"`);
-    const settings = await fetch(`${url}/api/v1/cluster/settings`).then((response) => response.text());
-    expect(settings).toContain("cluster-secret-file");
-    const check = ["config", "check", "--output=json", `--join=${replicas.seeds[0]}`];
-    const checked = await runCommand([...check, `--cluster-secret-file=${replicas.path("node-0/secret")}`]);
-    expect(checked.status).toBe(0);
+test("concord node joins embedded replicas, hands its vote over at SIGTERM, and can leave", async () => {
+  const replicas = await Replicas.at(4);
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const first = new Node(replicas, 0, url);
+  const [a, b] = await Promise.all([replicas.open(1), replicas.open(2), first.ready()]);
+  const name = new NoteFiles(new NodeDisk(), replicas.path("node-0/default.concord")).read("name");
+  expect(first.log).toContain(`"member":"${name}"`);
+  const settings = await fetch(`${url}/api/v1/cluster/settings`).then((response) => response.text());
+  expect(settings).toContain("cluster-secret-file");
+  const check = ["config", "check", "--output=json", `--join=${replicas.seeds[0]}`];
+  const checked = await runCommand([...check, `--cluster-secret-file=${replicas.path("node-0/secret")}`]);
+  expect(checked.status).toBe(0);
 
-    const spare = await replicas.open(3);
-    const load = new Load();
-    load.start(a);
-    await a.admin.transfer(name);
-    expect(await first.stop("SIGTERM")).toBe(0);
-    await expectVoters(a, [a, b, spare]);
-    expect(a.status().departures).toMatchObject([{ name, reason: "closed" }]);
-    expect(JSON.stringify([first.log, settings, checked])).not.toContain(SECRET);
+  const spare = await replicas.open(3);
+  const load = new Load();
+  load.start(a);
+  await a.admin.transfer(name);
+  expect(await first.stop("SIGTERM")).toBe(0);
+  await expectVoters(a, [a, b, spare]);
+  expect(a.status().departures).toMatchObject([{ name, reason: "closed" }]);
+  expect(JSON.stringify([first.log, settings, checked])).not.toContain(SECRET);
 
-    const second = new Node(replicas, 0, url, "--leave-on-shutdown");
-    await second.ready();
-    await spare.close();
-    await expect.poll(() => votersOf(a)).toContain(name);
-    expect(await second.stop("SIGTERM")).toBe(0);
-    await expectVoters(a, [a, b]);
-    expect(second.log).not.toContain("member.leave_failed");
-    await load.expectIntact(b);
-  },
-);
+  const second = new Node(replicas, 0, url, "--leave-on-shutdown");
+  await second.ready();
+  await spare.close();
+  await expect.poll(() => votersOf(a)).toContain(name);
+  expect(await second.stop("SIGTERM")).toBe(0);
+  await expectVoters(a, [a, b]);
+  expect(second.log).not.toContain("member.leave_failed");
+  await load.expectIntact(b);
+});

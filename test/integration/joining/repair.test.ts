@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { runCommand } from "../../support/command.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import {
   expectVoters,
   failureOf,
@@ -36,7 +35,7 @@ async function reportOf(child: ChildProcess): Promise<{ readonly memberId: strin
   return (await once(child, "message"))[0] as { readonly memberId: string };
 }
 
-describe.runIf(RUNS_SLOW)("a replica in another process", () => {
+describe("a replica in another process", () => {
   test("is replaced by a spare while it is paused, and joins again with its watches and live maps", async () => {
     const replicas = await Replicas.at(4);
     const [a, b, child] = await Promise.all([

@@ -3,7 +3,6 @@ import { describe, expect, test } from "vitest";
 import { Concord } from "../../../node/index.ts";
 import { NodeDisk } from "../../../node/storage/node-disk.ts";
 import { NoteFiles } from "../../../node/storage/note-files.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import {
   closeAll,
   expectVoters,
@@ -17,7 +16,6 @@ import {
   withTimeouts,
 } from "./replicas.ts";
 
-const slow = test.runIf(RUNS_SLOW);
 const clustersOf = (stores: readonly Concord[]): Set<string> => new Set(stores.map((each) => each.status().clusterId));
 const roleOf = (store: Concord): string => store.status().role;
 
@@ -37,7 +35,7 @@ describe("one cluster", () => {
     expect(listeners()).toEqual(before);
   });
 
-  slow("fewer than size replicas found nothing, and say how many they need", async () => {
+  test("fewer than size replicas found nothing, and say how many they need", async () => {
     const replicas = await Replicas.at(3);
     const opening = [0, 1].map((slot) => replicas.open(slot));
     await expect.poll(() => replicas.logged("join.waiting")).toContain("needs 3 replicas, and this one has found 2");
@@ -45,7 +43,7 @@ describe("one cluster", () => {
     expect(clustersOf(await Promise.all([...opening, replicas.open(2)])).size).toBe(1);
   });
 
-  slow("replicas that may not found a cluster wait for one, and say why (akka/akka-core#22548)", async () => {
+  test("replicas that may not found a cluster wait for one, and say why (akka/akka-core#22548)", async () => {
     const replicas = await Replicas.at(6);
     const old = await replicas.three(onDisk);
     await old[0].put("flag", "on", PATIENT);
@@ -57,7 +55,7 @@ describe("one cluster", () => {
     expect(replicas.log.filter(({ event }) => event === "join.founding")).toHaveLength(1);
   });
 
-  slow("a disk that has seen the cluster never founds another, also after a restart", async () => {
+  test("a disk that has seen the cluster never founds another, also after a restart", async () => {
     const replicas = await Replicas.at(5);
     const old = await replicas.three();
     await closeAll(old.slice(0, 2));
@@ -77,7 +75,7 @@ describe("one cluster", () => {
     expect(replicas.log.filter(({ event }) => event === "join.founding")).toHaveLength(1);
   });
 
-  slow("two clusters that meet keep their members and data, and both report it", async () => {
+  test("two clusters that meet keep their members and data, and both report it", async () => {
     const [left, right] = [await Replicas.at(1), await Replicas.at(1)];
     const [a, b] = [await left.open(0, { size: 1 }), await right.open(0, { size: 1, ...onDisk(0) })];
     await b.put("side", "right", PATIENT);
@@ -89,7 +87,7 @@ describe("one cluster", () => {
     expect([a.getText("side"), again.getText("side")]).toEqual([undefined, "right"]);
   });
 
-  slow("three rolling deploys change the secret (rancher/rke2#2141)", async () => {
+  test("three rolling deploys change the secret (rancher/rke2#2141)", async () => {
     const replicas = await Replicas.at(4);
     const running = [...(await replicas.three())].map((store, slot) => ({ store, slot }));
     const load = new Load();
@@ -110,7 +108,7 @@ describe("one cluster", () => {
     });
   });
 
-  slow("with members, a disk that has seen the cluster never founds another", async () => {
+  test("with members, a disk that has seen the cluster never founds another", async () => {
     const replicas = await Replicas.at(3);
     const members = replicas.seeds.map((seed, slot) => ({ name: `m${slot}`, peerUrls: [`http://${seed}`] }));
     const open = (slot: number, disk: string, readyTimeoutMs = 60_000): Promise<Concord> => {
@@ -147,7 +145,7 @@ describe("joining", () => {
     expect(spare.status().departures).toMatchObject([{ name, reason: "closed" }]);
   });
 
-  slow("a replica that fails to open leaves no learner behind", async () => {
+  test("a replica that fails to open leaves no learner behind", async () => {
     const replicas = await Replicas.at(4);
     const [a] = await replicas.three(() => ({ replaceAfterMs: 600_000 }));
     const options = { listenClientUrls: [`http://${replicas.seeds[0]}`] };
@@ -157,7 +155,7 @@ describe("joining", () => {
 });
 
 describe("leaving", () => {
-  slow.each(["before", "after"])(
+  test.each(["before", "after"])(
     "a rolling deploy that starts each new replica %s it stops an old one fails no write",
     async (order) => {
       const replicas = await Replicas.at(6);
@@ -177,7 +175,7 @@ describe("leaving", () => {
     },
   );
 
-  slow("all voters close at once, and each vote moves to a spare (hashicorp/consul#3472)", async () => {
+  test("all voters close at once, and each vote moves to a spare (hashicorp/consul#3472)", async () => {
     const replicas = await Replicas.at(6);
     const voters = await replicas.three();
     const spares = await Promise.all([3, 4, 5].map((slot) => replicas.open(slot)));
@@ -189,7 +187,7 @@ describe("leaving", () => {
     await expectVoters(spares[0]!, spares);
   });
 
-  slow.each([
+  test.each([
     ["swapped", [1, 2, 0]],
     ["new", [3, 4, 5]],
   ])("all replicas return with their disks and names at %s addresses (rqlite/rqlite#695)", async (_, slots) => {
@@ -205,7 +203,7 @@ describe("leaving", () => {
     await expect.poll(() => names.map(urlsOf)).toEqual(slots.map((slot) => [replicas.url(slot)]));
   });
 
-  slow("without a spare, close keeps the member, and leave removes it", async () => {
+  test("without a spare, close keeps the member, and leave removes it", async () => {
     const replicas = await Replicas.at(3);
     const [a, b, c] = await replicas.three(onDisk);
     const { memberId } = c.status();
@@ -220,7 +218,7 @@ describe("leaving", () => {
     await b.close({ leave: true });
   });
 
-  slow("a voter can leave after another has closed, and the last one keeps its quorum", async () => {
+  test("a voter can leave after another has closed, and the last one keeps its quorum", async () => {
     const replicas = await Replicas.at(3);
     const [a, b, c] = await replicas.three();
     await a.close();
@@ -248,7 +246,7 @@ describe("leaving", () => {
     expect(failures).toEqual([]);
   });
 
-  slow.each(["join", "members"])("with %s, a leave without a quorum closes the store and says so", async (kind) => {
+  test.each(["join", "members"])("with %s, a leave without a quorum closes the store and says so", async (kind) => {
     const replicas = await Replicas.at(3);
     const members = replicas.seeds.map((seed, slot) => ({ name: `m${slot}`, peerUrls: [`http://${seed}`] }));
     const open = (slot: number): Promise<Concord> =>
@@ -263,7 +261,7 @@ describe("leaving", () => {
 });
 
 describe("repair", () => {
-  slow("a known name with an empty disk is a new member", async () => {
+  test("a known name with an empty disk is a new member", async () => {
     const replicas = await Replicas.at(3);
     const [a, b, c] = await replicas.three((slot) => ({ name: `web-${slot}` }));
     await a.put("flag", "on", PATIENT);
@@ -275,7 +273,7 @@ describe("repair", () => {
     await expectVoters(a, [a, b, again]);
   });
 
-  slow("a replica that an administrator removes stays out, and says so (nats-io/nats-server#8258)", async () => {
+  test("a replica that an administrator removes stays out, and says so (nats-io/nats-server#8258)", async () => {
     const replicas = await Replicas.at(4);
     const [a] = await replicas.three();
     const spare = await replicas.open(3, onDisk(3));
@@ -287,7 +285,7 @@ describe("repair", () => {
     expect(a.status().members).toHaveLength(3);
   });
 
-  slow("a member with a fixed list keeps its name when it switches to join", async () => {
+  test("a member with a fixed list keeps its name when it switches to join", async () => {
     const replicas = await Replicas.at(1);
     const cluster = { members: [{ name: "old", peerUrls: [`http://${replicas.seeds[0]}`] }] };
     const old = await replicas.track(Concord.open({ name: "old", dataDir: replicas.path("disk-0"), cluster }));

@@ -1,10 +1,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { NameResolver } from "../../../node/transport/tcp/resolver.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { NameServer } from "../../support/name-server.ts";
 import { failureOf, Replicas, withTimeouts } from "./replicas.ts";
 
-test.runIf(RUNS_SLOW)("a name that does not resolve is in the error and the log, and is looked up again", async () => {
+test("a name that does not resolve is in the error and the log, and is looked up again", async () => {
   const addresses: Record<string, string> = {};
   const server = await NameServer.start({ addresses });
   onTestFinished(() => server.close());

@@ -4,12 +4,11 @@ import { connect, type ConnectOptions } from "../../../node/client/connect.ts";
 import { Concord } from "../../../node/index.ts";
 import { NodeDisk } from "../../../node/storage/node-disk.ts";
 import { openLog } from "../../../node/storage/wal/open.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { closeAll, failureOf, onDisk, PATIENT, Replicas } from "./replicas.ts";
 
 const STALE = { openWithoutQuorum: true };
 
-test.runIf(RUNS_SLOW).each(["join", "members"])(
+test.each(["join", "members"])(
   "with %s, a member opens without a quorum, serves its data as stale, and recovers",
   async (kind) => {
     const replicas = await Replicas.at(3);
@@ -49,7 +48,7 @@ test.runIf(RUNS_SLOW).each(["join", "members"])(
   },
 );
 
-test.runIf(RUNS_SLOW)("a member that opens without a quorum still authenticates its clients", async () => {
+test("a member that opens without a quorum still authenticates its clients", async () => {
   const replicas = await Replicas.at(3);
   const options = { ...STALE, auth: "on", listenClientUrls: ["http://127.0.0.1:0"] } as const;
   await closeAll(await replicas.three((slot) => ({ ...onDisk(slot), ...(slot === 0 && { options }) })));
@@ -68,7 +67,7 @@ test.runIf(RUNS_SLOW)("a member that opens without a quorum still authenticates 
   await expect(read({})).rejects.toThrow();
 });
 
-test.runIf(RUNS_SLOW)("the latest write is served without a quorum after a crash too", async () => {
+test("the latest write is served without a quorum after a crash too", async () => {
   const replicas = await Replicas.at(3);
   const all = await replicas.three((slot) => ({ ...onDisk(slot), options: STALE }));
   await all[0].put("flag", "off", PATIENT);

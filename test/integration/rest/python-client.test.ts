@@ -2,14 +2,13 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { hasPython, PythonClient } from "../../support/python.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { fencedBlocks } from "../../repository/documents.ts";
 
 const INSTALL_TIMEOUT_MS = 300_000;
 
-describe.runIf(RUNS_SLOW && hasPython())("Python, against a member with auth on", () => {
+describe.runIf(hasPython())("Python, against a member with auth on", () => {
   let cluster: ServerCluster;
   let client: PythonClient;
   let url: string;

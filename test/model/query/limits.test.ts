@@ -2,7 +2,6 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { INDEX_PREFIX } from "../../../node/contract/reserved-keys.ts";
 import type { QueryReply, QueryRequest } from "../../../node/contract/wire/query-types.ts";
 import type { RunOptions } from "../../../node/runtime/queries/queries.ts";
-import { RUNS_SLOW } from "../../support/depth.ts";
 import { ALL, bytes, put, remove } from "../machine-fixture.ts";
 import { compressed, define, diffOf, QueryFixture, queryOf } from "./fixture.ts";
 
@@ -193,7 +192,7 @@ describe("an index", () => {
     expect(slow.queries.isWarmingUp()).toBe(false);
   });
 
-  test.runIf(RUNS_SLOW)("[C81] that lags far behind is not used, and is rebuilt if that is less work", async () => {
+  test("[C81] that lags far behind is not used, and is rebuilt if that is less work", async () => {
     fixture.write(define("n", "", "/n"));
     fixture.settle();
     fill(110_000);

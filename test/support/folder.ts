@@ -1,0 +1,23 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+const folders: string[] = [];
+
+/**
+ * Creates an empty folder, which is removed when the test file or the process ends. Under vitest it is in memory if the
+ * system allows that, so tests of durability ask for `onDisk`.
+ */
+export function temporaryFolder({ onDisk = false } = {}): string {
+  const parent = onDisk ? (process.env["CONCORD_TEST_DISK"] ?? tmpdir()) : tmpdir();
+  const folder = mkdtempSync(join(parent, "concord-"));
+  folders.push(folder);
+  return folder;
+}
+
+export function removeFolders(): void {
+  // A process that was just killed may still create a file.
+  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+}
+
+process.on("exit", removeFolders);
