@@ -1,3 +1,5 @@
+import { StallTolerantTimeout } from "./stall-tolerant-timeout.ts";
+
 // These timers work in both Node.js and browsers.
 
 /** Stops a timer from keeping the process alive. In a browser the timer is a number, and this does nothing. */
@@ -21,5 +23,13 @@ export function pause(ms: number, signal?: AbortSignal, { background = false } =
     const timer = setTimeout(end, ms);
     if (background) inBackground(timer);
     signal?.addEventListener("abort", end);
+  });
+}
+
+/** Resolves with the result of the work, or with undefined if it takes longer. The work is not canceled. */
+export function within<Result>(limitMs: number, work: Promise<Result>): Promise<Result | undefined> {
+  return new Promise((resolve, reject) => {
+    const timer = new StallTolerantTimeout(() => resolve(undefined), limitMs);
+    void work.then(resolve, reject).then(() => timer.clear());
   });
 }

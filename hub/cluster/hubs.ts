@@ -6,7 +6,7 @@ import { isDisconnected } from "./caller.ts";
 import { type Claim, isMoved, movedError, type Ownership } from "./ownership.ts";
 import { isUnreachable, Peers } from "./peers.ts";
 import { LEASE_SECONDS } from "./registration.ts";
-import { within } from "./within.ts";
+import { within } from "../../common/timers.ts";
 
 /**
  * How long work waits for an owner by default. In this time, the lease of a dead hub expires and another hub locks its

@@ -5,7 +5,7 @@ import { InvariantError } from "../../common/assert.ts";
 import { type Failure, type Frame, Frames } from "./frames.ts";
 import { movedError } from "./ownership.ts";
 import { Stream, WINDOW_BYTES } from "./stream.ts";
-import { within } from "./within.ts";
+import { within } from "../../common/timers.ts";
 
 /** How long a closing connection waits for its calls, and then for the other side to close. */
 const CLOSE_MS = 2000;

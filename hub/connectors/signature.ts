@@ -1,5 +1,5 @@
+import { createHmac } from "node:crypto";
 import { Webhook, WebhookVerificationError } from "standardwebhooks";
-import { hmac } from "../../common/hmac.ts";
 import type { Hook } from "./connector.ts";
 
 // Signatures as in Standard Webhooks 1.0. A secret is `whsec_` followed by its bytes in base64.
@@ -12,7 +12,7 @@ export function signedHeaders(secret: string, id: string, body: string): Record<
   const timestamp = String(Math.floor(Date.now() / 1000));
   // The library computes SHA-256 in JavaScript, which takes several times as long.
   const key = Buffer.from(secret.replace(/^whsec_/, ""), "base64");
-  const signature = hmac(key, `${id}.${timestamp}.${body}`, "base64");
+  const signature = createHmac("sha256", key).update(`${id}.${timestamp}.${body}`).digest("base64");
   return {
     "content-type": "application/json",
     "webhook-id": id,

@@ -4,7 +4,7 @@ import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import { gathered } from "../cluster/hubs.ts";
-import { within } from "../cluster/within.ts";
+import { within } from "../../common/timers.ts";
 import type { Connector, Hook } from "../connectors/connector.ts";
 import {
   type Appended,

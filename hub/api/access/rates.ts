@@ -1,7 +1,7 @@
 import { RateLimiterMemory, RateLimiterRes } from "rate-limiter-flexible";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
-import { within } from "../../cluster/within.ts";
+import { within } from "../../../common/timers.ts";
 
 /** How long to wait for the hub that counts a key. After that it is counted here, so a failed hub delays little. */
 const OWNER_MS = 500;

@@ -4,7 +4,7 @@ import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { isoTime } from "../../../common/text/iso-time.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { movedError } from "../../cluster/ownership.ts";
-import { within } from "../../cluster/within.ts";
+import { within } from "../../../common/timers.ts";
 import {
   checked,
   FAILURE_REASONS,

@@ -1,9 +1,8 @@
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import { pause } from "../../../common/timers.ts";
+import { pause, within } from "../../../common/timers.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { type Claim, isMoved, type Keeper, movedError } from "../../cluster/ownership.ts";
-import { within } from "../../cluster/within.ts";
 import type { Engine, FeedItem } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { Backlog, encodeTask, type Folders, type Task, tasksBetween } from "./backlog.ts";

@@ -1,7 +1,7 @@
 import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
-import { within } from "../../cluster/within.ts";
+import { within } from "../../../common/timers.ts";
 import {
   checked,
   checkedBatch,

@@ -1,8 +1,7 @@
-import { createSecretKey, hkdfSync, type KeyObject, randomBytes } from "node:crypto";
+import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes } from "node:crypto";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { hmac } from "../../../common/hmac.ts";
 import type { Compare, DeleteOperation, TxnOperation } from "../../../node/contract/operations.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 import { KeptOptOuts, type OptOutSource } from "./opt-outs.ts";
@@ -106,7 +105,7 @@ export class PersonKey {
 
   /** Returns a digest that reveals nothing about the text without this key. */
   hash(text: string): string {
-    return hmac(this.#opened().hashing, text, "base64url").slice(0, HASH_CHARACTERS);
+    return createHmac("sha256", this.#opened().hashing).update(text).digest("base64url").slice(0, HASH_CHARACTERS);
   }
 
   /** Returns the content of the key's entry. */
@@ -155,7 +154,10 @@ export class Keys {
   }
 
   pseudonymOf(name: string): string {
-    return hmac(this.#naming, name, "hex").slice(0, 2 * ID_BYTES);
+    return createHmac("sha256", this.#naming)
+      .update(name)
+      .digest("hex")
+      .slice(0, 2 * ID_BYTES);
   }
 
   async find(pseudonym: string): Promise<PersonKey | undefined> {

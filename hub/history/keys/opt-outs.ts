@@ -1,7 +1,7 @@
+import { createHmac } from "node:crypto";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { Compare, PutOperation } from "../../../node/contract/operations.ts";
-import { hmac } from "../../../common/hmac.ts";
 
 /** The source of an opt-out: the channel's notice, one of the account's `optOutWords`, or a request. */
 export type OptOutSource = "channel" | "word" | "request";
@@ -55,6 +55,6 @@ export class KeptOptOuts {
   }
 
   #hashOf(address: string): string {
-    return hmac(this.#secret, address, "hex").slice(0, 32);
+    return createHmac("sha256", this.#secret).update(address).digest("hex").slice(0, 32);
   }
 }

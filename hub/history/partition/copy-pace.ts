@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
-import { within } from "../../cluster/within.ts";
+import { within } from "../../../common/timers.ts";
 import type { Flusher } from "../files/flusher.ts";
 import { fitted } from "../model/memory.ts";
 import type { Partition } from "./partition.ts";

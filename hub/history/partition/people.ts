@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, isMoved, movedError } from "../../cluster/ownership.ts";
-import { within } from "../../cluster/within.ts";
+import { within } from "../../../common/timers.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { Partition } from "./partition.ts";

@@ -1,5 +1,5 @@
 import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
-import { within } from "../../cluster/within.ts";
+import { within } from "../../../common/timers.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { personTurn } from "../model/turns.ts";

@@ -5,7 +5,7 @@ import { ETCD_API_VERSION } from "../../api/etcd/version.ts";
 import { adviceFor } from "../../contract/advice.ts";
 import { truncateText } from "../../../common/text/truncate.ts";
 import { ConcordError, exitStatus } from "../../../common/errors.ts";
-import { StallTolerantTimeout } from "../../../common/stall-tolerant-timeout.ts";
+import { within } from "../../../common/timers.ts";
 import { type Configuration, STOP_MAX_MS } from "../../config/configuration.ts";
 import { addConfigurationOptions, configurationFrom } from "../../config/load.ts";
 import { availableMemory } from "../../config/memory.ts";
@@ -136,7 +136,8 @@ async function runUntilSignal(
   }
   logger.info("Stopping", { event: "process.stopping", signal: ended });
   if (ended === "SIGTERM") await Promise.race([node.drain(), interrupted, node.failed]);
-  if (!(await within(STOP_TIMEOUT_MS, node.stop())))
+  const stopped = node.stop().then(() => true);
+  if ((await within(STOP_TIMEOUT_MS, stopped)) === undefined)
     logger.warn("Shutdown timed out; exiting anyway", { event: "process.shutdown_timed_out" });
   return 0;
 }
@@ -166,14 +167,4 @@ function reportFatal(configuration: Configuration, logger: Logger, error: unknow
     }
   }
   return known === undefined ? EXIT_INTERNAL : exitStatus(known.code);
-}
-
-async function within(ms: number, work: Promise<void>): Promise<boolean> {
-  let timer: StallTolerantTimeout | undefined;
-  const late = new Promise<boolean>((resolve) => {
-    timer = new StallTolerantTimeout(() => resolve(false), ms);
-  });
-  const done = await Promise.race([work.then(() => true), late]);
-  timer?.clear();
-  return done;
 }

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { unzipSync } from "fflate";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Folder } from "../../../common/objects/location.ts";
-import { within } from "../../../hub/cluster/within.ts";
+import { within } from "../../../common/timers.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { openEngine } from "../../../hub/history/open.ts";
