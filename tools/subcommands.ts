@@ -30,8 +30,8 @@ const COMMANDS: Readonly<Record<string, Subcommands>> = {
     consume: ["chaos/consume.ts", "checks durable watches under faults"],
     faults: ["chaos/faults/faults.ts", "checks histories under network, clock and disk faults, compared with etcd"],
     "power-cuts": ["chaos/power-cuts/power-cuts.ts", "opens the store after power cuts and with flipped bits"],
-    hub: ["hub/delivery/chaos.ts", "checks that the hub loses no message under faults"],
-    "hub-power-cuts": ["hub/power-cuts/power-cuts.ts", "opens the hub after power cuts and with flipped bits"],
+    hub: ["hub/chaos/chaos.ts", "checks that the hub loses no message under faults"],
+    "hub-power-cuts": ["hub/chaos/power-cuts/power-cuts.ts", "opens the hub after power cuts and with flipped bits"],
   },
 };
 

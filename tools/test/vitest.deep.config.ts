@@ -9,7 +9,7 @@ const include = globSync("{common,node,operator,hub,test}/**/*.test.ts", { cwd: 
 );
 
 /** Its ledger excuses a duplicate only near a fault, and other tests on the same cores would stall its nine servers. */
-const ALONE = "test/hub/scale/chaos.test.ts";
+const ALONE = "test/hub/chaos/delivery/scale.test.ts";
 
 export default defineConfig({
   test: {

@@ -2,7 +2,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { HubProcess } from "../../hub/delivery/hub-process.ts";
+import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { cpuSecondsOf } from "../system.ts";
 import type { Durations } from "./channels.ts";
 import type { Figures } from "./subjects.ts";

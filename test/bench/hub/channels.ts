@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { HubProcess } from "../../hub/delivery/hub-process.ts";
+import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { type Peer, startBaseline, startQueue } from "./peers.ts";
 import { type Figures, sample } from "./subjects.ts";
 import { arrived, forSeconds, inFlight, MB, openLoop, percentiles, timed } from "./timing.ts";

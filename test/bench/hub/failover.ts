@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { Deployment } from "../../hub/scale/deployment.ts";
+import { Deployment } from "../../hub/chaos/deployment/deployment.ts";
 import type { KafkaBroker, KafkaCluster } from "../../support/kafka.ts";
 import { type Figures, sample, type Table } from "./subjects.ts";
 import { arrived } from "./timing.ts";

@@ -3,7 +3,7 @@ import { fork } from "node:child_process";
 import { createWriteStream, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { HubProcess } from "../../hub/delivery/hub-process.ts";
+import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { responseOf } from "../child.ts";
 import { cpuSecondsOf } from "../system.ts";
 import type { Figures } from "./subjects.ts";

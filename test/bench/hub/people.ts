@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Page, PersonInfo } from "../../../hub/history/model/schema.ts";
-import { HubProcess } from "../../hub/delivery/hub-process.ts";
+import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { displayNameOf, numberOf, population } from "./population.ts";
 import type { Figures } from "./subjects.ts";
 import { latencies, percentiles, timed } from "./timing.ts";

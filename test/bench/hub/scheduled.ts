@@ -1,4 +1,4 @@
-import { HubProcess } from "../../hub/delivery/hub-process.ts";
+import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { cpuSecondsOf, residentBytesOf } from "../system.ts";
 import { PROCESSOR_TIME, RATE } from "./channels.ts";
 import { type Figures, sample } from "./subjects.ts";

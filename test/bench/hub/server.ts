@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { crc32 } from "node:zlib";
-import { HubProcess } from "../../hub/delivery/hub-process.ts";
+import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { follow, possibleFollowers, type Protocol } from "./followers.ts";
 import { type Figures, sample } from "./subjects.ts";
 import { forSeconds, inFlight, latencies, MB, percentiles, timed } from "./timing.ts";

@@ -1,4 +1,4 @@
-import type { HubProcess } from "../../hub/delivery/hub-process.ts";
+import type { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { sample } from "./subjects.ts";
 import { arrived, inFlight, openLoop } from "./timing.ts";
 import { accountName, addAccount, addressOf, CHECKED, incoming, numberIn, receipt, sent } from "./whatsapp.ts";

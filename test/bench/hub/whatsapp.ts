@@ -1,5 +1,5 @@
 import { createHmac } from "node:crypto";
-import type { HubProcess } from "../../hub/delivery/hub-process.ts";
+import type { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { sample } from "./subjects.ts";
 import type { Post, Reply } from "./wire.ts";
 

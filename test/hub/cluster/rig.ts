@@ -13,7 +13,7 @@ import type { Journal } from "../../../hub/journal/journal.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import { Concord } from "../../../node/index.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import type { HookRequest } from "../delivery/chaos-channels.ts";
+import type { HookRequest } from "../chaos/delivery/channels.ts";
 import { openDelivery, until } from "../delivery/rig.ts";
 import { injected } from "../model/rig.ts";
 import { send } from "../secured-hub.ts";

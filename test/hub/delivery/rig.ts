@@ -9,7 +9,7 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { MockChannel } from "../channels/mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { ignore, Rig } from "../model/rig.ts";
-import type { HookRequest } from "./chaos-channels.ts";
+import type { HookRequest } from "../chaos/delivery/channels.ts";
 import { MockEndpoint } from "./endpoint-mock.ts";
 
 type Testing = DeliveryOptions["testing"];

@@ -6,7 +6,7 @@ import { IS_DEEP } from "../../support/depth.ts";
 import { dataDirectory } from "../../support/hub/history-sql.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { hasPython, PythonClient } from "../../support/python.ts";
-import { COMMAND } from "../delivery/hub-process.ts";
+import { COMMAND } from "../chaos/deployment/hub-process.ts";
 
 const REQUIREMENTS = ["pyarrow==27.0.0", "cryptography==51.0.1", "duckdb==2.0.1"];
 const QUERY = `import duckdb, sys

@@ -1,0 +1,27 @@
+import { randomUUID } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
+import { connect } from "concord-kv/hub";
+
+// The bot that `bots.ts` kills. Like a model, it takes its time, and writes another text in every attempt.
+
+const [url = "", token] = process.argv.slice(2);
+const think = () => delay(Math.random() * 150);
+
+async function* chunksOf(start: string) {
+  yield start;
+  for (let count = 0; count < 3; count++) yield await think().then(() => ` ${randomUUID().slice(0, 8)}`);
+  yield " end";
+}
+
+const hub = await connect({ url, token });
+await hub.receive(
+  "bot",
+  async (turn) => {
+    const last = (await turn.modelMessages({ limit: 10 })).at(-1)?.content as string;
+    const start = `${last.split(" ").at(-1) === turn.messages.at(-1)?.text ? "answer" : "confused"}:${turn.text.replaceAll("\n", ",")}`;
+    await think();
+    await turn.reply(Math.random() < 0.5 ? chunksOf(start) : `${start} ${randomUUID()} end`);
+    await think();
+  },
+  { quietMs: 50, leaseMs: 4000, attempts: 20 },
+);

@@ -1,0 +1,296 @@
+import { closeSync, openSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { mapInParallel } from "../../../../common/concurrency.ts";
+import type { CampaignInfo } from "../../../../hub/delivery/campaign-schema.ts";
+import { PARALLEL_CALLS } from "../../../../hub/delivery/send/sender.ts";
+import type { MessagePage } from "../../../../hub/history/model/schema.ts";
+import { Prng } from "../../../support/prng.ts";
+import { MockService } from "../../channels/webhook-mock.ts";
+import { Deployment } from "../deployment/deployment.ts";
+import { Clients, STALL_MS } from "../clients.ts";
+import { HUB_ENV, type LoadOptions, PID_HEADER } from "../delivery/load.ts";
+import { HubProcess } from "../deployment/hub-process.ts";
+import { Findings, type Period, type Result } from "../delivery/ledger.ts";
+
+export interface CampaignOptions extends LoadOptions {
+  readonly recipients: number;
+  /** Without it, one hub runs with its own store. */
+  readonly journal?: "kafka" | "concord" | undefined;
+}
+
+interface Call {
+  readonly atMs: number;
+  readonly pid: number;
+}
+
+const OFFER = "Spring sale";
+const BATCH = 500;
+/** A call counts as interrupted if its hub was killed within this time. */
+const INTERRUPTED_MS = 5000;
+/** While the campaign runs, a call that began before an opt-out can arrive this long after it. */
+const IN_FLIGHT_MS = 2000;
+/** A pause lasts this long after the hubs have recovered, which gives a wrong call the time to happen. */
+const QUIET_MS = 2000;
+
+const addressOf = (number: number): string => `c${number}`;
+const isUnreachable = (address: string): boolean => address.endsWith("07");
+
+/** Pauses, resumes and cancels a campaign while its hubs are killed, and compares the counts with what happened. */
+export async function runCampaign(options: CampaignOptions): Promise<Result> {
+  await using parts = new AsyncDisposableStack();
+  const run = new Run(await startHubs(parts, options), parts.use(await new MockService().start()), options);
+  parts.use(run.clients);
+  await run.play();
+  await run.check();
+  const figures = Object.entries(run.findings.figures).sort(([a], [b]) => a.localeCompare(b));
+  return { figures: Object.fromEntries(figures), violations: run.findings.violations };
+}
+
+async function startHubs(parts: AsyncDisposableStack, { directory, journal }: CampaignOptions): Promise<HubProcess[]> {
+  if (journal !== undefined) {
+    const kafka = journal === "kafka" ? ({ brokers: 1 } as const) : undefined;
+    const flags = ["--partitions=6"];
+    return parts.use(await Deployment.start({ directory, hubs: 3, flags, env: HUB_ENV, kafka })).hubs;
+  }
+  const log = parts.adopt(openSync(join(directory, "hub.log"), "a"), closeSync);
+  return [parts.use(await HubProcess.open(join(directory, "data"), [], { log, env: HUB_ENV }))];
+}
+
+class Run {
+  readonly findings = new Findings();
+  readonly clients: Clients;
+  readonly #hubs: readonly HubProcess[];
+  readonly #channel: MockService;
+  readonly #options: CampaignOptions;
+  readonly #random: Prng;
+  /** The calls with the campaign's message, by address. */
+  readonly #calls = new Map<string, Call[]>();
+  readonly #killedMs = new Map<number, number>();
+  /** The time from which a person must get no message of the campaign. */
+  readonly #optedOutMs = new Map<string, number>();
+  readonly #pauses: Period[] = [];
+  #cancelledMs = Infinity;
+  /** The people whose first call arrived after the cancellation. */
+  #late = 0;
+  readonly #replies: { readonly to: string; readonly text: string }[] = [];
+  #accepted = 0;
+  /** The people who got the message in an interrupted call, and opted out before its repeat. */
+  #unrepeated = 0;
+
+  constructor(hubs: readonly HubProcess[], channel: MockService, options: CampaignOptions) {
+    [this.#hubs, this.#channel, this.#options] = [hubs, channel, options];
+    this.#random = new Prng(options.seed);
+    this.clients = new Clients(hubs, this.#random.fork("clients"), new Findings());
+    channel.chooseFault = (address, { fields, headers }) => {
+      if (fields["text"] !== OFFER) return undefined;
+      const call = { atMs: performance.now(), pid: Number(headers[PID_HEADER]) };
+      this.#calls.set(address, [...(this.#calls.get(address) ?? []), call]);
+      return isUnreachable(address) ? { respond: { status: 400, json: { reason: "unreachable" } } } : undefined;
+    };
+  }
+
+  async play(): Promise<void> {
+    // The rate leaves messages to pause and to cancel, whatever the size.
+    const settings = { perSecond: this.#options.rate + this.#options.recipients / 50, optOutWords: ["stop"] };
+    await this.#request("PUT", "accounts/shop", { ...this.#channel.account, ...settings });
+    await this.#optOut("before the campaign", 0);
+    const stop = new AbortController();
+    const [accepting, replying] = [this.#accept(), this.#reply(stop.signal)];
+    const faults = async (): Promise<void> => {
+      await this.#reached(0.05).then(() => this.#restart("SIGKILL"));
+      await this.#reached(0.15);
+      await this.#paused(async () => {
+        await Promise.all([accepting, this.#restart("SIGKILL")]);
+        await this.#optOut("during a pause", 0);
+      });
+      await this.#reached(0.25);
+      await Promise.all([this.#optOut("while it ran", IN_FLIGHT_MS), this.#restart("SIGTERM")]);
+      await this.#reached(0.4);
+      // This pause and the cancellation each follow a kill at once, so they meet calls with an unknown outcome.
+      let restarted = this.#restart("SIGKILL");
+      await this.#paused(() => restarted);
+      await this.#reached(0.6);
+      restarted = this.#restart("SIGKILL");
+      this.#cancelledMs = await this.#control("cancel");
+      await restarted.then(() => this.#restart("SIGKILL"));
+      await this.#until("The waiting messages", async () => (await this.#info()).counts.accepted, 0);
+    };
+    await Promise.all([accepting, replying, faults().finally(() => stop.abort())]);
+    const missing = (): number =>
+      this.#replies.filter(({ to, text }) => !this.#channel.texts(to).includes(text)).length;
+    await this.#until("The missing replies", missing, 0);
+    this.findings.count("5 ordinary replies that reached the channel", this.#replies.length - missing());
+  }
+
+  async check(): Promise<void> {
+    const { findings } = this;
+    this.#options.progress?.("Reading the histories");
+    const [counts, reasons] = [{ accepted: 0, sent: 0, failed: 0 }, {} as Record<string, number>];
+    const addresses = Array.from({ length: this.#options.recipients }, (_, number) => addressOf(number));
+    await mapInParallel(addresses, async (address) => {
+      const { items } = await this.clients.get<MessagePage>(`people/shop:${address}/messages?limit=1000`);
+      const messages = items.filter(({ campaign }) => campaign === "spring");
+      findings.require(messages.length === 1, 1, `${address} has ${messages.length} messages of the campaign`);
+      for (const { status, error } of messages) {
+        counts[status as keyof typeof counts] += 1;
+        if (error !== undefined) reasons[error.reason] = (reasons[error.reason] ?? 0) + 1;
+        this.#checkCalls(address, error?.reason ?? status);
+      }
+    });
+    // A kill can come between the mark of a call and its arrival. The hub cannot know that, so it makes the call again.
+    findings.count("3 interrupted calls that first arrived after the cancellation", this.#late);
+    const running = Math.min(PARALLEL_CALLS, Math.ceil(this.#options.recipients / 10));
+    findings.require(this.#late <= running, 3, `${this.#late} first calls followed the cancellation`);
+    const info = await this.#info();
+    const [reported, stored] = [
+      { ...info.counts, ...info.reasons },
+      { ...counts, ...reasons },
+    ];
+    const difference = `The campaign reports ${JSON.stringify(reported)}, but the histories ${JSON.stringify(stored)}`;
+    findings.require(isDeepStrictEqual(reported, stored), 1, difference);
+    for (const [name, count] of Object.entries(reported)) findings.count(`1 the campaign counts as ${name}`, count);
+    const reached = addresses.filter((address) => this.#channel.texts(address).includes(OFFER)).length;
+    findings.count("1 people who got the message", reached);
+    findings.require(
+      reached - this.#unrepeated === info.counts.sent,
+      1,
+      `${reached} people got the message, not ${info.counts.sent}`,
+    );
+    for (const reason of ["cancelled", "opted_out", "unreachable"])
+      findings.require(reason in reasons, 1, `No message failed as ${reason}, so the run was too small to test that`);
+  }
+
+  #checkCalls(address: string, outcome: string): void {
+    const { findings } = this;
+    const calls = this.#calls.get(address) ?? [];
+    const firstMs = calls[0]?.atMs ?? -Infinity;
+    const expected =
+      calls.length === 0 ? ["cancelled", "opted_out"] : [isUnreachable(address) ? "unreachable" : "sent"];
+    const wasKilled = ({ pid, atMs }: Call): boolean => (this.#killedMs.get(pid) ?? Infinity) < atMs + INTERRUPTED_MS;
+    if (outcome === "opted_out" && calls.length > 0 && calls.every(wasKilled)) {
+      findings.count("2 interrupted calls that an opt-out kept from being repeated");
+      this.#unrepeated += Number(!isUnreachable(address));
+    } else findings.require(expected.includes(outcome), 2, `${address} had ${calls.length} calls, and is ${outcome}`);
+    findings.count("2 messages both cancelled and sent", Number(outcome === "cancelled" && calls.length > 0));
+    for (const [at, call] of calls.slice(0, -1).entries()) {
+      const isInterrupted = wasKilled(call) && calls[at + 1]?.pid !== call.pid;
+      findings.require(isInterrupted, 2, `${address} had a repeat of a call that was not interrupted`);
+    }
+    findings.count("2 repeats of interrupted calls", Math.max(0, calls.length - 1));
+    const isPaused = this.#pauses.some(({ fromMs, toMs }) => fromMs < firstMs && firstMs < toMs);
+    findings.count("3 new calls during a pause", Number(isPaused));
+    findings.require(!isPaused, 3, `${address} got a new call while the campaign was paused`);
+    this.#late += Number(firstMs > this.#cancelledMs);
+    const optedOutMs = this.#optedOutMs.get(address);
+    const isUnwanted = firstMs > (optedOutMs ?? Infinity);
+    findings.count("4 messages to people who had opted out", Number(isUnwanted));
+    findings.require(!isUnwanted, 4, `${address} got the message after opting out`);
+    findings.require(outcome !== "opted_out" || optedOutMs !== undefined, 4, `${address} has never opted out`);
+  }
+
+  async #accept(): Promise<void> {
+    const { recipients } = this.#options;
+    for (let first = 0; first < recipients; first += BATCH) {
+      const numbers = Array.from({ length: Math.min(BATCH, recipients - first) }, (_, at) => first + at);
+      const fields = { account: "shop", id: "offer", text: OFFER, campaign: "spring" };
+      await this.#request("POST", "messages", { messages: numbers.map((at) => ({ ...fields, to: addressOf(at) })) });
+      this.#accepted += numbers.length;
+      await this.#info();
+    }
+    this.#options.progress?.(`${recipients} messages are accepted`);
+  }
+
+  /** Writes to recipients of the campaign, half of the time to one who has opted out. */
+  async #reply(stop: AbortSignal): Promise<void> {
+    const [random, optedOut] = [this.#random.fork("replies"), [...this.#optedOutMs.keys()]];
+    while (!stop.aborted) {
+      const to = random.chance(0.5)
+        ? random.pick(optedOut)
+        : addressOf(random.between(0, this.#options.recipients - 1));
+      const reply = { to, text: `Reply ${this.#replies.length}` };
+      await this.#request("POST", "messages", { ...reply, account: "shop", id: reply.text });
+      this.#replies.push(reply);
+      await delay(1000 / this.#options.rate);
+    }
+  }
+
+  /** One in 200 people writes STOP. Once everybody has a history, a request opts half of them out instead. */
+  async #optOut(when: string, slackMs: number): Promise<void> {
+    const { recipients } = this.#options;
+    const drawn = Array.from({ length: Math.ceil(recipients / 200) }, () => this.#random.between(0, recipients - 1));
+    const numbers = [...new Set(drawn)].filter((number) => !this.#optedOutMs.has(addressOf(number)));
+    await mapInParallel(numbers, async (number) => {
+      const from = addressOf(number);
+      if (number < this.#accepted && number % 2 === 0)
+        await this.#request("PATCH", `people/shop:${from}`, { optedOut: true });
+      else {
+        const hook = this.#channel.hook({ messages: [{ from, channelId: "stop", text: "STOP" }] });
+        await this.clients.confirm({ path: "hooks/shop", ...hook });
+      }
+      this.#optedOutMs.set(from, performance.now() + slackMs);
+    });
+    this.findings.count(`4 opt-outs ${when}`, numbers.length);
+  }
+
+  async #paused(meanwhile: () => Promise<unknown>): Promise<void> {
+    const fromMs = await this.#control("pause");
+    await meanwhile();
+    await this.#info();
+    const replies = (): number => this.#replies.filter(({ to, text }) => this.#channel.texts(to).includes(text)).length;
+    const before = replies();
+    await delay(QUIET_MS);
+    await this.#until("The replies during a pause", () => Math.sign(replies() - before), 1);
+    this.#pauses.push({ fromMs, toMs: performance.now() });
+    await this.#control("resume");
+  }
+
+  /** Returns the time of the response. */
+  async #control(verb: "pause" | "resume" | "cancel"): Promise<number> {
+    await this.#request("POST", `campaigns/spring/${verb}`, {});
+    this.#options.progress?.(`${verb} after ${this.#calls.size} recipients`);
+    this.findings.count(`requests to ${verb}`);
+    return performance.now();
+  }
+
+  async #restart(signal: "SIGKILL" | "SIGTERM"): Promise<void> {
+    const hub = this.#random.pick(this.#hubs);
+    this.#options.progress?.(signal);
+    this.findings.count(`stops with ${signal}`);
+    if (signal === "SIGKILL") this.#killedMs.set(hub.pid, performance.now());
+    await hub.stop(signal);
+    await hub.start();
+  }
+
+  /** Reads the counts, which must include every message that has been acknowledged. */
+  async #info(): Promise<CampaignInfo> {
+    const least = this.#accepted;
+    const info = await this.clients.get<CampaignInfo>("campaigns/spring");
+    const total = info.counts.accepted + info.counts.sent + info.counts.failed;
+    const most = Math.min(this.#accepted + BATCH, this.#options.recipients);
+    this.findings.require(least <= total && total <= most, 1, `${total} messages are counted, not ${least}`);
+    return info;
+  }
+
+  #reached(share: number): Promise<void> {
+    const wanted = Math.ceil(share * this.#options.recipients);
+    return this.#until("The people who were called", () => Math.min(this.#calls.size, wanted), wanted);
+  }
+
+  /** Waits for a value for as long as it keeps changing. */
+  async #until(what: string, read: () => number | Promise<number>, wanted: number): Promise<void> {
+    for (let [last, sinceMs] = [NaN, 0]; ;) {
+      const value = await read();
+      if (value === wanted) return;
+      if (value !== last) [last, sinceMs] = [value, performance.now()];
+      if (performance.now() - sinceMs > STALL_MS) throw new Error(`${what} stay at ${value}, expected ${wanted}`);
+      await delay(50);
+    }
+  }
+
+  /** Makes one attempt at a time, because a late copy of a pause would undo the resume that follows it. */
+  #request(method: string, path: string, body: object): Promise<void> {
+    return this.clients.confirmInTurn({ method, path, body: JSON.stringify(body) });
+  }
+}
