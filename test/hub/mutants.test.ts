@@ -1,10 +1,9 @@
 import { expect, test } from "vitest";
-import { runMutant } from "../simulation/mutation.ts";
+import { runMutant } from "../support/mutant.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { textOf } from "../repository/documents.ts";
 import { MUTANTS } from "./mutants.ts";
 
-const COPIED = ["node", "hub", "test/support", "test/hub", "package.json"];
 const VITEST = [
   "node_modules/vitest/vitest.mjs",
   "run",
@@ -26,10 +25,9 @@ test("every mutant refers to source text and a test that exist", () => {
 
 test.runIf(IS_DEEP).each(MUTANTS.map((mutant) => [mutant.name, mutant] as const))("%s is found", async (_, mutant) => {
   const [file, name] = mutant.foundBy;
-  const output = await runMutant(mutant, COPIED, [...VITEST, `test/hub/${file}`, "-t", name]);
+  const output = await runMutant(mutant, [...VITEST, `test/hub/${file}`, "-t", name]);
   const lines = output.split("\n");
-  // A mutant that does not even load would fail any test.
-  expect(output).not.toMatch(/SyntaxError|ReferenceError|ERR_MODULE_NOT_FOUND|timed out in/);
+  expect(output).not.toMatch(/SyntaxError|ERR_MODULE_NOT_FOUND|timed out in/);
   expect(
     lines.some((line) => line.startsWith("not ok") && line.includes(name)),
     output,

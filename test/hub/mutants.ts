@@ -1,4 +1,4 @@
-import type { SourceChange } from "../simulation/mutation.ts";
+import type { SourceChange } from "../support/mutant.ts";
 
 /** A broken variant of the hub. Tests that do not find it would not find a bug of the same kind either. */
 export interface Mutant extends SourceChange {

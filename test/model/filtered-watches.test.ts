@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runMutant } from "../simulation/mutation.ts";
+import { evaluateMutant } from "../support/mutant.ts";
 import { IS_DEEP, sized } from "../support/depth.ts";
 import { checkFilteredWatches } from "./filtered-watches.ts";
 
@@ -20,8 +20,5 @@ test(`filtered watches report the keys that enter, change and leave, in ${RUNS} 
 test.each(IS_DEEP ? MUTANTS : [])("detects the mutant in which %s", async (name, file, find, replace) => {
   const program = `import { checkFilteredWatches } from "./test/model/filtered-watches.ts"; checkFilteredWatches(${RUNS});`;
   const mutant = { name, file: `node/runtime/watches/${file}.ts`, find, replace };
-  const copied = ["node", "test/model", "package.json"];
-  expect(await runMutant(mutant, copied, ["--input-type=module", "--eval", program])).toMatch(
-    /Property failed[^]*AssertionError/,
-  );
+  expect(await evaluateMutant(mutant, program)).toMatch(/Property failed[^]*AssertionError/);
 });

@@ -1,14 +1,11 @@
 import { expect, test } from "vitest";
-import { runMutant } from "../simulation/mutation.ts";
+import { evaluateMutant } from "../support/mutant.ts";
 import { IS_DEEP, sized } from "../support/depth.ts";
 import { MUTANTS } from "./query/mutants.ts";
 import { check } from "./query/run.ts";
 
 const SCAN_RUNS = sized(2, 10);
 const INDEX_RUNS = sized(2, 50);
-const COPIED = ["machine", "codec", "contract", "query", "runtime"]
-  .map((folder) => `node/${folder}`)
-  .concat("test/model", "test/support/prng.ts", "package.json");
 
 const kindsOf = (way: string): string[] =>
   ["at a past revision", "during writes", "with skipped keys"].map((kind) => `${way} ${kind}`);
@@ -24,6 +21,6 @@ test(`indexes that build, lag and disappear change no result, in ${INDEX_RUNS} r
 
 test.each(IS_DEEP ? MUTANTS : [])("detects the mutant in which $name", async (mutant) => {
   const program = `import { check } from "./test/model/query/run.ts"; await check(${INDEX_RUNS}, true);`;
-  const output = await runMutant(mutant, COPIED, ["--input-type=module", "--eval", program]);
+  const output = await evaluateMutant(mutant, program);
   expect(output).toMatch(/Violation with seed \d+: (AssertionError|InvariantError)/);
 });

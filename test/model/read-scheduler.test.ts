@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runMutant } from "../simulation/mutation.ts";
+import { evaluateMutant } from "../support/mutant.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { checkSharedTurns, RUNS } from "./read-scheduler.ts";
 
@@ -23,7 +23,6 @@ test(`long reads share each event loop iteration, in ${RUNS} runs`, checkSharedT
 
 test.each(IS_DEEP ? MUTANTS : [])("detects the mutant in which $name", async (mutant) => {
   const program = 'import { checkSharedTurns } from "./test/model/read-scheduler.ts"; checkSharedTurns();';
-  const copied = [FILE, "test/model/read-scheduler.ts", "package.json"];
-  const output = await runMutant({ ...mutant, file: FILE }, copied, ["--input-type=module", "--eval", program]);
+  const output = await evaluateMutant({ ...mutant, file: FILE }, program);
   expect(output).toMatch(/Property failed[^]*AssertionError/);
 });

@@ -1,3 +1,4 @@
+import type { SourceChange } from "../support/mutant.ts";
 import { JOINING_MUTANTS } from "./joining/mutants.ts";
 import {
   CONDITIONAL_WRITES,
@@ -28,18 +29,7 @@ const SLEEPING_LEADERS: Partial<Settings> = {
   lossEveryMs: NEVER,
 };
 
-/**
- * A deliberate bug, as an edit to a copy of the source. A simulator that misses it would also miss a real bug of the
- * same kind. The product contains no switches for mutants.
- */
-export interface Mutant {
-  readonly name: string;
-  readonly file: string;
-  /** Must occur exactly once in `file`, so that a mutant cannot go stale unnoticed. */
-  readonly find: string;
-  readonly replace: string;
-  /** A second edit, if another check would hide the bug. */
-  readonly also?: Pick<Mutant, "file" | "find" | "replace">;
+export interface Mutant extends SourceChange {
   /** Describes the bug. */
   readonly why: string;
   /** A seed that detected it, or undefined if none is known. */

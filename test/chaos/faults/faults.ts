@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { etcdBinary } from "../../bench/etcd-binary.ts";
-import { runMutant } from "../../simulation/mutation.ts";
+import { runMutant } from "../../support/mutant.ts";
 import { FAULTS } from "./catalogue.ts";
 import { createHosts, missingSupport, runIsolated } from "./hosts.ts";
 import { MUTANTS } from "./mutants.ts";
@@ -126,13 +126,13 @@ async function isolate(): Promise<number> {
   return status;
 }
 
-/** Runs this program in a copy of the source for each mutant. */
+/** Runs this program with each mutant. */
 async function huntBugs(): Promise<number> {
   let missed = 0;
   for (const mutant of MUTANTS) {
     const given = process.argv.slice(2).filter((flag) => flag !== "--bugs");
     const flags = [...given, `--faults=${mutant.fault}`, "--products=concord"];
-    const output = await runMutant(mutant, ["node", "test", "package.json"], ["test/chaos/faults/faults.ts", ...flags]);
+    const output = await runMutant(mutant, ["test/chaos/faults/faults.ts", ...flags]);
     const cells = /^total .*/m.exec(output)?.[0].split("|") ?? [];
     const isFound = ["Verify", "Porcupine"].every((name) => /[1-9]/.test(cells[COLUMNS.indexOf(name)] ?? ""));
     console.log(`${output}${mutant.name}: ${isFound ? "found by both checkers" : "MISSED"}\n`);

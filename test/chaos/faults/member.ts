@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { MUTANT_ENV } from "../../support/mutant.ts";
 import { type EndpointStatus, EtcdClient } from "../etcd-client.ts";
 import { type Host, on } from "./hosts.ts";
 import type { Product } from "./products.ts";
@@ -67,7 +68,7 @@ export class Member {
       ...this.flags,
     ]);
     const log = openSync(this.#logFile, "a");
-    const env = { PATH: process.env["PATH"], CLOCK_OFFSET_FILE: this.#clockFile };
+    const env = { ...MUTANT_ENV, PATH: process.env["PATH"], CLOCK_OFFSET_FILE: this.#clockFile };
     // As under a service manager, the member has its own session, which the scheduler separates from the clients'.
     const child = spawn(program, args, { stdio: ["ignore", log, log], env, detached: true });
     closeSync(log);

@@ -1,4 +1,4 @@
-import type { SourceChange } from "../../simulation/mutation.ts";
+import type { SourceChange } from "../../support/mutant.ts";
 
 /** A deliberate bug, with the fault that reveals it. */
 export const MUTANTS: readonly (SourceChange & { readonly fault: string })[] = [

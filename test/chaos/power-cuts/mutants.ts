@@ -1,5 +1,5 @@
 // Deliberate bugs, which show that the checks can fail.
-import { runMutant, type SourceChange } from "../../simulation/mutation.ts";
+import { runMutant, type SourceChange } from "../../support/mutant.ts";
 import type { Lab } from "./lab.ts";
 import { hideSyncs } from "./trace.ts";
 import { cut } from "./trials.ts";
@@ -50,7 +50,7 @@ export const SKIPPED_CHECKSUMS: readonly SkippedChecksum[] = [
   },
 ];
 
-/** Flips bits under a changed copy of the product, and returns the first violation. */
+/** Flips bits under a mutant, and returns the first violation. */
 export async function huntChecksum(bug: SkippedChecksum, seed: string): Promise<string | undefined> {
   const args = [
     "test/chaos/power-cuts/power-cuts.ts",
@@ -61,7 +61,7 @@ export async function huntChecksum(bug: SkippedChecksum, seed: string): Promise<
     "--only",
     `^flips, ${bug.workload}`,
   ];
-  const output = await runMutant(bug, ["node", "test/support", "test/simulation", "test/chaos", "package.json"], args);
+  const output = await runMutant(bug, args);
   if (!/^\d+ distinct crash states/m.test(output)) throw new Error(`The run did not finish:\n${output}`);
   return /^VIOLATION (.*)$/m.exec(output)?.[1];
 }

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord, type ConsumedBatch, type KeyValueStore } from "../../../node/index.ts";
-import { runMutant } from "../../simulation/mutation.ts";
+import { evaluateMutant } from "../../support/mutant.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { startTestServer } from "../../support/test-server.ts";
 
@@ -76,6 +76,5 @@ test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which %s", async (name, f
     for (const [at, run] of Object.values(CASES).entries()) await run(store, String(at));
     await store.close();`;
   const mutant = { name, file: `node/client/store/${file}.ts`, find, replace };
-  const copied = ["node", "test/conformance/durable-watch-cases.ts", "package.json"];
-  expect(await runMutant(mutant, copied, ["--input-type=module", "--eval", program])).toContain("AssertionError");
+  expect(await evaluateMutant(mutant, program)).toContain("AssertionError");
 });

@@ -1,4 +1,4 @@
-import type { SourceChange } from "../../simulation/mutation.ts";
+import type { SourceChange } from "../../support/mutant.ts";
 
 function mutant(name: string, file: string, find: string, replace: string): SourceChange {
   return { name, file: `node/machine/access/${file}.ts`, find, replace };

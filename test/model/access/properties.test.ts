@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { runMutant } from "../../simulation/mutation.ts";
+import { evaluateMutant } from "../../support/mutant.ts";
 import { IS_DEEP, sized } from "../../support/depth.ts";
 import { MUTANTS } from "./mutants.ts";
 import { check, PROPERTIES } from "./properties.ts";
@@ -11,7 +11,6 @@ const SEEDS = {
   limits: sized(10, 500),
   delegationInTenant: sized(10, 300),
 };
-const COPIED = ["node/machine", "node/codec", "test/model", "test/support/prng.ts", "package.json"];
 
 for (const name of ["decisions", "delegation", "reloading", "limits", "delegationInTenant"] as const) {
   const property = PROPERTIES[name];
@@ -23,7 +22,7 @@ for (const name of ["decisions", "delegation", "reloading", "limits", "delegatio
   test.each(IS_DEEP ? MUTANTS[name] : [])(`${name} detects the mutant in which $name`, async (mutant) => {
     const program = `import { check, PROPERTIES } from "./test/model/access/properties.ts";
       check(PROPERTIES.${name}, ${SEEDS[name]});`;
-    const output = await runMutant(mutant, COPIED, ["--input-type=module", "--eval", program]);
+    const output = await evaluateMutant(mutant, program);
     expect(output).toMatch(/Violation with seed \d+: (AssertionError|CorruptPageError)/);
   });
 }

@@ -1,6 +1,6 @@
 import { Prng } from "../../support/prng.ts";
 import { type Mutant, MUTANTS } from "../mutants.ts";
-import { runMutant } from "../mutation.ts";
+import { evaluateMutant } from "../../support/mutant.ts";
 import type { Settings } from "../settings.ts";
 import { type RunOptions, Simulation } from "../simulation.ts";
 import { convert, type Trace } from "./convert.ts";
@@ -107,14 +107,13 @@ export function validateSeeds(first: number, count: number, options: RunOptions)
   return accepted === count && violations === 0;
 }
 
-/** Returns the runs of a mutated copy of the product. */
+/** Returns the runs of a mutant. */
 export async function runsOfMutant(mutant: Mutant, seeds: readonly number[]): Promise<Omit<Run, "features">[]> {
   const script = `import { traceOf } from "./test/simulation/trace/traces.ts";
     import { SCENARIOS } from "./test/simulation/scenarios.ts";
     const scenario = SCENARIOS.find(({ name }) => name === ${JSON.stringify(mutant.scenario)});
     console.log(JSON.stringify(${JSON.stringify(seeds)}.map((seed) => traceOf(seed, { scenario }))));`;
-  const copied = ["node", "test/support", "test/simulation", "test/model", "package.json"];
-  const output = await runMutant(mutant, copied, ["--input-type=module", "--eval", script]);
+  const output = await evaluateMutant(mutant, script);
   if (!output.startsWith("[")) throw new Error(`The mutant "${mutant.name}" did not finish:\n${output}`);
   return JSON.parse(output) as Run[];
 }

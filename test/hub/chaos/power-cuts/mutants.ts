@@ -1,8 +1,8 @@
 import { hideSyncs, type Trace } from "../../../chaos/power-cuts/trace.ts";
-import type { SourceChange } from "../../../simulation/mutation.ts";
+import type { SourceChange } from "../../../support/mutant.ts";
 import type { Workload } from "./workloads.ts";
 
-// Deliberate bugs. A skipped sync is hidden from a trace of the real hub, and the skipped checksum edits a copy.
+// Deliberate bugs. A skipped sync is hidden from a trace of the real hub, and the skipped checksum edits the source.
 
 interface SkippedSync {
   readonly workload: Workload;

@@ -1,7 +1,7 @@
 import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { Prng } from "../../../support/prng.ts";
-import { runMutant } from "../../../simulation/mutation.ts";
+import { runMutant } from "../../../support/mutant.ts";
 import type { Trace } from "../../../chaos/power-cuts/trace.ts";
 import { Cutter, killsOf, newTally, type Tally } from "./cuts.ts";
 import { Flipper, isCheap, type KindName, KINDS } from "./flips.ts";
@@ -110,7 +110,7 @@ if (only.test("bug: no checksum")) {
     "--flips=100",
     `--seed=${seed}`,
   ];
-  const output = await runMutant(SKIPPED_CHECKSUM, ["node", "hub", "test", "package.json"], script);
+  const output = await runMutant(SKIPPED_CHECKSUM, script);
   printBug("bug: no checksum", /^ +(The (answer|backup|messages)|A merge|An error) .*/m.exec(output)?.[0]);
 }
 const { user, system } = process.cpuUsage();
