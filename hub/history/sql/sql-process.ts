@@ -1,3 +1,4 @@
+import { flushCompileCache } from "node:module";
 import { ConcordError } from "../../../common/errors.ts";
 import { LIMITS } from "../model/limits.ts";
 import { Database } from "./database.ts";
@@ -81,4 +82,6 @@ let queue = Promise.resolve();
 process.on("message", (request: SqlRequest) => {
   queue = queue.then(() => handle(request));
 });
+// Node.js would save the cache at an ordinary exit, but this process is always killed.
+flushCompileCache();
 respond({ kind: "done" });

@@ -1,4 +1,5 @@
 import { type ChildProcess, fork } from "node:child_process";
+import { resolve as absolute } from "node:path";
 import { LRUCache } from "lru-cache";
 import { invariant } from "../../../common/assert.ts";
 import { ConcordError } from "../../../common/errors.ts";
@@ -76,10 +77,11 @@ export class SqlWorker {
       disposeAfter: (_, key) => this.#drop(key),
     });
     this.#expectResponse(0);
+    const { LD_LIBRARY_PATH, NODE_COMPILE_CACHE } = process.env;
     this.#child = fork(new URL("./sql-process.ts", import.meta.url), {
       // Without the accessor, `__proto__` is an ordinary name for a column or a struct field.
       execArgv: ["--disable-proto=delete"],
-      env: { TZ: "UTC", LD_LIBRARY_PATH: process.env["LD_LIBRARY_PATH"] },
+      env: { TZ: "UTC", LD_LIBRARY_PATH, NODE_COMPILE_CACHE: NODE_COMPILE_CACHE && absolute(NODE_COMPILE_CACHE) },
       cwd: "/",
       stdio: ["ignore", "ignore", "pipe", "ipc"],
       serialization: "advanced",
