@@ -1,28 +1,31 @@
-import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { homedir, tmpdir } from "node:os";
-import { dirname, join } from "node:path";
-import { promisify } from "node:util";
+import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
 import { Admin } from "@platformatic/kafka";
 import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
+import { Child } from "./child.ts";
+import { temporaryFolder } from "./folder.ts";
 import { freePort } from "./free-port.ts";
 
 // Real Kafka brokers for tests. `node test/support/kafka.ts` installs them, which needs Java 17 and Maven.
 
 /** The version must match kafka.pom.xml. */
 const JARS = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "concord", "kafka-4.2.2");
+/** The first records of a cluster's metadata. With a copy, a broker needs no second JVM to format its storage. */
+const BOOTSTRAP = `${JARS}.checkpoint`;
+/** The classes that a broker loads, parsed and verified. A JVM of another version ignores this archive. */
+const CLASSES = `${JARS}.jsa`;
 /** These options shorten the start and save memory, at the cost of peak throughput. */
 const CHEAP_JVM = ["-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"];
-const LOG_TAIL_CHARACTERS = 20_000;
 
 /** Users of the SASL listeners, with every mechanism. `hub` has no permissions until a test grants them. */
 export const KAFKA_USERS = { admin: "admin-secret", hub: "hub-secret" } as const;
 
 /** Whether brokers can start here. With `CONCORD_TEST_KAFKA=required` it throws instead of returning false. */
 export function hasKafka(): boolean {
-  if (existsSync(JARS) && spawnSync("java", ["-version"]).status === 0) return true;
+  if (existsSync(CLASSES) && spawnSync("java", ["-version"]).status === 0) return true;
   if (process.env["CONCORD_TEST_KAFKA"] !== "required") return false;
   throw new Error("The tests need Kafka. Install Java 17 and Maven, then run: node test/support/kafka.ts");
 }
@@ -61,10 +64,8 @@ export class KafkaBroker {
   readonly port: number;
   /** Addresses that require a client certificate, SASL, and SASL over TLS. */
   readonly secure: { readonly mtls: string; readonly sasl: string; readonly saslTls: string };
-  /** The end of the broker's output. */
-  log = "";
   readonly #arguments: readonly string[];
-  #process: ChildProcess | undefined;
+  #child: Child | undefined;
 
   constructor(id: number, ports: Ports, javaArguments: readonly string[]) {
     this.id = id;
@@ -74,36 +75,22 @@ export class KafkaBroker {
   }
 
   get pid(): number | undefined {
-    return this.#process?.pid;
+    return this.#child?.isRunning === true ? this.#child.pid : undefined;
   }
 
   /** Resolves when the broker serves clients. A majority of the brokers must be running for that. */
-  start(): Promise<void> {
-    const child = spawn("java", this.#arguments, { stdio: ["ignore", "ignore", "pipe"] });
-    const kill = (): void => void child.kill("SIGKILL");
-    this.#process = child;
-    this.log = "";
-    process.once("exit", kill);
-    return new Promise((resolve, reject) => {
-      child.stderr.setEncoding("utf8").on("data", (text: string) => {
-        this.log = (this.log + text).slice(-LOG_TAIL_CHARACTERS);
-        if (this.log.includes("Kafka Server started")) resolve();
-      });
-      child.once("error", reject).once("close", () => {
-        process.off("exit", kill);
-        this.#process = undefined;
-        reject(new Error(`Kafka broker ${this.id} exited:\n${this.log}`));
-      });
-    });
+  async start(): Promise<void> {
+    this.#child = new Child("java", this.#arguments);
+    await this.#child.printed(/Kafka Server started/);
   }
 
   /** Shuts the broker down gracefully, so that it hands over its partitions first. */
-  stop(): Promise<void> {
-    return this.#end("SIGTERM");
+  async stop(): Promise<void> {
+    await this.#child?.stop("SIGTERM");
   }
 
-  kill(): Promise<void> {
-    return this.#end("SIGKILL");
+  async kill(): Promise<void> {
+    await this.#child?.stop();
   }
 
   async restart(): Promise<void> {
@@ -112,15 +99,11 @@ export class KafkaBroker {
   }
 
   pause(): void {
-    this.#process?.kill("SIGSTOP");
+    this.#child?.process.kill("SIGSTOP");
   }
 
   resume(): void {
-    this.#process?.kill("SIGCONT");
-  }
-
-  async #end(signal: NodeJS.Signals): Promise<void> {
-    if (this.#process?.kill(signal) === true) await once(this.#process, "close");
+    this.#child?.process.kill("SIGCONT");
   }
 }
 
@@ -130,7 +113,7 @@ export class KafkaCluster implements AsyncDisposable {
   readonly addresses: string[] = [];
   /** PEM files of a secure cluster: its CA, and a client certificate with all permissions. */
   readonly files: { readonly ca: string; readonly cert: string; readonly key: string };
-  readonly #folder = mkdtempSync(join(tmpdir(), "concord-kafka-"));
+  readonly #folder = temporaryFolder();
 
   private constructor() {
     const file = (name: string): string => join(this.#folder, name);
@@ -215,34 +198,28 @@ export class KafkaCluster implements AsyncDisposable {
       "num.io.threads": 2,
       ...(secure && (await this.#securityProperties())),
     };
-    // An id must not begin with a hyphen.
-    const format = [
-      "kafka.tools.StorageTool",
-      "format",
-      `--cluster-id=A${randomBytes(16).toString("base64url").slice(1)}`,
-    ];
-    for (const mechanism of secure ? ["SCRAM-SHA-256", "SCRAM-SHA-512"] : [])
-      for (const [name, password] of Object.entries(KAFKA_USERS))
-        format.push("--add-scram", `${mechanism}=[name=${name},password=${password}]`);
-    const formatting = allPorts.map((ports, id) => {
+    const clusterId = newId();
+    for (const [id, ports] of allPorts.entries()) {
+      const data = join(this.#folder, `data-${id}`);
+      cpSync(BOOTSTRAP, join(data, "bootstrap.checkpoint"));
+      writeProperties(join(data, "meta.properties"), {
+        version: 1,
+        "cluster.id": clusterId,
+        "node.id": id,
+        "directory.id": newId(),
+      });
       const properties = {
         ...shared,
         "node.id": id,
-        "log.dirs": join(this.#folder, `data-${id}`),
+        "log.dirs": data,
         listeners: listeners(ports),
         "advertised.listeners": listeners(advertised[id]!),
         ...options.properties,
       };
-      const file = join(this.#folder, `${id}.properties`);
-      writeFileSync(
-        file,
-        Object.entries(properties).reduce((text, [key, value]) => `${text}${key}=${value}\n`, ""),
-      );
+      const file = writeProperties(join(this.#folder, `${id}.properties`), properties);
       this.addresses.push(loopback(advertised[id]!.client));
       this.brokers.push(new KafkaBroker(id, ports, [...javaArguments(options.jvmOptions), "kafka.Kafka", file]));
-      return promisify(execFile)("java", [...javaArguments(), ...format, "--config", file]);
-    });
-    await Promise.all(formatting);
+    }
     await Promise.all(this.brokers.map((broker) => broker.start()));
   }
 
@@ -281,15 +258,26 @@ export class KafkaCluster implements AsyncDisposable {
   }
 }
 
-function javaArguments(jvmOptions: readonly string[] = CHEAP_JVM): string[] {
+/** Returns an id in Kafka's format, which must not begin with a hyphen. */
+const newId = (): string => `A${randomBytes(16).toString("base64url").slice(1)}`;
+
+function writeProperties(path: string, properties: object): string {
+  writeFileSync(
+    path,
+    Object.entries(properties).reduce((text, [key, value]) => `${text}${key}=${value}\n`, ""),
+  );
+  return path;
+}
+
+function javaArguments(jvmOptions: readonly string[] = [...CHEAP_JVM, `-XX:SharedArchiveFile=${CLASSES}`]): string[] {
   const logging = ["defaultLogLevel=warn", "log.kafka.server.KafkaRaftServer=info"];
   return [...jvmOptions, ...logging.map((each) => `-Dorg.slf4j.simpleLogger.${each}`), "-cp", join(JARS, "*")];
 }
 
-function install(): void {
-  mkdirSync(dirname(JARS), { recursive: true });
+function download(): void {
   // An interrupted download must not look like an installation.
-  const partial = mkdtempSync(`${JARS}-`);
+  const partial = `${JARS}.partial`;
+  mkdirSync(partial, { recursive: true });
   const goal = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";
   const pom = join(import.meta.dirname, "kafka.pom.xml");
   execFileSync("mvn", ["--batch-mode", "--quiet", "--file", pom, goal, `-DoutputDirectory=${partial}`], {
@@ -298,7 +286,39 @@ function install(): void {
   renameSync(partial, JARS);
 }
 
+/** Formats a storage with Kafka's own tool, and keeps the file that is the same for every cluster. */
+function saveBootstrap(): void {
+  const folder = temporaryFolder();
+  const config = writeProperties(join(folder, "properties"), {
+    "process.roles": "controller",
+    "node.id": 0,
+    "controller.quorum.voters": "0@127.0.0.1:1",
+    "controller.listener.names": "CONTROLLER",
+    listeners: "CONTROLLER://127.0.0.1:1",
+    "log.dirs": folder,
+  });
+  const format = ["kafka.tools.StorageTool", "format", `--cluster-id=${newId()}`, `--config=${config}`];
+  for (const mechanism of ["SCRAM-SHA-256", "SCRAM-SHA-512"])
+    for (const [name, password] of Object.entries(KAFKA_USERS))
+      format.push("--add-scram", `${mechanism}=[name=${name},password=${password}]`);
+  execFileSync("java", [...javaArguments(CHEAP_JVM), ...format]);
+  cpSync(join(folder, "bootstrap.checkpoint"), BOOTSTRAP);
+}
+
+/** Runs a broker once. Its JVM archives the classes that it has loaded when it exits. */
+async function saveClasses(): Promise<void> {
+  const jvmOptions = [...CHEAP_JVM, `-XX:ArchiveClassesAtExit=${CLASSES}.partial`];
+  await using kafka = await KafkaCluster.start({ secure: true, jvmOptions });
+  await kafka.admin((admin) => admin.createTopics({ topics: ["first"], partitions: 1, replicas: 1 }));
+  await kafka.brokers[0]!.stop();
+  renameSync(`${CLASSES}.partial`, CLASSES);
+}
+
 if (import.meta.main) {
-  if (!existsSync(JARS)) install();
+  if (!existsSync(JARS)) download();
+  if (!existsSync(CLASSES)) {
+    saveBootstrap();
+    await saveClasses();
+  }
   console.log(`Kafka is installed in ${JARS}`);
 }
