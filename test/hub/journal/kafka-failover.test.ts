@@ -1,12 +1,14 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { KafkaJournal } from "../../../hub/journal/kafka-journal.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { hasKafka, type KafkaBroker, KafkaCluster } from "../../support/kafka.ts";
+import { until } from "../../support/wait.ts";
 
+const SLOWLY = { timeoutMs: 120_000, intervalMs: 50 };
 const name = (partition: number) => `history-${partition}`;
 const codeOf = (error: unknown) => (ConcordError.is(error) ? error.code : String(error));
 
@@ -92,13 +94,13 @@ describe.runIf(IS_DEEP && hasKafka())("three brokers", () => {
 
   test("a silent broker neither delays the partitions of the others nor costs a new topic a replica", async () => {
     // Kafka assigns no partition to a broker that has just missed its heartbeats, which happens on a busy machine.
-    const { journal, silent } = await vi.waitFor(async () => {
+    const { journal, silent } = await until(async () => {
       const topic = `spread-${randomUUID()}`;
       const opened = await open(topic, 3, 1);
       const leaders = await Promise.all([0, 1, 2].map((each) => leaderOf(topic, each)));
       expect(leaders.map((leader) => leader?.id).sort()).toEqual([0, 1, 2]);
       return { journal: opened, silent: leaders[0]! };
-    }, 120_000);
+    }, SLOWLY);
     for (const each of [0, 1, 2]) await journal.append(name(each), Buffer.from("a"), 0);
     silent.pause();
     onTestFinished(() => silent.resume());
@@ -107,7 +109,7 @@ describe.runIf(IS_DEEP && hasKafka())("three brokers", () => {
       order.push(await journal.append(name(each), Buffer.from("b"), 1).catch(codeOf));
     await Promise.all([0, 1, 2].map(append));
     // The silent broker may be the active controller. On a busy machine, replacing it takes longer than `open` waits.
-    await vi.waitFor(() => open("meanwhile", 1), 120_000);
+    await until(() => open("meanwhile", 1), SLOWLY);
     silent.resume();
     await inSync("meanwhile", [0]);
     expect(order).toEqual([1, 1, "CONCORD_OUTCOME_UNKNOWN"]);
@@ -145,7 +147,7 @@ describe.runIf(IS_DEEP && hasKafka())("three brokers", () => {
     await killed.kill();
     // A new leader learns the high watermark later than the old one acknowledged entries.
     const acknowledged = lastOf(3);
-    const end = await vi.waitFor(() => second.end(name(3)), 60_000);
+    const end = await until(() => second.end(name(3)));
     expect(end).toBeGreaterThan(acknowledged);
     await progress();
     await killed.start();
@@ -155,7 +157,9 @@ describe.runIf(IS_DEEP && hasKafka())("three brokers", () => {
     const paused = (await leaderOf("fenced", 0))!;
     const fence = await stale.append(name(0), Buffer.from("stale fence"));
     paused.pause();
-    await expect.poll(async () => others(paused).includes((await leaderOf("fenced", 0, others(paused)))!)).toBe(true);
+    await expect
+      .poll(async () => others(paused).includes((await leaderOf("fenced", 0, others(paused)))!), { interval: 50 })
+      .toBe(true);
     await progress();
     const late = stale.append(name(0), Buffer.from("stale late"), fence + 1).catch(codeOf);
     paused.resume();

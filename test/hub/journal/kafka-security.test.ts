@@ -1,46 +1,20 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AclOperations, AclPermissionTypes, ResourcePatternTypes, ResourceTypes } from "@platformatic/kafka";
-import { Command } from "commander";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { kafkaOptions } from "../../../hub/cli/kafka-options.ts";
-import { kafkaOpener } from "../../../hub/journal/kafka-settings.ts";
-import { SILENT_LOGGER } from "../../support/silent-logger.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { hasKafka, KAFKA_USERS, KafkaCluster } from "../../support/kafka.ts";
+import { opener } from "./flags.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "concord-kafka-flags-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = temporaryFolder();
 
 function file(name: string, text: string) {
   writeFileSync(join(folder, name), text);
   return join(folder, name);
 }
 
-async function opener(flags: string) {
-  const command = new Command().exitOverride().configureOutput({ writeErr: () => undefined });
-  for (const each of kafkaOptions()) command.addOption(each);
-  return kafkaOpener(command.parse(flags.split(" "), { from: "user" }).opts(), SILENT_LOGGER);
-}
-
 const signIn = (mechanism: string, user: keyof typeof KAFKA_USERS, password: string = KAFKA_USERS[user]) =>
   `--kafka-sasl=${mechanism} --kafka-user=${user} --kafka-password-file=${file(password, `${password}\r\n`)}`;
-
-test.each([
-  ["--kafka=kafka://a:9092", "without a scheme"],
-  ["--kafka=a", "such as kafka-1:9092"],
-  ["--kafka=a:70000", "such as kafka-1:9092"],
-  ["--kafka=a:1 --kafka-topic=a/b", "letters, digits"],
-  ["--kafka-topic=a", "--kafka-topic has no effect without --kafka"],
-  ["--kafka-password-file=a", "--kafka-password-file has no effect without --kafka"],
-  ["--kafka=a:1 --kafka-sasl=gssapi", "plain, scram-sha-256 or scram-sha-512"],
-  ["--kafka=a:1 --kafka-user=hub", "Pass all three"],
-  ["--kafka=a:1 --kafka-cert=a", "Pass both"],
-  ["--kafka=a:1 --kafka-cacert=a --kafka-tls=false", "contradicts"],
-  ["--kafka=a:1 --kafka-cacert=missing.pem", "for --kafka-cacert cannot be read"],
-])("%s is rejected", async (flags, message) => {
-  await expect(opener(flags)).rejects.toThrow(message);
-});
 
 describe.runIf(hasKafka())("a broker with TLS, SASL and ACLs", () => {
   let kafka: KafkaCluster;
@@ -91,7 +65,7 @@ describe.runIf(hasKafka())("a broker with TLS, SASL and ACLs", () => {
 
   test("a user needs only Read, Write and DescribeConfigs on a topic that exists", async () => {
     const asHub = (partitions?: number) => write(at.sasl, signIn("scram-sha-256", "hub"), "granted", partitions);
-    const failure = (partitions?: number) => expect.poll(() => asHub(partitions).catch(String));
+    const failure = (partitions?: number) => expect.poll(() => asHub(partitions).catch(String), { interval: 50 });
     const resource = {
       resourceType: ResourceTypes.TOPIC,
       resourceName: "granted",
