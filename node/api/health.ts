@@ -62,7 +62,12 @@ function ownInfo(info: NodeInfo, process: Partial<MemberHealth>): Partial<Member
   // Other clusters have a finding of their own.
   const others = problems.filter((text) => !otherClusters.some((id) => text.includes(id)));
   return {
-    ...{ state, databaseBytes, historyBytes: historyBytesOf(info), quotaBytes, autoCompaction, ...process },
+    state,
+    databaseBytes,
+    historyBytes: historyBytesOf(info),
+    quotaBytes,
+    autoCompaction,
+    ...process,
     ...((joining !== undefined || others.length > 0) && { problems: others }),
     ...(joining && { otherClusters: [...otherClusters] }),
   };

@@ -134,7 +134,14 @@ export class Scheduler {
     const queue = queues.get(`${fate === "send" ? "send" : "expire"}/${shelf.account}`);
     if (!capacity.hasRoom(queue, shelf, WAITING_MAX)) return undefined;
     const task = {
-      ...{ queue: `send/${shelf.account}`, lane: personId, pseudonym, personId, position, isBulk, shelf, parked },
+      queue: `send/${shelf.account}`,
+      lane: personId,
+      pseudonym,
+      personId,
+      position,
+      isBulk,
+      shelf,
+      parked,
       order: queue.newestOf(personId, isBulk)?.order ?? 0,
       tie: (this.#released += 1),
       createdMs: dueMs,

@@ -54,7 +54,12 @@ export class Autopilot {
       const last = before.get(id);
       const intent: Intent = (isOwn ? own : this.#contacts.cardOf(id))?.intent ?? "staying";
       return {
-        ...{ id, name, learner, intent, isConnected, isActive },
+        id,
+        name,
+        learner,
+        intent,
+        isConnected,
+        isActive,
         isCaughtUp: isOwn || peer?.caughtUp === true,
         knownMs: last === undefined ? 0 : last.knownMs + elapsedMs,
         silentMs: last === undefined || isActive ? 0 : last.silentMs + elapsedMs,

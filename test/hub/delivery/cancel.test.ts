@@ -187,7 +187,9 @@ test.each(Array.from({ length: sized(2, 60) }, (_, seed) => seed))(
       const soon = { sendAt: new Date(Date.now() + random.below(40)).toISOString() };
       const fieldsOf = (at: number) => ({
         ...random.pick([{}, soon, { campaign: "spring" }]),
-        ...{ to: `p${random.below(6)}`, id: `${round}-${at}`, text: `${round}-${at}` },
+        to: `p${random.below(6)}`,
+        id: `${round}-${at}`,
+        text: `${round}-${at}`,
       });
       all.push(...(await rig.sendMany(24, fieldsOf)));
       rig.storage.arm(random.pick(FAULTS.slice(2)), random.between(5, 40), /journal.append|store.txn/);

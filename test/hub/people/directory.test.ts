@@ -214,9 +214,16 @@ describe("a hub", () => {
     const { json } = await shop.root(`GET ${of(ANN)}`);
     const time = (await shop.messages(ANN))[0]!.time;
     expect(json).toEqual({
-      ...{ name: ANN, changed: 1, displayName: "Ann Example", addresses: [ANN, "whatsapp:DE.1000001"] },
-      ...{ linked: ["web:1017"], attributes: { customer: 1017 }, optedOut: false, handledBy: "bot" },
-      ...{ lastActive: time, waitingSince: time },
+      name: ANN,
+      changed: 1,
+      displayName: "Ann Example",
+      addresses: [ANN, "whatsapp:DE.1000001"],
+      linked: ["web:1017"],
+      attributes: { customer: 1017 },
+      optedOut: false,
+      handledBy: "bot",
+      lastActive: time,
+      waitingSince: time,
     });
     for (const search of ["exam", "0151 23456789", "DE.1000001"])
       expect(await items(shop.hub.root, `search=${encodeURIComponent(search)}`)).toEqual([json]);

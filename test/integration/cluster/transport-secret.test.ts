@@ -53,9 +53,22 @@ afterEach(async () => {
 
 function cardOf(number: number): Card {
   return {
-    ...{ id: idOf(number), name: `m${number}`, urls: [], run: "run", sequence: 1, sizes: [3], versionMax: 2 },
-    ...{ clusterId: "", isFounding: false, seen: "", mayFound: true, founder: "", wants: "" },
-    ...{ intent: "staying", leaderUrls: [], others: [] },
+    id: idOf(number),
+    name: `m${number}`,
+    urls: [],
+    run: "run",
+    sequence: 1,
+    sizes: [3],
+    versionMax: 2,
+    clusterId: "",
+    isFounding: false,
+    seen: "",
+    mayFound: true,
+    founder: "",
+    wants: "",
+    intent: "staying",
+    leaderUrls: [],
+    others: [],
   };
 }
 

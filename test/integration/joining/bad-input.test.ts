@@ -61,7 +61,8 @@ test("programs for earlier releases keep their types, and their unknown options 
   using warnings = collectWarnings();
   const replicas = await Replicas.at(1);
   const members = [{ name: "default", peerUrls: [`http://${replicas.seeds[0]}`] }];
-  const options: OpenOptions = { memory: true, listenPeerUrls: ["nonsense"], cluster: { members, ...{ size: 5 } } };
+  const cluster = { members, size: 5 };
+  const options: OpenOptions = { memory: true, listenPeerUrls: ["nonsense"], cluster };
   expect(options.cluster !== undefined && "length" in options.cluster.members).toBe(true);
   const store = await replicas.track(Concord.open(options));
   // An event listener passes its own argument.

@@ -5,9 +5,22 @@ import { agreeOnSize, type Arrival, decideArrival, type Obstacle, type Surroundi
 
 function card(id: string, fields: Partial<Card> = {}): Card {
   return {
-    ...{ id, name: id, urls: [`https://${id}:2380`], run: id, sequence: 1, sizes: [3], versionMax: 1 },
-    ...{ clusterId: "", isFounding: false, seen: "", mayFound: true, founder: NONE, wants: "" },
-    ...{ intent: "staying", leaderUrls: [], others: [] },
+    id,
+    name: id,
+    urls: [`https://${id}:2380`],
+    run: id,
+    sequence: 1,
+    sizes: [3],
+    versionMax: 1,
+    clusterId: "",
+    isFounding: false,
+    seen: "",
+    mayFound: true,
+    founder: NONE,
+    wants: "",
+    intent: "staying",
+    leaderUrls: [],
+    others: [],
     ...fields,
   };
 }
