@@ -3,7 +3,7 @@ import * as turns from "../delivery/turn-schema.ts";
 import { checkedName } from "../history/model/input.ts";
 import { Diagnosis, Message, pageOf, PageOptions } from "../history/model/schema.ts";
 import { accountKey, personKey } from "./access/caller.ts";
-import { addMessages, addsMessages, namesIn } from "./batches.ts";
+import { addMessages, addsMessages, namesIn } from "./messages/batches.ts";
 import { coveringOf } from "./people/link-routes.ts";
 import { checkCampaigns } from "./outgoing/campaign-routes.ts";
 import { json, type Route, route } from "./route.ts";

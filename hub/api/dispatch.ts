@@ -1,10 +1,10 @@
 import { invalidArgument } from "../../common/errors.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import type { Message, MessagePatch } from "../history/model/schema.ts";
-import { stepTurn, inTurns } from "../history/model/turns.ts";
+import { stepSlice, inSlices } from "../load/time-slices.ts";
 import type { Demand } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
-import type { Events } from "./followers.ts";
+import type { Events } from "./messages/followers.ts";
 import { readJson, writeJson } from "./json.ts";
 import { readParameters } from "./parameters.ts";
 import {
@@ -16,10 +16,10 @@ import {
   type Services,
   statusOf,
 } from "./route.ts";
-import { callerKey } from "./shares/caller-key.ts";
-import { CONNECTION_BYTES } from "./shares/connections.ts";
-import { markDecoded, messagesIn } from "./shares/decoding.ts";
-import { SMALL_BYTES, type Usage } from "./shares/shares.ts";
+import { callerKey } from "./access/caller-key.ts";
+import { CONNECTION_BYTES } from "../load/connections.ts";
+import { markDecoded, messagesIn } from "./decoding.ts";
+import { SMALL_BYTES, type Usage } from "./shares.ts";
 
 // The steps between a matched HTTP request and the handler of its route.
 
@@ -57,14 +57,14 @@ export async function dispatch(
   if (exchange.isDetached || response.headersSent) return;
   if (result === undefined || route.isStream) return void response.end();
   if (route.permission !== "public") exchange.observation.rows += rowsOf(result);
-  exchange.send(await inTurns(usage.caller, writeJson(result)), JSON_TYPE);
+  exchange.send(await inSlices(usage.caller, writeJson(result)), JSON_TYPE);
 }
 
 /** Runs the handler of a decoded request, over HTTP or gRPC, within the caller's share of slots and space. */
 export async function handle(route: ProtectedRoute, call: Call, usage: Usage): Promise<unknown> {
   const { space } = usage.shares;
   if (usage.bodyBytes > SMALL_BYTES) {
-    await stepTurn(usage.caller);
+    await stepSlice(usage.caller);
     // Copying a small body costs less than marking it.
     markDecoded(call.body);
   }
@@ -125,7 +125,7 @@ export function checkHeaders(
 
 async function bodyOf({ method, path, body }: Route, bytes: Buffer | undefined, caller: string): Promise<unknown> {
   if (body === "bytes") return undefined;
-  const json = (bytes && (await inTurns(caller, readJson(bytes)))) ?? {};
+  const json = (bytes && (await inSlices(caller, readJson(bytes)))) ?? {};
   // HTTP libraries send `{}` or `null` when their caller passes no body.
   if (body !== undefined || (typeof json === "object" && !Array.isArray(json) && Object.keys(json).length === 0))
     return json;

@@ -9,11 +9,11 @@ import { printable } from "../../node/api/http/exchange.ts";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import type { FileInfo } from "../history/model/schema.ts";
-import { stepTurn } from "../history/model/turns.ts";
+import { stepSlice } from "../load/time-slices.ts";
 import { decodeUtf8 } from "./json.ts";
 import type { Observation } from "./observability/events.ts";
 import { problemHeaders, problemOf } from "./problem.ts";
-import { type Shares, SMALL_BYTES, Usage } from "./shares/shares.ts";
+import { type Shares, SMALL_BYTES, Usage } from "./shares.ts";
 
 /** curl sends this type by default, so it does not describe the body. */
 export const CURL_DEFAULT_TYPE = "application/x-www-form-urlencoded";
@@ -156,7 +156,7 @@ export class Exchange {
       if (!response.headersSent) response.writeHead(200, fileHeaders(file));
     };
     for await (const chunk of this.request.method === "HEAD" ? [] : content) {
-      await stepTurn(this.usage.caller);
+      await stepSlice(this.usage.caller);
       start();
       this.observation.bytes += chunk.length;
       if (!response.write(chunk)) await once(response, "drain", { signal }).catch(() => signal.throwIfAborted());

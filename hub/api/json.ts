@@ -1,9 +1,9 @@
 import { printable } from "../../node/api/http/exchange.ts";
 import { invalidArgument } from "../../common/errors.ts";
 import { LIMITS } from "../history/model/limits.ts";
-import type { Steps } from "../history/model/turns.ts";
-import { checkFields, checkParts, isBatch, STEP_TOKENS, tooDeep } from "./shares/decoding.ts";
-import { type Cut, parse, parseInPieces } from "./shares/json-pieces.ts";
+import type { Steps } from "../load/time-slices.ts";
+import { checkFields, checkParts, isBatch, STEP_TOKENS, tooDeep } from "./decoding.ts";
+import { type Cut, parse, parseInPieces } from "./json-pieces.ts";
 
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 /** A double has at most this many significant decimal digits. */

@@ -4,8 +4,8 @@ import { Server as SecureServer } from "node:tls";
 import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import type { TlsSource } from "../../node/security/tls.ts";
-import { noteConnection } from "../history/model/turns.ts";
-import type { Connections } from "./shares/connections.ts";
+import { noteConnection } from "../load/time-slices.ts";
+import type { Connections } from "../load/connections.ts";
 
 const GRACE_MS = 10_000;
 const BACKLOG = 4096;

@@ -4,7 +4,7 @@ import * as delivery from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import * as history from "../history/model/schema.ts";
-import { batchSchemaOf } from "./batches.ts";
+import { batchSchemaOf } from "./messages/batches.ts";
 import { Status } from "./observability/status.ts";
 import { Problem } from "./problem.ts";
 

@@ -4,9 +4,9 @@ import type { Engine } from "../history/engine.ts";
 import type { Access, Admission } from "./access/access.ts";
 import type { Permission } from "./access/caller.ts";
 import type { Exchange } from "./exchange.ts";
-import type { Followers } from "./followers.ts";
+import type { Followers } from "./messages/followers.ts";
 import type { Observer } from "./observability/observer.ts";
-import type { Priority } from "./overload.ts";
+import type { Priority } from "../load/overload.ts";
 import type { QuerySchema } from "./parameters.ts";
 
 // The form in which an operation is declared once for HTTP, gRPC and the OpenAPI document.

@@ -7,7 +7,7 @@ import { LIMITS } from "../history/model/limits.ts";
 import * as schema from "../history/model/schema.ts";
 import type { Admission } from "./access/access.ts";
 import { reaches, withinOf } from "./access/narrow-tokens.ts";
-import { addMessages, addsMessages, withMembers } from "./batches.ts";
+import { addMessages, addsMessages, withMembers } from "./messages/batches.ts";
 import { DELIVERY_ROUTES } from "./delivery-routes.ts";
 import { deleteMessage, updateMessage, warnOfUnsentStream } from "./messages/changes.ts";
 import { CURL_DEFAULT_TYPE, unsupported } from "./exchange.ts";

@@ -7,23 +7,23 @@ import { rejectionText } from "../../node/api/http/problem.ts";
 import { invalidArgument, ConcordError } from "../../common/errors.ts";
 import { isPeerRequest } from "../cluster/peers.ts";
 import { ignore } from "../../common/concurrency.ts";
-import { ANONYMOUS } from "../history/model/pool.ts";
-import { callerTurn, sizeOf, stepTurn } from "../history/model/turns.ts";
+import { ANONYMOUS } from "../load/pool.ts";
+import { callerSlice, sizeOf, stepSlice } from "../load/time-slices.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
 import { cancelled, Exchange, type Request } from "./exchange.ts";
-import { Followers } from "./followers.ts";
+import { Followers } from "./messages/followers.ts";
 import { HOOKS } from "./hook-routes.ts";
 import { listen, type Listener, type ListenOptions } from "./listen.ts";
 import { statusOfAll } from "./observability/status.ts";
 import { Origins } from "./origins.ts";
-import { Overload } from "./overload.ts";
+import { Overload } from "../load/overload.ts";
 import { invalidEncoding } from "./parameters.ts";
 import { pathOf, Paths } from "./paths.ts";
 import { problemOf } from "./problem.ts";
 import type { Route, Services } from "./route.ts";
 import { ROUTES } from "./routes.ts";
-import { Shares } from "./shares/shares.ts";
+import { Shares } from "./shares.ts";
 
 // The HTTP server of the hub. It takes each request to its route, and opens the gRPC port if one is set.
 
@@ -106,7 +106,7 @@ export async function serveApi(options: ApiOptions): Promise<Api> {
   server.on("request", serve).on("checkContinue", serve);
   server.on("clientError", ({ code }: NodeJS.ErrnoException, socket: Socket) => {
     // A client that has left in the middle of a request needs no response. Thousands can leave at once.
-    if (code === "HPE_INVALID_EOF_STATE") void Promise.resolve(stepTurn(ANONYMOUS)).then(() => socket.destroy());
+    if (code === "HPE_INVALID_EOF_STATE") void Promise.resolve(stepSlice(ANONYMOUS)).then(() => socket.destroy());
     else if (!socket.writable || hasResponse(socket) || code?.startsWith("HPE_") !== true) socket.destroy();
     else socket.end(rejectionText(unreadable(code)), () => socket.destroy());
   });
@@ -212,7 +212,7 @@ class Router {
       if (response.socket === null && !exchange.usage.multiplex()) request.socket.destroy();
       // The caller is not known yet. Requests with one token share a lane, and so do those without one.
       exchange.usage.size = isShort(request) ? "short" : "any";
-      await callerTurn(request.headers.authorization ?? "", exchange.usage.size === "short" ? "gathered" : "any");
+      await callerSlice(request.headers.authorization ?? "", exchange.usage.size === "short" ? "gathered" : "any");
       if (request.method === "GET" && request.socket.destroyed) throw cancelled();
       // A channel calls under the hub's public name, and sends no Origin. A page that posts always sends one.
       const isFromChannel = request.headers.origin === undefined && request.url.startsWith(HOOKS);

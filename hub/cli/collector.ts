@@ -1,5 +1,5 @@
 import { setFlagsFromString } from "node:v8";
-import { MEMORY_BYTES } from "../history/model/memory.ts";
+import { MEMORY_BYTES } from "../load/memory.ts";
 
 const CHECK_MS = 100;
 /**

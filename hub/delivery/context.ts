@@ -6,7 +6,7 @@ import type { Accounts, ActiveAccount } from "./accounts/accounts.ts";
 import type { CampaignStates } from "./campaigns/states.ts";
 import type { Task } from "./queue/backlog.ts";
 import type { Backlogs } from "./queue/backlogs.ts";
-import type { Directory } from "./accounts/directory.ts";
+import type { AddressResolver } from "./accounts/address-resolver.ts";
 import type { HttpClient } from "./http/http-client.ts";
 import type { Timing } from "./queue/queue.ts";
 import type { Queues } from "./queue/queues.ts";
@@ -48,7 +48,7 @@ export interface Context {
   readonly capacity: Capacity;
   readonly accounts: Accounts;
   readonly campaigns: CampaignStates;
-  readonly directory: Directory;
+  readonly resolver: AddressResolver;
   readonly http: HttpClient;
   readonly logger: Logger;
   readonly times: Times;

@@ -25,7 +25,7 @@ import type { Changed, Task } from "./queue/backlog.ts";
 import { Backlogs } from "./queue/backlogs.ts";
 import { type Context, OTHER_HUBS_MS, rowFor, TIMES, type Times } from "./context.ts";
 import { Diagnoses } from "./accounts/diagnosis.ts";
-import { Directory } from "./accounts/directory.ts";
+import { AddressResolver } from "./accounts/address-resolver.ts";
 import { Downloads } from "./receive/downloads.ts";
 import { type EndpointHealth, Endpoints } from "./webhooks/endpoints.ts";
 import { listFailed, noteFailure, pruneFailed } from "./send/failed-messages.ts";
@@ -41,9 +41,9 @@ import { DELIVERY_LIMITS } from "./schema.ts";
 import type { Cancels } from "./send/cancels.ts";
 import type { Changes } from "./send/changes.ts";
 import { Sender } from "./send/sender.ts";
-import { SharedHistories } from "./sweep/shared-histories.ts";
-import { Survey } from "./sweep/survey.ts";
-import { Traces } from "./sweep/traces.ts";
+import { SharedHistories } from "./erasure/shared-histories.ts";
+import { Survey } from "./restore/survey.ts";
+import { Traces } from "./erasure/traces.ts";
 import { Turns } from "./turns/turns.ts";
 import { Webhooks } from "./webhooks/webhooks.ts";
 
@@ -115,7 +115,7 @@ export class Delivery {
     this.#inbox = new Inbox(context, this.#sender);
     this.#downloads = new Downloads(context);
     this.diagnoses = new Diagnoses(context);
-    this.names = new Names(context.engine, context.accounts, context.directory);
+    this.names = new Names(context.engine, context.accounts, context.resolver);
     const shared = (this.#shared = new SharedHistories(context));
     const { ledger } = this.campaigns;
     const survey = (this.#survey = new Survey(
@@ -182,7 +182,7 @@ export class Delivery {
       },
     });
     const queues: Queues = new Queues(backlogs, times, logger);
-    const directory = new Directory(engine, store, `${prefix}aliases/`);
+    const resolver = new AddressResolver(engine, store, `${prefix}aliases/`);
     const checkpointEach = hubs.atEach("checkpoint", () => backlogs.caughtUp().then(() => backlogs.checkpoint()));
     const parts = {
       engine,
@@ -193,7 +193,7 @@ export class Delivery {
       capacity: new Capacity(queues, hubs, options.space),
       accounts,
       campaigns,
-      directory,
+      resolver,
       http,
       logger,
       times,
@@ -246,10 +246,10 @@ export class Delivery {
   }
 
   async #start(): Promise<void> {
-    const { engine, backlogs, directory, capacity, times } = this.#context;
+    const { engine, backlogs, resolver, capacity, times } = this.#context;
     const { hubs } = engine;
     await backlogs.regroup();
-    const aliases = { take: () => directory.forget(), release: () => Promise.resolve() };
+    const aliases = { take: () => resolver.forget(), release: () => Promise.resolve() };
     for (const keeper of [aliases, backlogs]) this.#keepers.use(hubs.ownership.keep(keeper));
     // The hub must start with a full store, so that people can be read and erased. The backlogs keep trying.
     await backlogs.opened().catch((error: unknown) => {
@@ -317,7 +317,7 @@ export class Delivery {
 
   #sweepAliases(): Promise<unknown> {
     this.#traces.hasExpiredAliases = false;
-    return this.#logged("cleanup of aliases", () => this.#context.directory.sweep(this.#stopping.signal));
+    return this.#logged("cleanup of aliases", () => this.#context.resolver.sweep(this.#stopping.signal));
   }
 
   async #refresh(): Promise<void> {

@@ -3,7 +3,7 @@ import type { MessageReceived } from "../connectors/connector.ts";
 import { isFields } from "../connectors/content.ts";
 import { checked, checkedName, checkSize, Message } from "../history/internal.ts";
 import type { ActiveAccount } from "./accounts/accounts.ts";
-import { personAt } from "./accounts/directory.ts";
+import { personAt } from "./accounts/address-resolver.ts";
 
 // A channel's delivery is never rejected for its content, so these functions make any content fit the history.
 

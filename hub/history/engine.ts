@@ -23,7 +23,7 @@ import type {
 import { runBackgroundJobs } from "./files/background.ts";
 import { defineBackup } from "./backup/save.ts";
 import { defineConversion } from "./files/conversion.ts";
-import { type Erased, Eraser } from "./files/eraser.ts";
+import { type Erased, Eraser } from "./erasure/eraser.ts";
 import { Feed } from "./follow/feed.ts";
 import { FileTransfers } from "./files/file-transfers.ts";
 import { Flusher } from "./files/flusher.ts";
@@ -32,13 +32,13 @@ import type { Dependents } from "./partition/services.ts";
 import { Groups } from "./partition/groups.ts";
 import { checked, checkedMessages, checkedName, checkedPatch, checkedUpload } from "./model/input.ts";
 import type { PersonKey } from "./keys/keys.ts";
-import type { Revocations } from "./keys/revocations.ts";
+import type { Revocations } from "./erasure/revocations.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { defineOperations, type Operations } from "./operations.ts";
 import type { Reach } from "./partition/own-messages.ts";
-import { closedError, type People } from "./partition/people.ts";
+import { closedError, type LoadedPeople } from "./partition/loaded-people.ts";
 import { PeopleDirectory } from "./people/directory.ts";
-import { eraseLinked, type Erasing } from "./people/linked-erasure.ts";
+import { eraseLinked, type Erasing } from "./erasure/linked-erasure.ts";
 import { LinkedPages, parsed } from "./people/linked-pages.ts";
 import { Links, type Scope } from "./people/links.ts";
 import { Runner } from "./partition/runner.ts";
@@ -62,7 +62,7 @@ export class Engine implements Backend {
   readonly followAll: (signal?: AbortSignal) => AllEvents;
   /** Switches the history to file format 2, and converts its files. */
   readonly convert: () => Promise<schema.ConversionReport>;
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #parts: AsyncDisposable;
   readonly #flusher: Flusher;
   readonly #followers: Followers;
@@ -78,7 +78,7 @@ export class Engine implements Backend {
    *
    * @param parts - is disposed of last
    */
-  constructor(people: People, parts: AsyncDisposable) {
+  constructor(people: LoadedPeople, parts: AsyncDisposable) {
     const groups = new Groups(people, () => this.#flusher);
     const flusher = (this.#flusher = new Flusher(people, groups));
     const runner = (this.runner = new Runner(people, flusher, groups));

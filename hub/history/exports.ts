@@ -4,8 +4,8 @@ import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Download } from "./model/backend.ts";
 import { isLive } from "./model/row.ts";
 import type { PersonInfo } from "./model/schema.ts";
-import { personTurn } from "./model/turns.ts";
-import type { People } from "./partition/people.ts";
+import { personSlice } from "../load/time-slices.ts";
+import type { LoadedPeople } from "./partition/loaded-people.ts";
 import type { Person } from "./partition/person.ts";
 import { blockAt } from "./partition/reads.ts";
 import type { ForPerson, Runner } from "./partition/runner.ts";
@@ -39,7 +39,7 @@ interface Page {
  * owner by then, so a handover does not interrupt it. A hub of 0.2.0 passes no scope.
  */
 export function defineExport(
-  people: People,
+  people: LoadedPeople,
   runner: Runner,
   transfers: FileTransfers,
   describe: (pseudonym: string) => Promise<PersonInfo | undefined>,
@@ -52,7 +52,7 @@ export function defineExport(
         const { lines, next } = await page(pseudonym, { historyId, first, last: last ?? 0 });
         yield lines;
         first = next;
-        await personTurn(pseudonym);
+        await personSlice(pseudonym);
       }
     }
     async function* files(): AsyncGenerator<Download> {

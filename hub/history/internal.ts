@@ -18,7 +18,6 @@ export {
   checkSize,
   MEDIA_TYPE,
 } from "./model/input.ts";
-export { Lanes } from "./model/lanes.ts";
 export { deletedMessage, type MessageInput, newMessage, patchedMessage, withoutContent } from "./model/messages.ts";
 export { unknownMessage } from "./model/missing.ts";
 export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row, withRole } from "./model/row.ts";
@@ -54,4 +53,3 @@ export type { ForPerson } from "./partition/runner.ts";
 export type { Change } from "./partition/tail.ts";
 export { appendMessages, commitDeletion, commitPatch, idOfKey, keyForWriting } from "./partition/writes.ts";
 export { optIn, optOut } from "./people/opt-outs.ts";
-export { personTurn, sizeOf } from "./model/turns.ts";

@@ -18,7 +18,7 @@ import { LEASE_SECONDS, registeredHubs } from "../cluster/registration.ts";
 import { Attachments } from "./files/attachments.ts";
 import { Broadcast } from "./follow/broadcast.ts";
 import { Cleanup } from "./files/cleanup.ts";
-import { Erasures } from "./files/erasures.ts";
+import { Erasures } from "./erasure/erasures.ts";
 import { Engine } from "./engine.ts";
 import { FileFormats } from "./keys/file-formats.ts";
 import { FORMAT, openIdentity, readIdentity } from "./keys/identity.ts";
@@ -30,7 +30,7 @@ import { ignore } from "../../common/concurrency.ts";
 import { type OpenOptions, settingsOf } from "./model/options.ts";
 import { ParquetFiles } from "./parquet/files.ts";
 import { Mentions } from "./partition/mentions.ts";
-import { People } from "./partition/people.ts";
+import { LoadedPeople } from "./partition/loaded-people.ts";
 
 /**
  * The settings of an embedded store. It compacts early, because trimmed entries and erased keys stay in its memory
@@ -107,7 +107,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   );
   const mentions = new Mentions({ store, prefix, keys });
   if (isNew) await mentions.setComplete(true);
-  const people = await People.open({
+  const people = await LoadedPeople.open({
     settings,
     logger,
     store,

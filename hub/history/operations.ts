@@ -1,13 +1,13 @@
 import { defineDeletions } from "./deletions.ts";
 import { defineExport } from "./exports.ts";
 import type { Acting, AppendOptions, SqlFormat, UpdateOptions } from "./model/backend.ts";
-import type { Eraser } from "./files/eraser.ts";
+import type { Eraser } from "./erasure/eraser.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Flusher } from "./files/flusher.ts";
 import type { MessageInput } from "./model/messages.ts";
 import { checkReach } from "./partition/own-messages.ts";
 import { listConversations, listMessages } from "./partition/pages.ts";
-import type { People } from "./partition/people.ts";
+import type { LoadedPeople } from "./partition/loaded-people.ts";
 import { findRow } from "./partition/reads.ts";
 import { sourceOf } from "./partition/source.ts";
 import { isLive, messageOf, withRole } from "./model/row.ts";
@@ -18,7 +18,7 @@ import type { SqlRunner } from "./sql/runner.ts";
 import { appendMessages, updateMessage } from "./partition/writes.ts";
 
 export interface OperationParts {
-  readonly people: People;
+  readonly people: LoadedPeople;
   readonly runner: Runner;
   readonly directory: PeopleDirectory;
   readonly flusher: Flusher;

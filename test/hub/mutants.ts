@@ -209,7 +209,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "an erasure does not wait for the copies of groups",
-    file: "hub/history/files/eraser.ts",
+    file: "hub/history/erasure/eraser.ts",
     find: "await this.#groups.finishCopies();",
     replace: "",
     foundBy: rule("when a group repeats its copies"),

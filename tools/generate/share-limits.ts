@@ -1,8 +1,8 @@
-import { CONNECTION_BYTES, KEPT_DESCRIPTORS, KEPT_MEMORY_BYTES } from "../../hub/api/shares/connections.ts";
-import { FIELDS_MAX, MEMORY_PER_PART_BYTES } from "../../hub/api/shares/decoding.ts";
-import * as shares from "../../hub/api/shares/shares.ts";
-import { DISK, QUOTA } from "../../hub/api/shares/space.ts";
-import { AMPLE_MEMORY_BYTES } from "../../hub/history/model/memory.ts";
+import { CONNECTION_BYTES, KEPT_DESCRIPTORS, KEPT_MEMORY_BYTES } from "../../hub/load/connections.ts";
+import { FIELDS_MAX, MEMORY_PER_PART_BYTES } from "../../hub/api/decoding.ts";
+import * as shares from "../../hub/api/shares.ts";
+import { DISK, QUOTA } from "../../hub/load/space.ts";
+import { AMPLE_MEMORY_BYTES } from "../../hub/load/memory.ts";
 import { MEMORY_SHARE } from "../../hub/history/sql/memory-guard.ts";
 import type { LimitGroup } from "./limits.ts";
 import { bytesText, countText, durationText } from "./markdown.ts";

@@ -2,8 +2,8 @@ import { isUtf8 } from "node:buffer";
 import protobuf, { type Field, type Reader, type Type } from "protobufjs";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { LIMITS } from "../../history/model/limits.ts";
-import type { Steps } from "../../history/model/turns.ts";
-import { checkFields, checkParts, STEP_TOKENS, tooDeep } from "../shares/decoding.ts";
+import type { Steps } from "../../load/time-slices.ts";
+import { checkFields, checkParts, STEP_TOKENS, tooDeep } from "../decoding.ts";
 import { LENGTH_DELIMITED, Output } from "./output.ts";
 
 // Converts between protobuf and the JSON of the REST API. The decoder of protobufjs would skip unknown fields, replace

@@ -4,19 +4,19 @@ import { tooLarge } from "../../history/model/input.ts";
 import { LIMITS } from "../../history/model/limits.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { FileInfo } from "../../history/model/schema.ts";
-import { inTurns } from "../../history/model/turns.ts";
+import { inSlices } from "../../load/time-slices.ts";
 import type { Admission } from "../access/access.ts";
 import { checkHeaders, demandOf, handle, rowsOf } from "../dispatch.ts";
-import { dropData, expiryOf, TICKS } from "../followers.ts";
+import { dropData, expiryOf, TICKS } from "../messages/followers.ts";
 import { splitRows } from "../json.ts";
 import type { Observation } from "../observability/events.ts";
-import type { Overload } from "../overload.ts";
+import type { Overload } from "../../load/overload.ts";
 import { problemOf } from "../problem.ts";
 import { type CommonExchange, JSON_TYPE, type ProtectedRoute, type Services, statusOf } from "../route.ts";
 import { ROUTES } from "../routes.ts";
-import { callerKey } from "../shares/caller-key.ts";
-import { CONNECTION_BYTES } from "../shares/connections.ts";
-import { type Shares, SMALL_BYTES } from "../shares/shares.ts";
+import { callerKey } from "../access/caller-key.ts";
+import { CONNECTION_BYTES } from "../../load/connections.ts";
+import { type Shares, SMALL_BYTES } from "../shares.ts";
 import type { Json } from "./codec.ts";
 import { CANCELLED, type Stream } from "./stream.ts";
 
@@ -106,7 +106,7 @@ class GrpcExchange implements CommonExchange {
     if (result !== undefined) this.observation.rows += rowsOf(result);
     const sent = this.#result;
     await this.#write(
-      result ?? (sent && "json" in sent ? await inTurns(usage.caller, splitRows(sent.json)) : sent) ?? {},
+      result ?? (sent && "json" in sent ? await inSlices(usage.caller, splitRows(sent.json)) : sent) ?? {},
     );
   }
 

@@ -4,8 +4,8 @@ import { createServer as createSecureServer } from "node:tls";
 import { logVerbosity, Server, ServerCredentials, ServerInterceptingCall, setLogVerbosity } from "@grpc/grpc-js";
 import type { Method } from "protobufjs";
 import { ConcordError } from "../../../common/errors.ts";
-import { callerTurn } from "../../history/model/turns.ts";
-import { overloaded } from "../overload.ts";
+import { callerSlice } from "../../load/time-slices.ts";
+import { overloaded } from "../../load/overload.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { listen, type Listener, type ListenOptions } from "../listen.ts";
 import { dispatch, type GrpcContext } from "./exchange.ts";
@@ -33,7 +33,7 @@ export function serveGrpc(options: ListenOptions, context: GrpcContext): Promise
     if (stopped !== undefined) stream.abort(stopped);
     try {
       if (!stream.usage.multiplex()) throw overloaded("too many calls are open");
-      await callerTurn(stream.headers["authorization"] ?? "");
+      await callerSlice(stream.headers["authorization"] ?? "");
       await handle(stream);
       stream.end();
     } catch (error) {

@@ -3,9 +3,9 @@ import { Metadata, type ServerInterceptingCallInterface, status } from "@grpc/gr
 import type { Method, Type } from "protobufjs";
 import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, ERROR_TABLE } from "../../../common/errors.ts";
-import { inTurns, stepTurn } from "../../history/model/turns.ts";
+import { inSlices, stepSlice } from "../../load/time-slices.ts";
 import { problemHeaders, problemOf } from "../problem.ts";
-import { type Shares, SMALL_BYTES, Usage } from "../shares/shares.ts";
+import { type Shares, SMALL_BYTES, Usage } from "../shares.ts";
 import { decode, encode, type Json } from "./codec.ts";
 import { Input } from "./input.ts";
 
@@ -95,12 +95,12 @@ export class Stream {
     return this.#input.read(
       bytesMax,
       (bytes) => usage.receive(keptBytes + bytes),
-      () => stepTurn(usage.caller),
+      () => stepSlice(usage.caller),
     );
   }
 
   decode(message: Buffer): Promise<Json> {
-    return inTurns(this.usage.caller, decode(this.method.resolvedRequestType as Type, message));
+    return inSlices(this.usage.caller, decode(this.method.resolvedRequestType as Type, message));
   }
 
   /** Returns undefined after the last request. The default suits the methods that need no token. */
@@ -121,8 +121,8 @@ export class Stream {
    */
   async write(json: unknown, onEncoded?: () => void): Promise<number> {
     const { usage } = this;
-    if (this.method.responseStream === true && onEncoded === undefined) await stepTurn(usage.caller);
-    const message = await inTurns(usage.caller, encode(this.method.resolvedResponseType as Type, json));
+    if (this.method.responseStream === true && onEncoded === undefined) await stepSlice(usage.caller);
+    const message = await inSlices(usage.caller, encode(this.method.resolvedResponseType as Type, json));
     onEncoded?.();
     this.signal.throwIfAborted();
     const { length } = message;

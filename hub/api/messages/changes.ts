@@ -5,7 +5,7 @@ import { unknownMessage } from "../../history/model/missing.ts";
 import { partsOf, withRole } from "../../history/model/row.ts";
 import type { Message } from "../../history/model/schema.ts";
 import { reaches } from "../access/narrow-tokens.ts";
-import { namesIn } from "../batches.ts";
+import { namesIn } from "./batches.ts";
 import { type Call, warn } from "../route.ts";
 
 // Decides whether a change to a message may reach its channel, and tells the caller when it does not.

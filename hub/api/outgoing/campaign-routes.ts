@@ -4,7 +4,7 @@ import { checkedName } from "../../history/model/input.ts";
 import { Message, pageOf, PageOptions } from "../../history/model/schema.ts";
 import type { Admission } from "../access/access.ts";
 import { accountKey, ADMIN_KEY } from "../access/caller.ts";
-import { namesIn } from "../batches.ts";
+import { namesIn } from "../messages/batches.ts";
 import { type Call, json, type Route, route } from "../route.ts";
 
 const CAMPAIGN = "/v1/campaigns/{name}";

@@ -7,7 +7,7 @@ import {
   type PhoneNumber,
 } from "libphonenumber-js/max";
 import { invalidArgument, usageError } from "../../../common/errors.ts";
-import { otherFormOf, toAscii, withoutSeparators } from "../../connectors/phone-numbers.ts";
+import { otherFormOf, toAscii, withoutSeparators } from "../../../common/text/phone-numbers.ts";
 
 // Reads the phone numbers of a customer list. A number that could be someone else's is rejected (adr/0045).
 

@@ -1,7 +1,7 @@
 import { invalidArgument, usageError } from "../../../common/errors.ts";
 import type { Account, Connector, Draft } from "../../connectors/connector.ts";
 import { isGroup, isUserId } from "../../connectors/meta/whatsapp/address.ts";
-import { otherFormOf } from "../../connectors/phone-numbers.ts";
+import { otherFormOf } from "../../../common/text/phone-numbers.ts";
 import type { SendRequest } from "../../delivery/schema.ts";
 import { checkCell, checkRounding, numberReader } from "./numbers.ts";
 import { keyOf, readTable, type Row } from "./table.ts";

@@ -1,12 +1,12 @@
 import { LRUCache } from "lru-cache";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { Connector } from "../../connectors/connector.ts";
-import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../connectors/phone-numbers.ts";
+import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../../common/text/phone-numbers.ts";
 import type { Engine } from "../../history/internal.ts";
 import type { NameUse, PeopleByName, PeopleFound } from "../people-by-name.ts";
 import { isName } from "../storable.ts";
 import type { Accounts } from "./accounts.ts";
-import { type Directory, spellingRowsOf } from "./directory.ts";
+import { type AddressResolver, spellingRowsOf } from "./address-resolver.ts";
 
 /** How long one of several hubs remembers that a name is exact. This saves a read of the store for each request. */
 const EXACT_MS = 2000;
@@ -26,13 +26,13 @@ const NO_CHANNEL: Channel = { prefix: "", connector: { address: (given) => given
 export class Names implements PeopleByName {
   readonly #engine: Engine;
   readonly #accounts: Accounts;
-  readonly #directory: Directory;
+  readonly #resolver: AddressResolver;
   readonly #exact = new LRUCache<string, true>({ max: EXACT_NAMES, ttl: EXACT_MS });
 
-  constructor(engine: Engine, accounts: Accounts, directory: Directory) {
+  constructor(engine: Engine, accounts: Accounts, resolver: AddressResolver) {
     this.#engine = engine;
     this.#accounts = accounts;
-    this.#directory = directory;
+    this.#resolver = resolver;
   }
 
   async find(given: string, use: NameUse): Promise<PeopleFound> {
@@ -67,7 +67,7 @@ export class Names implements PeopleByName {
   async #lookUp(names: readonly string[], use: NameUse): Promise<PeopleFound> {
     const [fits, related]: [string[], string[]] = [[], []];
     for (const name of new Set(names.filter(isName))) {
-      const [hasHistory, alias] = await Promise.all([this.#hasHistory(name), this.#directory.alias(name)]);
+      const [hasHistory, alias] = await Promise.all([this.#hasHistory(name), this.#resolver.alias(name)]);
       // A number that the person has given up may belong to someone else by now, who must not get their token.
       if (use === "token" && alias?.movedTo !== undefined) continue;
       if (hasHistory) fits.push(name);

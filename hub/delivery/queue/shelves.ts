@@ -1,5 +1,5 @@
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import { personTurn } from "../../history/internal.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { Task } from "./backlog.ts";
 import { PAGE_KEYS, pagesBelow, sortable, type Writes } from "./rows.ts";
 
@@ -104,7 +104,7 @@ export class Shelf {
     try {
       if (!(await save())) this.#rewind(from);
       while (from < boundOf(untilMs)) {
-        await personTurn(this.#prefix);
+        await personSlice(this.#prefix);
         const selection = { from: this.#prefix + from, to: this.#prefix + END };
         const { rows } = await this.#store.page(selection, { limit: PAGE_KEYS });
         for (const row of rows) {
@@ -132,7 +132,7 @@ export class Shelf {
   async forget(personId: string): Promise<void> {
     for await (const rows of pagesBelow(this.#store, this.#prefix)) {
       for (const { key } of rows) if (key.includes(personId)) this.#write(key.slice(this.#prefix.length), undefined);
-      await personTurn(this.#prefix);
+      await personSlice(this.#prefix);
     }
   }
 

@@ -3,12 +3,13 @@ import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { ChannelEvent, Hook, Notice, Received } from "../../connectors/connector.ts";
-import { decrypt, encrypt, type ForPerson, personTurn, sizeOf } from "../../history/internal.ts";
+import { decrypt, encrypt, type ForPerson } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { personSlice, sizeOf } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, OTHER_HUBS_MS } from "../context.ts";
-import { personAt } from "../accounts/directory.ts";
+import { personAt } from "../accounts/address-resolver.ts";
 import { Conversation } from "./conversation.ts";
 import { LazyHook } from "./lazy-hook.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
@@ -105,7 +106,7 @@ export class Inbox {
         `The signature is missing or wrong. Check that the account "${name}" has the channel's current secret`,
       );
     for (let next: Received["more"] = () => connector.receive(hook, account); next !== undefined;) {
-      await personTurn(account.name, sizeOf(request.body.length));
+      await personSlice(account.name, sizeOf(request.body.length));
       const part = translated(next, hook);
       await this.#distribute(account, hook, part);
       next = part.more;
@@ -145,7 +146,7 @@ export class Inbox {
     const durationMs = performance.now() - startedMs;
     for (const { kind } of events) {
       if (kind !== "receipt") DELIVERIES.publish({ ...report, durationMs });
-      if (another !== undefined) await personTurn(account.name);
+      if (another !== undefined) await personSlice(account.name);
     }
   }
 
@@ -171,7 +172,7 @@ export class Inbox {
       return;
     }
     for (let at = 0; at < events.length;) {
-      if (at > 0) await personTurn(account.name);
+      if (at > 0) await personSlice(account.name);
       const slice = events.slice(at, at + SLICE_EVENTS);
       // An event can introduce an address that a later one uses, so aliases are saved in between.
       const count = slice.findIndex(({ kind }) => kind === "moved") + 1 || slice.length;
@@ -183,9 +184,9 @@ export class Inbox {
   }
 
   async #route(account: ActiveAccount, given: ChannelEvent): Promise<Routed> {
-    const { directory } = this.#context;
+    const { resolver } = this.#context;
     if (isUnplaced(given)) {
-      const { person } = await directory.resolve(account, placeholderAliasOf(given) ?? "");
+      const { person } = await resolver.resolve(account, placeholderAliasOf(given) ?? "");
       return { event: given, person, reference: undefined, isBack: false };
     }
     if (!isAddress(account, given.address)) {
@@ -197,7 +198,7 @@ export class Inbox {
     const name = reference && (await this.#nameOf(reference.pseudonym, undefined));
     if (name !== undefined) return { event, person: name, reference, isBack: false };
     const others = event.kind === "moved" && isAddress(account, event.to) ? [event.to] : [];
-    const { person, movedTo } = await directory.resolve(account, given.address, [...(event.aliases ?? []), ...others]);
+    const { person, movedTo } = await resolver.resolve(account, given.address, [...(event.aliases ?? []), ...others]);
     return { event, person, reference, isBack: movedTo !== undefined && event.kind === "message" && !event.synced };
   }
 
@@ -213,7 +214,7 @@ export class Inbox {
   }
 
   async #applyTo(pseudonym: string, { name, routed, sends, ...batch }: Batch): Promise<number> {
-    const { engine, directory, accounts, queues, backlogs } = this.#context;
+    const { engine, resolver, accounts, queues, backlogs } = this.#context;
     const account = accounts.require(batch.account);
     const early: ChannelEvent[] = [];
     const synced = routed.map(({ event }) => event).filter((event) => event.synced === true);
@@ -224,7 +225,7 @@ export class Inbox {
       if (synced.length > 0) isErased = await erasedAmong(engine, account, name, synced);
       for (const { event, reference } of routed) {
         // One receipt can cover thousands of messages.
-        if (handled > 0) await personTurn(pseudonym);
+        if (handled > 0) await personSlice(pseudonym);
         const mayWait = sends !== "ignored" && reference === undefined && event.synced !== true;
         const isHere = mayWait && this.#sendsBefore(account.name, pseudonym, event).length > 0;
         const isElsewhere = mayWait && sends !== "here" && mayConcernOthers(event) && isDeferrable(event);
@@ -240,14 +241,14 @@ export class Inbox {
       if ((event.kind === "notice" || event.kind === "receipt") && event.problem !== undefined)
         accounts.upkeep.note(account.name, anonymous(event.problem, event));
       if (!isAddress(account, event.address) || early.includes(event) || isErased(event)) continue;
-      await directory.link(account, name, [event.address, ...(event.aliases ?? [])]);
-      if (isBack) await directory.move(account, name, event.address);
+      await resolver.link(account, name, [event.address, ...(event.aliases ?? [])]);
+      if (isBack) await resolver.move(account, name, event.address);
       if (event.kind === "moved" && isAddress(account, event.to))
-        await directory.move(account, name, event.address, event.to);
+        await resolver.move(account, name, event.address, event.to);
     }
     const placed = routed.slice(0, handled).filter(({ event }) => !isUnplaced(event) && !isErased(event));
     const aliases = placed.flatMap(({ event }) => placeholderAliasOf(event) ?? []);
-    if (aliases.length > 0) await mapInParallel(aliases, (alias) => directory.link(account, name, [alias]));
+    if (aliases.length > 0) await mapInParallel(aliases, (alias) => resolver.link(account, name, [alias]));
     for (const { message, channelId } of receipts) {
       if (channelId !== undefined) queues.get(`send/${account.name}`).release(lane, channelId);
       const { status, error, traceparent } = message;
@@ -304,7 +305,7 @@ export class Inbox {
     // The event must not bring back a person who was erased while it waited.
     if (account === undefined || backlog.isDropped(task)) return SKIPPED;
     const alias = personAt(account, placeholderAliasOf(event) ?? "");
-    const isLost = isUnplaced(event) && (await this.#context.directory.alias(alias)) === undefined;
+    const isLost = isUnplaced(event) && (await this.#context.resolver.alias(alias)) === undefined;
     if (isLost && waitedMsOf(task) < PLACEHOLDER_WAIT_MS)
       return { result: "retry", cause: "conversation", detail: NO_PLACEHOLDER };
     // The notice has none of the content, because no erasure could tell whose it is.

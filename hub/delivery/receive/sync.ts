@@ -1,7 +1,7 @@
 import type { ChannelEvent } from "../../connectors/connector.ts";
 import type { Engine, Message } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { personAt } from "../accounts/directory.ts";
+import { personAt } from "../accounts/address-resolver.ts";
 
 // The rules for a channel's sync of earlier chats.
 

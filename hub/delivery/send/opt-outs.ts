@@ -1,5 +1,5 @@
 import type { Outgoing } from "../../connectors/connector.ts";
-import { otherFormOf } from "../../connectors/phone-numbers.ts";
+import { otherFormOf } from "../../../common/text/phone-numbers.ts";
 import type { Message, Person, Profile } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import type { Context } from "../context.ts";
@@ -22,7 +22,7 @@ export function isBlocked(
  * dialled, whereas the channel may have reported an opt-out under the other one.
  */
 export async function isBlockedElsewhere(
-  { engine, directory }: Context,
+  { engine, resolver }: Context,
   person: Person,
   message: Outgoing,
   account: ActiveAccount,
@@ -30,7 +30,7 @@ export async function isBlockedElsewhere(
   const other =
     message.bulk === true && account.connector.isInternational !== undefined && otherFormOf(message.address);
   for (const address of other ? [message.address, other] : []) {
-    const { person: name } = await directory.resolve(account, address);
+    const { person: name } = await resolver.resolve(account, address);
     if (name === message.person) continue;
     const key = await engine.keyOf(engine.pseudonymOf(name));
     const profile = key?.profile ?? { optedOut: await person.partition.services.keys.optOuts.find(name) };

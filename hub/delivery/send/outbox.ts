@@ -16,11 +16,11 @@ import {
   type Message,
   type MessageInput,
   type Person,
-  personTurn,
 } from "../../history/internal.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import type { Context } from "../context.ts";
-import { personAt } from "../accounts/directory.ts";
+import { personAt } from "../accounts/address-resolver.ts";
 import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
 import { noteAccepted, wasInternational } from "./international.ts";
@@ -87,7 +87,7 @@ export class Outbox {
     };
     this.#submit = runner.define("accept", accept);
     this.#submitUnlessAlias = runner.define("acceptUnlessAlias", async (pseudonym, submission) =>
-      (await context.directory.mayBeAlias(pseudonym)) ? undefined : await accept(pseudonym, submission),
+      (await context.resolver.mayBeAlias(pseudonym)) ? undefined : await accept(pseudonym, submission),
     );
     this.#isKnown = runner.defineRead("isKnown", isKnown);
     this.#lastReceived = runner.defineRead("lastReceived", lastReceived);
@@ -104,7 +104,7 @@ export class Outbox {
     const requests: Checked[] = [];
     const rejections: Rejection[] = [];
     for (const [at, { what, request }] of checkedBatch(given, (what, request) => ({ what, request })).entries()) {
-      if (at > 0) await personTurn(BATCHES);
+      if (at > 0) await personSlice(BATCHES);
       try {
         requests.push(checkedRequest(context, what, request, at));
       } catch (error) {
@@ -134,7 +134,7 @@ export class Outbox {
     const appendAll = async (isDryRun: boolean): Promise<PromiseSettledResult<Appended>[]> => {
       const settled: PromiseSettledResult<Appended>[] = [];
       for (let at = 0; at < groups.length; at += PARALLEL_PEOPLE) {
-        if (at > 0) await personTurn(BATCHES);
+        if (at > 0) await personSlice(BATCHES);
         const slice = groups.slice(at, at + PARALLEL_PEOPLE);
         const appends = slice.map(([person, group]) => this.#appendFor(person, group, options, isDryRun));
         settled.push(...(await Promise.allSettled(appends)));
@@ -165,10 +165,10 @@ export class Outbox {
   /** Marks the conversation as read and shows typing. It is a hint, so a failure of the channel is not an error. */
   async showTyping(given: unknown): Promise<void> {
     const context = this.#context;
-    const { engine, directory } = context;
+    const { engine, resolver } = context;
     const { account, address } = recipientOf(context, "request", checked("request", TypingRequest, given));
     if (account.connector.typing === undefined || queueOf(context, account.name).isThrottled) return;
-    const { person, movedTo } = await directory.resolve(account, address);
+    const { person, movedTo } = await resolver.resolve(account, address);
     const last = await this.#lastReceived(engine.pseudonymOf(person), account.name);
     await callTyping(context, account, movedTo ?? address, last);
   }
@@ -183,8 +183,8 @@ export class Outbox {
     index: number,
     { idempotencyKey }: SendOptions,
   ): Promise<Pick<Checked, "address" | "isInternational"> & { readonly person: string }> {
-    const { engine, directory } = this.#context;
-    const { person, movedTo = address } = await directory.resolve(account, address);
+    const { engine, resolver } = this.#context;
+    const { person, movedTo = address } = await resolver.resolve(account, address);
     const former = personAt(account, address);
     const isFormer =
       person !== former && (await this.#isKnown(engine.pseudonymOf(former), { id, idempotencyKey, index }));
@@ -312,7 +312,7 @@ async function submit(context: Context, person: Person, submission: Submission):
     await person.settled().then(() => context.backlogs.find(person.pseudonym)?.feed.caughtUp());
   const inputs = requests.map(({ input }) => input);
   const complete = async (input: MessageInput, at: number, earlier: number): Promise<MessageInput> => {
-    if (at > 0) await personTurn(person.pseudonym);
+    if (at > 0) await personSlice(person.pseudonym);
     const request = requests[at] as Submission["requests"][number];
     const { what, address, ttlSeconds } = request;
     const account = context.accounts.require(request.account);

@@ -1,6 +1,7 @@
 import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { isMoved } from "../../cluster/ownership.ts";
-import { type Failure, type Message, personTurn } from "../../history/internal.ts";
+import type { Failure, Message } from "../../history/internal.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Changed, Task } from "../queue/backlog.ts";
 import { isParked, type Parked, type ParkedTask, type Shelf } from "../queue/shelves.ts";
@@ -121,7 +122,7 @@ export class Scheduler {
     let seen = 0;
     for (const task of shelf.released) {
       if (queue.has(task) && !attempts.isRunning(task) && !this.keeps(task, attempts.has(task))) queue.drop(task);
-      if ((seen += 1) % 256 === 0) await personTurn(task.queue);
+      if ((seen += 1) % 256 === 0) await personSlice(task.queue);
     }
   }
 

@@ -8,12 +8,12 @@ import {
   type Message,
   messageOf,
   type Person,
-  personTurn,
   readAhead,
   rowInMemory,
 } from "../../history/internal.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { isSpelled } from "../accounts/directory.ts";
+import { isSpelled } from "../accounts/address-resolver.ts";
 import { type Backlog, type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, type Pointer, pointerTo, rowFor } from "../context.ts";
 import type { Paces } from "../queue/pace.ts";
@@ -117,7 +117,7 @@ export class Sender {
     for (const name of queues.names("send"))
       for (const tasks of queues.get(`send/${name}`).takeExpired(Date.now())) {
         for (const task of tasks) if (!queues.get(`expire/${name}`).add(task)) queues.finish(task);
-        await personTurn(`send/${name}`);
+        await personSlice(`send/${name}`);
       }
     await this.scheduler.run();
   }
@@ -234,10 +234,10 @@ export class Sender {
    * to a sent message always finds its history.
    */
   async #learn(account: ActiveAccount, { person, address }: Outgoing, { aliases = [], movedTo }: Sent): Promise<void> {
-    const { directory } = this.#context;
+    const { resolver } = this.#context;
     const valid = aliases.filter((alias) => isAddress(account, alias));
-    await directory.learn(account, person, address, valid);
-    if (isAddress(account, movedTo)) await directory.move(account, person, address, movedTo);
+    await resolver.learn(account, person, address, valid);
+    if (isAddress(account, movedTo)) await resolver.move(account, person, address, movedTo);
   }
 
   #record(task: Task, progress: Progress): Promise<Message | undefined> {

@@ -4,12 +4,12 @@ import {
   findRow,
   isNotFound,
   isPersonsOwn,
-  Lanes,
   type Message,
   messageOf,
   newestRows,
   type Person,
 } from "../../history/internal.ts";
+import { Lanes } from "../../load/lanes.ts";
 import { type Context, rowFor } from "../context.ts";
 import { TURN_LIMITS } from "../turn-limits.ts";
 import type { TurnContext } from "../turn-schema.ts";

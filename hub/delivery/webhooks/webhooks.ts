@@ -15,10 +15,10 @@ import {
   type MessageEvent,
   type Page,
   type PageOptions,
-  personTurn,
   withRole,
 } from "../../history/internal.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import { decodeTask, encodeTask, type Task, taskFor, tasksBetween, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, newestFirst, OTHER_HUBS_MS, pointerTo, retryAfter } from "../context.ts";
 import { type Endpoint, type Endpoints, GONE } from "./endpoints.ts";
@@ -145,7 +145,7 @@ export class Webhooks {
     this.#pulled().withdraw(() => true, name);
     for (const tasks of queues.get(`webhook/${name}`).takeExpired(Infinity)) {
       for (const task of tasks) queues.finish(task);
-      await personTurn(`webhook/${name}`);
+      await personSlice(`webhook/${name}`);
       if (this.#isActive(name)) return;
     }
   }

@@ -4,13 +4,13 @@ import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { gathered } from "../../cluster/hubs.ts";
 import type { Querying, SqlFormat } from "../model/backend.ts";
 import { checked, checkedName, utcTime } from "../model/input.ts";
-import { Lanes } from "../model/lanes.ts";
-import { fitted } from "../model/memory.ts";
+import { Lanes } from "../../load/lanes.ts";
+import { fitted } from "../../load/memory.ts";
 import { tooLarge } from "../model/plain-input.ts";
 import { ExportRequest, SqlAllQuery, type SqlQuery } from "../model/schema.ts";
-import { stepTurn } from "../model/turns.ts";
+import { stepSlice } from "../../load/time-slices.ts";
 import { ALL_TIME, type Period } from "../parquet/select.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Runner } from "../partition/runner.ts";
 import type { PeopleDirectory } from "../people/directory.ts";
 import { ALL_LIMITS, type JointSource, UNKNOWN, type Versions, WAY_OUT } from "../sql/joint.ts";
@@ -30,7 +30,7 @@ const FORGET_MS = 2000;
 
 /** Runs SQL over the messages of several people, and reads them for the export of everything. */
 export class Across {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #gatherer: Gatherer;
   readonly #directory: PeopleDirectory;
   readonly #ofPersons: SqlRunner;
@@ -43,7 +43,7 @@ export class Across {
   readonly #exporters = new Lanes(2);
   readonly #forget: (args: undefined) => Promise<void>[];
 
-  constructor(people: People, runner: Runner, sql: SqlRunner, directory: PeopleDirectory) {
+  constructor(people: LoadedPeople, runner: Runner, sql: SqlRunner, directory: PeopleDirectory) {
     this.#people = people;
     this.#gatherer = new Gatherer(people, runner);
     this.#directory = directory;
@@ -132,7 +132,7 @@ export class Across {
 
   async *#rowsOf(people: Versions): AsyncGenerator<string> {
     const lineOf = async (name: string): Promise<string> => {
-      await stepTurn(LANE);
+      await stepSlice(LANE);
       const info = await this.#directory.find(this.#people.services.keys.pseudonymOf(name));
       // `linked` also changes with the links of the other histories.
       if (info?.linked?.[0] !== undefined) people.set(name, UNKNOWN);

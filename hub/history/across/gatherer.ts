@@ -3,7 +3,7 @@ import { ignore } from "../../../common/concurrency.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { LIMITS } from "../model/limits.ts";
 import { ALL_TIME, type Period, type Selection, type Start } from "../parquet/select.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import type { Card } from "../people/cards.ts";
 import { cardsOf } from "../people/roster.ts";
@@ -30,12 +30,12 @@ const REPEATABLE = { isRepeatable: true };
 
 /** Collects messages from the owners of all partitions. Each page goes to its current owner, so partitions can move. */
 export class Gatherer {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #find: AtOwner<Question, Found>;
   readonly #read: AtOwner<{ number: number } & PageRequest, Page>;
   readonly #version: ForPerson<undefined, number>;
 
-  constructor(people: People, runner: Runner) {
+  constructor(people: LoadedPeople, runner: Runner) {
     const { hubs } = people.services;
     this.#people = people;
     this.#find = hubs.atOwner("peopleInPeriod", (question) => find(people, question), REPEATABLE);
@@ -112,7 +112,7 @@ export class Gatherer {
   }
 }
 
-async function find(people: People, { number, table, period }: Question): Promise<Found> {
+async function find(people: LoadedPeople, { number, table, period }: Question): Promise<Found> {
   const cards = await cardsOf(await people.running(number));
   const { sinceMs, untilMs } = period ?? ALL_TIME;
   const touched = period ? cards.filter(({ firstMs, lastMs }) => lastMs >= sinceMs && firstMs < untilMs) : cards;

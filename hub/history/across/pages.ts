@@ -1,7 +1,7 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { isLive } from "../model/row.ts";
-import { stepTurn } from "../model/turns.ts";
+import { stepSlice } from "../../load/time-slices.ts";
 import { selectInWorker } from "../parquet/encoder.ts";
 import { isDamaged } from "../parquet/files.ts";
 import { ERASED, resolveFiles, type StoredFile } from "../parquet/layout.ts";
@@ -50,7 +50,7 @@ export class PageReader {
   async read(starts: PageRequest["starts"]): Promise<Page> {
     const unread: Start[] = [];
     const stretches = await mapInParallel(starts, async (start) => {
-      await stepTurn(LANE);
+      await stepSlice(LANE);
       if (this.#bytes < PAGE_BYTES) return this.#person(start);
       unread.push(start);
       return [];

@@ -6,7 +6,7 @@ import type { Folder } from "../../../common/objects/location.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { soleOwnership } from "../../cluster/ownership.ts";
 import { Cleanup } from "../files/cleanup.ts";
-import { Erasures } from "../files/erasures.ts";
+import { Erasures } from "../erasure/erasures.ts";
 import { folderIdOf, ID_FILE } from "../keys/identity.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { markRestored } from "../keys/restores.ts";

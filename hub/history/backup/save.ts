@@ -6,7 +6,7 @@ import { type Folder, locationError } from "../../../common/objects/location.ts"
 import { ID_FILE, readIdentity } from "../keys/identity.ts";
 import type { BackupReport } from "../model/schema.ts";
 import { batchesOf, filesIn, isBucket, openFolder } from "../moving/copy.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Runner } from "../partition/runner.ts";
 import type { Services } from "../partition/services.ts";
 import { FileChecker } from "./check.ts";
@@ -17,7 +17,7 @@ import { type JournalEnd, saveKeys } from "./save-keys.ts";
 const PAGE_PEOPLE = 256;
 
 /** Returns the function that saves a backup. It runs at one hub, which asks the owners of partitions and people. */
-export function defineBackup(people: People, runner: Runner): (target: string) => Promise<BackupReport> {
+export function defineBackup(people: LoadedPeople, runner: Runner): (target: string) => Promise<BackupReport> {
   const { services } = people;
   const durableEnd = async (number: number): Promise<number> => {
     const { writer } = await people.running(number);

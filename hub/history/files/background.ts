@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Eraser } from "./eraser.ts";
+import type { Eraser } from "../erasure/eraser.ts";
 import type { Flusher } from "./flusher.ts";
 import { Isolation } from "../partition/isolation.ts";
 import { ignore } from "../../../common/concurrency.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import { feedPositionOf } from "../partition/positions.ts";
 import { expire } from "./removal.ts";
 import { observed } from "../model/telemetry.ts";
@@ -21,7 +21,7 @@ const DAY_MS = 86_400_000;
  * Runs the periodic work of a history until the signal aborts. Each job starts immediately and never overlaps itself.
  */
 export async function runBackgroundJobs(
-  people: People,
+  people: LoadedPeople,
   flusher: Flusher,
   eraser: Eraser,
   directory: { maintain(signal: AbortSignal): Promise<void> },

@@ -4,7 +4,7 @@ import { observed } from "../model/telemetry.ts";
 import { convertInWorker } from "../parquet/encoder.ts";
 import { isDamaged } from "../parquet/files.ts";
 import { messagesFolder, type StoredFile } from "../parquet/layout.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import type { Runner } from "../partition/runner.ts";
 import { removeLeftovers } from "./flush.ts";
@@ -24,7 +24,7 @@ interface Step {
 }
 
 /** Returns the function that switches the history and converts its files. It asks the owner of each person. */
-export function defineConversion(people: People, runner: Runner): () => Promise<ConversionReport> {
+export function defineConversion(people: LoadedPeople, runner: Runner): () => Promise<ConversionReport> {
   const { formats, hubs, keys, logger, prefix } = people.services;
   const announce = hubs.atEach("fileFormat", () => formats.current());
   const step = runner.defineUse("convertFile", convertNext);

@@ -3,7 +3,7 @@ import { isNotFound, newAttachmentId } from "./attachments.ts";
 import type { Download, UploadOptions } from "../model/backend.ts";
 import { unknownFile } from "../model/missing.ts";
 import type { PersonKey } from "../keys/keys.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import type { FileInfo } from "../model/schema.ts";
 import { keyForWriting } from "../partition/writes.ts";
@@ -12,11 +12,11 @@ import { keyForWriting } from "../partition/writes.ts";
 export class FileTransfers {
   /** Lets a hub count the files from channels against its disk. The API counts uploads by their caller. */
   admitReceived: ((personId: string, content: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>) | undefined;
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   /** Loads the person, which finds out whether a restored key was erased. With a name, it creates the key. */
   readonly #load: ForPerson<string | undefined, void>;
 
-  constructor(people: People, runner: Runner) {
+  constructor(people: LoadedPeople, runner: Runner) {
     this.#people = people;
     this.#load = runner.defineUse("loadKey", async (person, name: string | undefined) => {
       if (name !== undefined) await person.writing.run(() => keyForWriting(person, name));

@@ -5,7 +5,7 @@ import type { Groups } from "../partition/groups.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Partition } from "../partition/partition.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import { rowAt } from "../partition/reads.ts";
 import { commitPatch } from "../partition/writes.ts";
@@ -26,7 +26,7 @@ const UNSYNCED_BYTES = 256 * 1024;
 
 /** Decides when people are flushed, and slows writers down when flushes fall behind. */
 export class Flusher {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #groups: Groups;
   /** The people who wait for a slot or have one. */
   readonly #scheduled = new Set<Person>();
@@ -40,7 +40,7 @@ export class Flusher {
   /** The error of the last flush, if it failed. */
   failure: Error | undefined;
 
-  constructor(people: People, groups: Groups) {
+  constructor(people: LoadedPeople, groups: Groups) {
     this.#people = people;
     this.#groups = groups;
   }

@@ -3,7 +3,7 @@ import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, type FileFilter, summaryOf } from "../partition/reads.ts";
 import { messageOf, type Row } from "../model/row.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import { commitDeletion } from "../partition/writes.ts";
 
 // Removes many messages at once: a conversation, or everything that has expired.
@@ -25,7 +25,7 @@ export async function deleteMatching(
       const { rows, last } = await blockAt(person, first, skips);
       for (const row of rows.filter(({ position }) => position >= first && position <= upTo)) {
         // Matching and deleting parse the message, and a block can have megabytes of them.
-        await personTurn(person.pseudonym);
+        await personSlice(person.pseudonym);
         if (!matches(row)) continue;
         commitDeletion(person, row);
         deleted += 1;

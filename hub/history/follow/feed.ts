@@ -5,11 +5,11 @@ import { type Claim, isMoved, movedError, writeAsOwner } from "../../cluster/own
 import { recordsOf } from "../../journal/writer.ts";
 import { decrypt } from "../keys/cipher.ts";
 import type { PersonKey } from "../keys/keys.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import { partsOf } from "../partition/partition.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import { holdForFeed, partitionName, putFeedPosition, startOf } from "../partition/positions.ts";
 import { type Change, JOURNAL_PURPOSE, type JournalRecord } from "../partition/tail.ts";
 
@@ -50,7 +50,7 @@ export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefi
 export class Feed {
   /** The first entry that has not been consumed. */
   position: number;
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #claim: Claim;
   readonly #stopping = new AbortController();
   readonly #waiting: { readonly at: number; readonly settle: (error?: Error) => void }[] = [];
@@ -63,14 +63,14 @@ export class Feed {
   #wake: (() => void) | undefined;
   #running: Promise<void> | undefined;
 
-  private constructor(people: People, claim: Claim, saved: number, position: number) {
+  private constructor(people: LoadedPeople, claim: Claim, saved: number, position: number) {
     this.#people = people;
     this.#claim = claim;
     this.#saved = saved;
     this.position = position;
   }
 
-  static async open(people: People, claim: Claim): Promise<Feed> {
+  static async open(people: LoadedPeople, claim: Claim): Promise<Feed> {
     const { services } = people;
     const saved = await holdForFeed(services, claim, (await people.running(claim.number)).writer.durableEnd.at);
     // The feed starts at its saved position, or later if entries were trimmed while it was closed. A trim that began
@@ -197,7 +197,7 @@ export class Feed {
     for (const record of recordsOf(entry)) {
       const { pseudonym, personId, encrypted } = partsOf(record);
       const key = await this.#keyOf(pseudonym);
-      if (encrypted.length > TURN_BYTES) await personTurn(pseudonym);
+      if (encrypted.length > TURN_BYTES) await personSlice(pseudonym);
       const change = key?.id === personId ? changeIn(key, encrypted) : undefined;
       if (change !== undefined) items.push({ pseudonym, personId, change, encrypted });
     }

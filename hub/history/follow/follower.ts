@@ -4,7 +4,7 @@ import type { Person } from "../partition/person.ts";
 import { blockAt, rowAt } from "../partition/reads.ts";
 import { isLive, isWithin, messageOf, type Row, withRole } from "../model/row.ts";
 import type { HistoryEvent } from "../model/schema.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { Change } from "../partition/tail.ts";
 
 /** A follower that falls further behind than this drops its queue and catches up from the stored messages. */
@@ -101,7 +101,7 @@ export class Follower {
     this.#dropQueue(this.#behindUntil);
     await this.#person.settled();
     for (const notice of notices) {
-      await personTurn(this.#person.pseudonym);
+      await personSlice(this.#person.pseudonym);
       if (this.#isInterrupted()) return;
       const isUnseen = this.#unseen?.delete(notice.row.position) === true;
       this.#delivered = notice.row.changed;
@@ -154,7 +154,7 @@ export class Follower {
    */
   #step<Result>(read: () => Promise<Result>): Promise<Result | undefined> {
     return this.#person.catchingUp.run(async () => {
-      if (!this.#isInterrupted()) await personTurn(this.#person.pseudonym);
+      if (!this.#isInterrupted()) await personSlice(this.#person.pseudonym);
       return this.#isInterrupted() ? undefined : read();
     });
   }

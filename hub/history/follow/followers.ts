@@ -5,7 +5,7 @@ import { Follower } from "./follower.ts";
 import { checked } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
 import { ignore } from "../../../common/concurrency.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { FollowStart, type HistoryEvent } from "../model/schema.ts";
 
@@ -26,7 +26,7 @@ export class Followers {
   readonly mayResume: boolean;
   isClosed = false;
 
-  constructor(people: People, runner: Runner) {
+  constructor(people: LoadedPeople, runner: Runner) {
     const open = (pseudonym: string, start: Start): Promise<Events> => followHere(people, pseudonym, start);
     this.open = runner.define("follow", open, { isRepeatable: true });
     this.mayResume = people.services.hubs.isShared;
@@ -48,7 +48,7 @@ export class Followers {
   }
 }
 
-async function followHere(people: People, pseudonym: string, { name, after, within }: Start): Promise<Events> {
+async function followHere(people: LoadedPeople, pseudonym: string, { name, after, within }: Start): Promise<Events> {
   const person = await people.acquire(pseudonym);
   const follower = new Follower(person, name, after, within);
   const events = follower.events();

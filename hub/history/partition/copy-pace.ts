@@ -2,9 +2,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
 import type { Flusher } from "../files/flusher.ts";
-import { fitted } from "../model/memory.ts";
+import { fitted } from "../../load/memory.ts";
 import type { Partition } from "./partition.ts";
-import type { People } from "./people.ts";
+import type { LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
 import { startOf } from "./positions.ts";
 
@@ -23,13 +23,13 @@ const TRIM_POLL_MS = 25;
  * are made.
  */
 export class CopyPace {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #flusher: () => Flusher;
   #bytes = 0;
   #sinceMs = 0;
   #relief: Promise<void> | undefined;
 
-  constructor(people: People, flusher: () => Flusher) {
+  constructor(people: LoadedPeople, flusher: () => Flusher) {
     this.#people = people;
     this.#flusher = flusher;
   }

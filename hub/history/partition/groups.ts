@@ -3,9 +3,9 @@ import type { PersonKey } from "../keys/keys.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Flusher } from "../files/flusher.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import { CopyPace } from "./copy-pace.ts";
-import type { People } from "./people.ts";
+import type { LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
 import { findRows } from "./reads.ts";
 import { attachmentsOf, isLive, messageOf, type Row } from "../model/row.ts";
@@ -37,12 +37,12 @@ interface Copies {
  * in the journal until the copies are durable, and each copy records its origin, so a repeat adds nothing.
  */
 export class Groups {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #copy: AtOwner<Copies, void>;
   readonly #finishCopies: AtOwner<number, void>;
 
   /** @param flusher - is a function, because the flusher needs this object too */
-  constructor(people: People, flusher: () => Flusher) {
+  constructor(people: LoadedPeople, flusher: () => Flusher) {
     this.#people = people;
     const { hubs, keys } = people.services;
     const pace = new CopyPace(people, flusher);
@@ -144,14 +144,14 @@ function* slicesOf(copies: readonly Copy[]): Generator<Copy[]> {
   yield slice;
 }
 
-async function applyCopies(people: People, member: Person, { group, name, copies }: Copies): Promise<void> {
+async function applyCopies(people: LoadedPeople, member: Person, { group, name, copies }: Copies): Promise<void> {
   // An edit in the group must not bring back a member who was erased.
   if (member.key === undefined && !copies.some(({ isNew }) => isNew)) return;
   const key = await keyForWriting(member, name);
   const fromGroup = `${key.hash(`group ${group.id}`)}:`;
   for (const { row: source, isNew, isDelta } of copies) {
     // All copies of a group share one lane, however many members it has.
-    await personTurn(group.id);
+    await personSlice(group.id);
     // A copy has the id of its source, unless the member has another message with that id.
     const otherId = `ms_${key.hash(fromGroup + source.id)}`;
     const rows = await findRows(member, [source.id, otherId]);

@@ -1,5 +1,5 @@
 import { LEASE_SECONDS } from "../../cluster/registration.ts";
-import type { People } from "./people.ts";
+import type { LoadedPeople } from "./loaded-people.ts";
 import { partitionName } from "./positions.ts";
 
 /** By this time, another hub that is unreachable because it has died is no longer registered. */
@@ -9,11 +9,11 @@ const PROBED_PARTITIONS = 3;
 
 /** Gives this hub's partitions to the others while it has its lease, but cannot reach the journal or any other hub. */
 export class Isolation {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   #failingSinceMs: number | undefined;
   #isIsolated = false;
 
-  constructor(people: People) {
+  constructor(people: LoadedPeople) {
     this.#people = people;
   }
 

@@ -5,7 +5,7 @@ import { DEFAULT_CONVERSATION, type MessageInput } from "../model/messages.ts";
 import { conversationDenial, unknownFile, unknownMessage } from "../model/missing.ts";
 import { attachmentsOf, isPersonsOwn, isWithin, messageOf, OVERFLOW_TYPE, type Row } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { Person } from "./person.ts";
 import { consistently, findRows, newestRows, rowAt, summaryOf } from "./reads.ts";
 
@@ -64,7 +64,7 @@ function checkFields(given: object, permitted: readonly string[]): void {
 
 /** A model that reads the conversation would take the message for one that the channel has delivered. */
 async function checkNoChannelIn(person: Person, conversation: string): Promise<void> {
-  await personTurn(person.pseudonym);
+  await personSlice(person.pseudonym);
   let count = 0;
   for await (const row of newestRows(person, person.tail.changed, conversation)) {
     if (row.json.includes('"account":') && isOfChannel(row))
@@ -139,7 +139,7 @@ function findHolders(person: Person, ids: ReadonlySet<string>, matches: Matcher)
     const found = new Map<string, boolean>();
     const isOpen = (id: string): boolean => ids.has(id) && found.get(id) !== true;
     const read = async (position: number): Promise<void> => {
-      await personTurn(person.pseudonym);
+      await personSlice(person.pseudonym);
       const row = await rowAt(person, position);
       if (row === undefined) return;
       const message = messageOf(row);

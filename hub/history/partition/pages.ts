@@ -5,7 +5,7 @@ import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "./person.ts";
 import { newestRows, tallyAll } from "./reads.ts";
 import { isWithin, jsonWithRole, messageOf, type Row, withRole } from "../model/row.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { Conversation, ListOptions, Message, MessagePage, Page, PageOptions } from "../model/schema.ts";
 
 export const DEFAULT_LIMIT = 50;
@@ -34,7 +34,7 @@ export async function listMessages(
       const { json, position } = row;
       last = { json, position };
       items.push(options.asJson ? jsonWithRole(row) : withRole(messageOf(row)));
-      if ((bytes % TURN_BYTES) + json.length >= TURN_BYTES) await personTurn(person.pseudonym);
+      if ((bytes % TURN_BYTES) + json.length >= TURN_BYTES) await personSlice(person.pseudonym);
       bytes += json.length;
     }
     return { items, changed };
@@ -71,7 +71,7 @@ export async function listConversations(
   let bytes = 0;
   for (const [name, [count, position]] of tallies.sort(([, [, a]], [, [, b]]) => b - a)) {
     if (items.length >= limit || bytes >= LIMITS.pageBytes) return { items, cursor: String(position) };
-    await personTurn(person.pseudonym);
+    await personSlice(person.pseudonym);
     // The message at this position may have been deleted since it was counted.
     for await (const row of newestRows(person, position, name)) {
       items.push(options.asJson ? conversationJson(count, row) : { name, count, last: withRole(messageOf(row)) });

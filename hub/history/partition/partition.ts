@@ -10,7 +10,7 @@ import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import type { Roster } from "../people/roster.ts";
 import { Marking } from "./marking.ts";
-import { fitted } from "../model/memory.ts";
+import { fitted } from "../../load/memory.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { Person, type RecoveredRecord } from "./person.ts";

@@ -1,5 +1,5 @@
 import { LRUCache } from "lru-cache";
-import { fitted } from "../model/memory.ts";
+import { fitted } from "../../load/memory.ts";
 import type { Row } from "../model/row.ts";
 import type { Person } from "./person.ts";
 

@@ -2,9 +2,9 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Routing } from "../../cluster/hubs.ts";
 import type { Flusher } from "../files/flusher.ts";
 import { isStoreFull } from "../model/telemetry.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { Groups } from "./groups.ts";
-import { closedError, type People } from "./people.ts";
+import { closedError, type LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
 import { removeReleased } from "./writes.ts";
 
@@ -18,7 +18,7 @@ const BURST_WRITES = 4;
 
 /** Runs work on people's histories, and responds only with what is durable. */
 export class Runner {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #flusher: Flusher;
   readonly #groups: Groups;
   #running = 0;
@@ -27,7 +27,7 @@ export class Runner {
   /** The error of a write that was acknowledged before it was durable. */
   #lostWrite: Error | undefined;
 
-  constructor(people: People, flusher: Flusher, groups: Groups) {
+  constructor(people: LoadedPeople, flusher: Flusher, groups: Groups) {
     this.#people = people;
     this.#flusher = flusher;
     this.#groups = groups;
@@ -154,7 +154,7 @@ export class Runner {
   #admit(person: Person): Promise<void> {
     return person.admitting.run(async () => {
       // A long queue of writes would otherwise pass the check together, and then run as one step.
-      if (isBurst(person)) await person.writing.run(() => personTurn(person.pseudonym));
+      if (isBurst(person)) await person.writing.run(() => personSlice(person.pseudonym));
       await this.#flusher.admit(person.partition, person);
     });
   }

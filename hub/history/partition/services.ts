@@ -6,7 +6,7 @@ import type { Journal } from "../../journal/journal.ts";
 import type { Attachments } from "../files/attachments.ts";
 import type { Broadcast } from "../follow/broadcast.ts";
 import type { Cleanup } from "../files/cleanup.ts";
-import type { Erasures } from "../files/erasures.ts";
+import type { Erasures } from "../erasure/erasures.ts";
 import type { Feed } from "../follow/feed.ts";
 import type { FileFormats } from "../keys/file-formats.ts";
 import type { Keys } from "../keys/keys.ts";

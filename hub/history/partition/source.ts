@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Row } from "../model/row.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { ParquetFile } from "../parquet/format.ts";
 import { fileAt, type Range } from "../parquet/layout.ts";
 import type { Part, MessageSource, StoredBlocks } from "../parquet/message-source.ts";
@@ -24,7 +24,7 @@ export function sourceOf(person: Person): MessageSource {
         for await (const part of parts) {
           if (person.key !== key) throw new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the read");
           yield part;
-          await personTurn(person.pseudonym);
+          await personSlice(person.pseudonym);
         }
     },
   };

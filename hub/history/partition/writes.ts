@@ -25,7 +25,7 @@ import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
 import { attachmentsOf, isLive, isWithin, markOf, messageOf, type Row, withRole } from "../model/row.ts";
 import type { FileReference, Message, MessagePatch } from "../model/schema.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 
 // Checks a write against the history and commits it. The caller holds `person.writing` and waits for durability.
 
@@ -70,7 +70,7 @@ export async function appendMessages(
   const requests: Identity[] = [];
   const repeatable: string[] = [];
   for (const input of inputs) {
-    if (isBatch) await personTurn(person.pseudonym);
+    if (isBatch) await personSlice(person.pseudonym);
     const request = identityOf(key, input, idempotencyKey, requests.length, inputs.length);
     requests.push(request);
     if (input.id !== undefined) repeatable.push(input.id);
@@ -96,7 +96,7 @@ export async function appendMessages(
     }
   }
   if (isDryRun === true) return { messages: [], added: 0 };
-  if (isBatch) await personTurn(person.pseudonym);
+  if (isBatch) await personSlice(person.pseudonym);
   const timeMs = Date.now();
   const now = isoTime(timeMs);
   person.partition.writer.keepTogether();
@@ -110,7 +110,7 @@ export async function appendMessages(
   }
   const messages: Message[] = [];
   for (const id of ids) {
-    if (isBatch) await personTurn(person.pseudonym);
+    if (isBatch) await personSlice(person.pseudonym);
     messages.push(withRole(appended.get(id) ?? messageOf(rows.get(id) as Row)));
   }
   return { messages, added: fresh.size };

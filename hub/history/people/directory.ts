@@ -6,11 +6,11 @@ import { checked, checkedName } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
 import { isLive, messageOf, withRole } from "../model/row.ts";
 import { type Page, PeopleOptions, type PersonInfo, PersonPatch } from "../model/schema.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import { ignoreDamage } from "../parquet/files.ts";
 import { ADDRESSES_MAX } from "../partition/activity.ts";
 import { DEFAULT_LIMIT } from "../partition/pages.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import { rowAt } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
@@ -45,7 +45,7 @@ interface AliasChange {
 export class PeopleDirectory {
   /** Runs under the person's lock when a human takes over. The delivery sets it, to end the turns of bots. */
   onTakeover: ((personId: string, lease: string | undefined) => void) | undefined;
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #links: Links;
   readonly #select: AtOwner<Query, Found>;
   /** An owner of version 0.2.0 returns only `name` and `changed`. */
@@ -53,7 +53,7 @@ export class PeopleDirectory {
   readonly #update: ForPerson<PersonPatch, void>;
   readonly #saveAlias: ForPerson<AliasChange, void>;
 
-  constructor(people: People, runner: Runner, links: Links) {
+  constructor(people: LoadedPeople, runner: Runner, links: Links) {
     const routing = { isRepeatable: true };
     this.#people = people;
     this.#links = links;
@@ -169,7 +169,7 @@ export class PeopleDirectory {
   }
 
   async #inTurn(pseudonym: string, wanted: Wanted): Promise<PersonInfo | undefined> {
-    await personTurn(LANE, "short");
+    await personSlice(LANE, "short");
     return this.find(pseudonym, wanted);
   }
 

@@ -3,7 +3,7 @@ import type { Within } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
 import { isLive, isWithin, jsonWithRole, messageOf, type Row } from "../model/row.ts";
 import type { ListOptions, Page } from "../model/schema.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { Range, StoredFile } from "../parquet/layout.ts";
 import { conversationJson, DEFAULT_LIMIT, isPageFull, unknownCursor } from "../partition/pages.ts";
 import type { Person } from "../partition/person.ts";
@@ -161,7 +161,7 @@ async function newestBefore(
   for (const { first, newest } of spans.sort((a, b) => compare(b.newest, a.newest))) {
     const least = found[limit];
     if (least !== undefined && compare(newest, least.moment) < 0) break;
-    await personTurn(person.pseudonym);
+    await personSlice(person.pseudonym);
     add((await blockAt(person, first)).rows.filter(({ position }) => !recent.has(position)));
   }
   return found;
@@ -172,7 +172,7 @@ async function spansOf(person: Person, file: StoredFile): Promise<Span[]> {
   if (spans !== undefined) return spans;
   spans = [];
   for await (const { first, last, rows } of blocksIn(person, file)) {
-    await personTurn(person.pseudonym);
+    await personSlice(person.pseudonym);
     const moments = rows.filter(isLive).map(momentOf).sort(compare);
     const [oldest, newest] = [moments[0], moments.at(-1)];
     if (oldest !== undefined && newest !== undefined) spans.push({ first, last, oldest, newest });

@@ -5,7 +5,7 @@ import type { Covering } from "../model/backend.ts";
 import { checkedName } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
 import { ignoreDamage } from "../parquet/files.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 
@@ -49,11 +49,11 @@ const entryOf = (pseudonym: string, key: PersonKey | undefined): Entry | undefin
 
 /** Links the histories of one human. It works at any hub, and must not be called under a person's lock. */
 export class Links {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #read: ForPerson<undefined, Entry | undefined>;
   readonly #write: ForPerson<HalfChange, void>;
 
-  constructor(people: People, runner: Runner) {
+  constructor(people: LoadedPeople, runner: Runner) {
     this.#people = people;
     // Loading a person removes a key that a restore has brought back after an erasure.
     this.#read = runner.defineUse("links", ({ pseudonym, key }) => entryOf(pseudonym, key));

@@ -2,7 +2,7 @@ import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import { isDamaged } from "../parquet/files.ts";
 import { repairActivity } from "../partition/activity.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -66,7 +66,7 @@ export class Roster {
   }
 
   async #refresh(partition: Partition, pseudonyms: readonly string[]): Promise<void> {
-    await personTurn(LANE);
+    await personSlice(LANE);
     await mapInParallel(pseudonyms, async (pseudonym) => {
       const person = partition.acquire(pseudonym);
       try {
@@ -122,7 +122,7 @@ function load({ services, claim, hasCurrentActivities }: Partition, roster: Rost
         const target = targets.get(services.hubs.partitionOf(pseudonym));
         if (target !== undefined) loadCard(target, pseudonym, open);
       }
-      await personTurn(LANE);
+      await personSlice(LANE);
     }
   };
   targets.set(claim.number, { roster, isCurrent: hasCurrentActivities });
@@ -156,7 +156,7 @@ export async function readCards<Result>(
     const checked = roster.check(partition, stop.signal);
     await (waitMs === undefined ? checked : within(waitMs, checked).finally(() => stop.abort()));
   }
-  await personTurn(LANE);
+  await personSlice(LANE);
   const result = read(roster.cards, roster.unchecked.size > 0);
   await partition.writer.durable.catch(ignore);
   partition.checkRunning();

@@ -1,5 +1,5 @@
 import type { parsePhoneNumberFromString } from "libphonenumber-js";
-import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../connectors/phone-numbers.ts";
+import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../../common/text/phone-numbers.ts";
 
 // Turns names into one text of searchable words, and a query into a test of such texts.
 

@@ -1,5 +1,5 @@
 import { Worker } from "node:worker_threads";
-import { MEMORY_BYTES } from "../model/memory.ts";
+import { MEMORY_BYTES } from "../../load/memory.ts";
 import { HUB_OUT_OF_MEMORY, OUT_OF_MEMORY } from "./protocol.ts";
 
 /** The rest is for the kernel, for program code, and for growth between two checks. */

@@ -1,5 +1,5 @@
 import { LIMITS } from "../model/limits.ts";
-import { MEMORY_BYTES } from "../model/memory.ts";
+import { MEMORY_BYTES } from "../../load/memory.ts";
 
 const SMALL_BYTES = 1024 * 1024;
 /** The limit of a result does not count its description of the columns, whose names can be as long as a request. */

@@ -1,7 +1,7 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
-import { type Hold, Pool } from "../model/pool.ts";
+import { type Hold, Pool } from "../../load/pool.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { MessageSource } from "../parquet/message-source.ts";
 import type { JointSource } from "./joint.ts";

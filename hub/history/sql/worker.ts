@@ -5,7 +5,7 @@ import { invariant } from "../../../common/assert.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
-import { fitted } from "../model/memory.ts";
+import { fitted } from "../../load/memory.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { MessageSource } from "../parquet/message-source.ts";
 import { batchesOf, isWorthPlan, narrowed } from "./batches.ts";

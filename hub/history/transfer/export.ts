@@ -6,7 +6,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Download } from "../model/backend.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message, PersonInfo } from "../model/schema.ts";
-import { personTurn } from "../model/turns.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import { evenBatches } from "./batches.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
@@ -126,7 +126,7 @@ async function* parquet(batches: AsyncIterable<Message[]>, lane: string): Bytes 
   const buffer = new ByteWriter();
   const writer = new ParquetWriter({ writer: buffer, schema: schemaOf(columns([])) });
   for await (const messages of batches) {
-    await personTurn(lane);
+    await personSlice(lane);
     await writer.write({ columnData: columns(messages), rowGroupSize: messages.length });
     yield buffer.getBytes().slice();
     // The writer tracks the offset in the file separately, so its buffer can be reused.

@@ -7,7 +7,7 @@ import { connect as connectTls } from "node:tls";
 import { credentials, status } from "@grpc/grpc-js";
 import descriptors from "protobufjs/ext/descriptor/index.js";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Overload } from "../../../hub/api/overload.ts";
+import { Overload } from "../../../hub/load/overload.ts";
 import type { ApiOptions } from "../../../hub/api/server.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { packagePath } from "../../../common/package.ts";

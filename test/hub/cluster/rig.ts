@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { Access, type AccessOptions } from "../../../hub/api/access/access.ts";
 import { Observer } from "../../../hub/api/observability/observer.ts";
-import { Overload } from "../../../hub/api/overload.ts";
+import { Overload } from "../../../hub/load/overload.ts";
 import { type ApiOptions, serveApi } from "../../../hub/api/server.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { OpenOptions } from "../../../hub/history/model/options.ts";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { Access, type AccessOptions } from "../../../hub/api/access/access.ts";
 import { Observer } from "../../../hub/api/observability/observer.ts";
-import { Overload } from "../../../hub/api/overload.ts";
+import { Overload } from "../../../hub/load/overload.ts";
 import { type Api, type ApiOptions, serveApi } from "../../../hub/api/server.ts";
 import { BUILT_IN } from "../../../hub/connectors/index.ts";
 import { Delivery, type DeliveryOptions } from "../../../hub/delivery/delivery.ts";

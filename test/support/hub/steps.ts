@@ -1,4 +1,4 @@
-import type { Steps } from "../../../hub/history/model/turns.ts";
+import type { Steps } from "../../../hub/load/time-slices.ts";
 
 /** Runs work to its end without letting other work run in between. */
 export function runSteps<Result>(steps: Steps<Result>): Result {

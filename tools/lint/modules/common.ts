@@ -4,7 +4,8 @@ import type { Module } from "./module.ts";
 export const COMMON: readonly Module[] = [
   {
     folder: "common/text/",
-    purpose: "Handling of user-supplied text: encodings, JSON with error positions, units and truncation.",
+    purpose:
+      "Handling of user-supplied text: encodings, JSON with error positions, phone numbers, units and truncation.",
     imports: [],
     packages: ["node:"],
   },

@@ -6,7 +6,7 @@ export const HUB_BASE = ["node/index.ts", "node/client/", "node/contract/", "com
 const history = (...paths: string[]): string[] => paths.map((path) => `hub/history/${path}`);
 const delivery = (...paths: string[]): string[] => paths.map((path) => `hub/delivery/${path}`);
 
-const HISTORY_BASE = [...HUB_BASE, "common/objects/"];
+const HISTORY_BASE = [...HUB_BASE, "hub/load/", "common/objects/"];
 const HISTORY: readonly Module[] = [
   {
     folder: "hub/history/model/",
@@ -37,37 +37,42 @@ const HISTORY: readonly Module[] = [
     folder: "hub/history/partition/",
     purpose: "The people of a partition in memory, with their reads and writes.",
     imports: [...HISTORY_BASE, "hub/cluster/", "hub/journal/", ...history("model/", "keys/", "parquet/")],
-    types: history("follow/", "files/", "people/"),
+    types: history("follow/", "files/", "people/", "erasure/"),
     packages: [ANY],
   },
   {
     folder: "hub/history/follow/",
     purpose: "Live followers, and the feed of durable changes.",
-    imports: [...HUB_BASE, "hub/cluster/", "hub/journal/", ...history("model/", "keys/", "parquet/", "partition/")],
+    imports: [...HISTORY_BASE, "hub/cluster/", "hub/journal/", ...history("model/", "keys/", "parquet/", "partition/")],
     packages: [ANY],
   },
   {
     folder: "hub/history/files/",
-    purpose: "Flushes, merges, attachments, erasure and retention.",
+    purpose: "Flushes, merges, attachments and retention.",
     imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/", "partition/")],
-    types: history("people/"),
+    types: history("erasure/"),
     packages: [ANY],
   },
   {
     folder: "hub/history/people/",
     purpose: "The directory of people with its search, and the links between histories.",
+    imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/", "partition/")],
+    packages: [ANY],
+  },
+  {
+    folder: "hub/history/erasure/",
+    purpose: "Erases people: their keys, files, links and tokens, and their names in the histories of groups.",
     imports: [
       ...HISTORY_BASE,
       "hub/cluster/",
-      "hub/connectors/phone-numbers.ts",
-      ...history("model/", "keys/", "parquet/", "partition/"),
+      ...history("model/", "keys/", "parquet/", "partition/", "files/", "people/"),
     ],
     packages: [ANY],
   },
   {
     folder: "hub/history/sql/",
     purpose: "Queries, which DuckDB runs in confined processes.",
-    imports: [...HUB_BASE, ...history("model/", "parquet/")],
+    imports: [...HISTORY_BASE, ...history("model/", "parquet/")],
     packages: [ANY],
   },
   {
@@ -104,7 +109,7 @@ const HISTORY: readonly Module[] = [
   },
 ];
 
-const DELIVERY_BASE = [...HUB_BASE, "hub/cluster/", "hub/connectors/", "hub/history/internal.ts"];
+const DELIVERY_BASE = [...HUB_BASE, "hub/load/", "hub/cluster/", "hub/connectors/", "hub/history/internal.ts"];
 const DELIVERY: readonly Module[] = [
   {
     folder: "hub/delivery/schema.ts",
@@ -180,9 +185,15 @@ const DELIVERY: readonly Module[] = [
     packages: [ANY],
   },
   {
-    folder: "hub/delivery/sweep/",
-    purpose: "Searches histories for work that a restore has stranded, and for traces of erased people.",
+    folder: "hub/delivery/restore/",
+    purpose: "Searches histories for work that a restore has stranded.",
     imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "accounts/")],
+    packages: [ANY],
+  },
+  {
+    folder: "hub/delivery/erasure/",
+    purpose: "Removes an erased person from queues, waiting events, aliases and the histories of group chats.",
+    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "accounts/", "restore/")],
     packages: [ANY],
   },
   {
@@ -199,6 +210,12 @@ export const HUB: readonly Module[] = [
     purpose: "Reads the files that settings name, such as passwords and certificates.",
     imports: [],
     packages: ["node:fs"],
+  },
+  {
+    folder: "hub/load/",
+    purpose: "Divides processor time, memory, connections and disk space among callers, and detects overload.",
+    imports: HUB_BASE,
+    packages: ["node:"],
   },
   {
     folder: "hub/cluster/",
@@ -234,6 +251,7 @@ export const HUB: readonly Module[] = [
       "`observability/` the request log, metrics and traces.",
     imports: [
       ...HUB_BASE,
+      "hub/load/",
       "hub/cluster/",
       ...history("model/"),
       ...delivery("*"),
@@ -275,6 +293,7 @@ export const HUB: readonly Module[] = [
     purpose: "Assembles a hub from its settings.",
     imports: [
       ...HUB_BASE,
+      "hub/load/",
       "hub/journal/",
       ...history("open.ts"),
       "hub/connectors/",

@@ -1,5 +1,5 @@
 import { invalidArgument } from "../../../../common/errors.ts";
-import { toAscii, withoutSeparators } from "../../phone-numbers.ts";
+import { toAscii, withoutSeparators } from "../../../../common/text/phone-numbers.ts";
 
 /** Returns whether an address is a business-scoped user id, which stands for a person who hides their number. */
 export const isUserId = (address: string): boolean => /^[A-Z]{2}\.(ENT\.)?[A-Za-z\d]{1,128}$/.test(address);

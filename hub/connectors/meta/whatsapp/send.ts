@@ -1,7 +1,7 @@
 import type { MessageFile } from "../../../history/model/schema.ts";
 import type { Exchange, Outgoing, Rejected, Retry, Sent } from "../../connector.ts";
 import { describeFile, type Fields } from "../../content.ts";
-import { mayBeSameNumber, otherFormsOf } from "../../phone-numbers.ts";
+import { mayBeSameNumber, otherFormsOf } from "../../../../common/text/phone-numbers.ts";
 import { problemOf, WHATSAPP_ERRORS } from "../errors.ts";
 import { listAt, textAt } from "../fields.ts";
 import { graph, type GraphSettings, NO_ORIGINAL, upload } from "../graph.ts";

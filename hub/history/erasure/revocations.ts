@@ -3,7 +3,7 @@ import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { PutOperation } from "../../../node/contract/operations.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
-import type { Keys } from "./keys.ts";
+import type { Keys } from "../keys/keys.ts";
 
 /** A revocation outlives every token that the hub has issued before it, with a margin for the clocks of other hubs. */
 const KEPT_MS = 7 * 86_400_000 + 3_600_000;

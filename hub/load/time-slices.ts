@@ -97,19 +97,19 @@ export function noteConnection(): void {
 }
 
 /** Returns a promise if a caller's work must let other work run first. */
-export const callerTurn = (caller: string, size?: Size): Promise<void> | undefined => turn("callers", caller, size);
+export const callerSlice = (caller: string, size?: Size): Promise<void> | undefined => turn("callers", caller, size);
 
-/** Like `callerTurn`, for work that has begun. It does not wait behind the caller's new requests. */
-export const stepTurn = (caller: string): Promise<void> | undefined => turn("callers", `${caller}\n`);
+/** Like `callerSlice`, for work that has begun. It does not wait behind the caller's new requests. */
+export const stepSlice = (caller: string): Promise<void> | undefined => turn("callers", `${caller}\n`);
 
 /** Returns a promise if the work on a person's history must let other work run first. */
-export const personTurn = (person: string, size?: Size): Promise<void> | undefined => turn("people", person, size);
+export const personSlice = (person: string, size?: Size): Promise<void> | undefined => turn("people", person, size);
 
-export async function inTurns<Result>(caller: string, steps: Steps<Result>): Promise<Result> {
+export async function inSlices<Result>(caller: string, steps: Steps<Result>): Promise<Result> {
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
-    await stepTurn(caller);
+    await stepSlice(caller);
   }
 }
 

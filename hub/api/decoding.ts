@@ -1,8 +1,8 @@
-import { type ConcordError, invalidArgument } from "../../../common/errors.ts";
-import { DECODED } from "../../history/model/decoded.ts";
-import { tooLarge } from "../../history/model/input.ts";
-import { LIMITS } from "../../history/model/limits.ts";
-import { MEMORY_BYTES } from "../../history/model/memory.ts";
+import { type ConcordError, invalidArgument } from "../../common/errors.ts";
+import { DECODED } from "../history/model/decoded.ts";
+import { tooLarge } from "../history/model/input.ts";
+import { LIMITS } from "../history/model/limits.ts";
+import { MEMORY_BYTES } from "../load/memory.ts";
 
 // The bounds that the decoders of JSON and protobuf share.
 

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
-import { MEMORY_BYTES } from "../../history/model/memory.ts";
-import { ANONYMOUS, type Hold, Pool } from "../../history/model/pool.ts";
+import { MEMORY_BYTES } from "./memory.ts";
+import { ANONYMOUS, type Hold, Pool } from "./pool.ts";
 
 const KIB = 1024;
 /** The memory that is set aside for each kind, including the buffers that a client can fill. */

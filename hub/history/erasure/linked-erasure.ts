@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Covering, ErasureReport } from "../model/backend.ts";
-import type { Links } from "./links.ts";
+import type { Links } from "../people/links.ts";
 
 export interface Erasing extends Covering {
   /** Runs the erasure of each history, so that an audit log can record it. */

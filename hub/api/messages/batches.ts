@@ -1,12 +1,12 @@
 import { type TSchema, Type } from "typebox";
-import { mapInParallel } from "../../common/concurrency.ts";
-import { invalidArgument } from "../../common/errors.ts";
-import type { Appended } from "../history/model/backend.ts";
-import { checkedMessages } from "../history/model/input.ts";
-import { LIMITS } from "../history/model/limits.ts";
-import { Message, type NewMessage } from "../history/model/schema.ts";
-import { decodeUtf8 } from "./json.ts";
-import { type Call, json } from "./route.ts";
+import { mapInParallel } from "../../../common/concurrency.ts";
+import { invalidArgument } from "../../../common/errors.ts";
+import type { Appended } from "../../history/model/backend.ts";
+import { checkedMessages } from "../../history/model/input.ts";
+import { LIMITS } from "../../history/model/limits.ts";
+import { Message, type NewMessage } from "../../history/model/schema.ts";
+import { decodeUtf8 } from "../json.ts";
+import { type Call, json } from "../route.ts";
 
 // Appending and sending both take one message or a batch, and respond in the same form.
 

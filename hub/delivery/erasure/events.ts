@@ -1,5 +1,6 @@
 import { op, when } from "../../../node/client/store/operations.ts";
-import { changeIn, encrypt, type Message, type PersonKey, personTurn } from "../../history/internal.ts";
+import { changeIn, encrypt, type Message, type PersonKey } from "../../history/internal.ts";
+import { personSlice } from "../../load/time-slices.ts";
 import type { Context } from "../context.ts";
 import { encodeTask, type Task, tasksBetween } from "../queue/backlog.ts";
 
@@ -15,7 +16,7 @@ export async function editWaiting(context: Context, pseudonym: string, key: Pers
   await backlog.feed.caughtUp();
   for (const queue of queues.names("webhook").map((name) => queues.get(`webhook/${name}`)))
     for (const task of queue.tasksOf(key.id)) {
-      await personTurn(pseudonym);
+      await personSlice(pseudonym);
       const payload = queue.has(task) ? await backlog.payloadOf(task) : undefined;
       const rest = await edited(key, payload, edit);
       if (rest === payload || !queue.has(task)) continue;

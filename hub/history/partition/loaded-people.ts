@@ -19,7 +19,7 @@ interface Slot {
 }
 
 /** Opens the partitions that this process owns, finds the one of a person, and replaces one that has failed. */
-export class People {
+export class LoadedPeople {
   readonly services: Services;
   readonly #slots = new Map<number, Slot>();
   #isStopped = false;
@@ -28,8 +28,8 @@ export class People {
     this.services = services;
   }
 
-  static async open(services: Services): Promise<People> {
-    const people = new People(services);
+  static async open(services: Services): Promise<LoadedPeople> {
+    const people = new LoadedPeople(services);
     services.hubs.ownership.keep({
       take(claim) {
         people.#slots.set(claim.number, { claim });

@@ -1,4 +1,4 @@
-import type { Caller } from "../access/caller.ts";
+import type { Caller } from "./caller.ts";
 
 /** Names the holder of a share. All tokens of one person or user have the same one. */
 export const callerKey = ({ person, user = "" }: Caller): string =>

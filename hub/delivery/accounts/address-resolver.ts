@@ -3,7 +3,7 @@ import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
-import { digitsOf, toAscii } from "../../connectors/phone-numbers.ts";
+import { digitsOf, toAscii } from "../../../common/text/phone-numbers.ts";
 import { decrypt, encrypt, type Engine, type ForPerson, type PersonKey } from "../../history/internal.ts";
 import type { ActiveAccount } from "./accounts.ts";
 
@@ -27,6 +27,9 @@ export interface Resolved {
 export const personAt = ({ name, connector }: ActiveAccount, address: string): string =>
   `${connector.hasOwnAddresses === true ? name : connector.name}:${address}`;
 
+/** Returns the part of a name up to its colon, which all people of a channel share. */
+export const channelOf = (name: string): string => name.slice(0, name.indexOf(":") + 1);
+
 /**
  * Returns the names of the rows that lead to people whose address is this number written with separators. No message is
  * routed by them. Two are enough to tell that the number fits more than one person.
@@ -43,7 +46,7 @@ export const isSpelled = ({ connector }: ActiveAccount, address: string): boolea
 const isPlaceholderAlias = (name: string): boolean => name.includes(":placeholder ");
 
 /** Maps each address of a person to their single history. */
-export class Directory {
+export class AddressResolver {
   readonly #engine: Engine;
   readonly #store: KeyValueStore;
   readonly #prefix: string;

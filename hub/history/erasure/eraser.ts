@@ -3,14 +3,14 @@ import { within } from "../../../common/timers.ts";
 import { isLive } from "../model/row.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Groups } from "../partition/groups.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import { feedPositionOf } from "../partition/positions.ts";
 import { summaryOf } from "../partition/reads.ts";
 import type { Runner } from "../partition/runner.ts";
 import type { Links } from "../people/links.ts";
 import type { Erasure } from "./erasures.ts";
-import type { Flusher } from "./flusher.ts";
+import type { Flusher } from "../files/flusher.ts";
 import { Redaction } from "./redaction.ts";
 
 /** A request waits this long for the traces in other histories. If they take longer, they go in the background. */
@@ -31,7 +31,7 @@ export interface Erased {
 
 /** Removes whole people: first the key, which makes it final, then the files, and then what others have about them. */
 export class Eraser {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #groups: Groups;
   readonly #redaction: Redaction;
   readonly #links: Links;
@@ -40,7 +40,7 @@ export class Eraser {
   /** The ids of the histories whose erasure lacks only the delivery's part. */
   readonly #awaitingDelivery = new Set<string | undefined>();
 
-  constructor(people: People, runner: Runner, flusher: Flusher, groups: Groups, links: Links) {
+  constructor(people: LoadedPeople, runner: Runner, flusher: Flusher, groups: Groups, links: Links) {
     this.#people = people;
     this.#links = links;
     this.#groups = groups;

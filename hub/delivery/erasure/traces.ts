@@ -2,14 +2,16 @@ import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { ChannelEvent } from "../../connectors/connector.ts";
-import { type Dependents, type ForPerson, type Person, personTurn, type Removed } from "../../history/internal.ts";
+import type { Dependents, ForPerson, Person, Removed } from "../../history/internal.ts";
+import { personSlice } from "../../load/time-slices.ts";
+import { channelOf } from "../accounts/address-resolver.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Task } from "../queue/backlog.ts";
 import { pagesBelow } from "../queue/rows.ts";
 import { editFailed, editWaiting, withoutName } from "./events.ts";
-import { channelOf, Mentions, type Wanted } from "./mentions.ts";
+import { Mentions, type Wanted } from "./mentions.ts";
 import type { SharedHistories } from "./shared-histories.ts";
-import type { Survey } from "./survey.ts";
+import type { Survey } from "../restore/survey.ts";
 
 export interface TracesParts {
   readonly survey: Survey;
@@ -57,7 +59,7 @@ export class Traces implements Dependents {
   }
 
   async forget({ name, personId, isExpired, mentionedIn = [] }: Removed): Promise<number> {
-    const { engine, directory } = this.#context;
+    const { engine, resolver } = this.#context;
     if (personId !== undefined) {
       await this.#dropTasks(engine.pseudonymOf(name), personId);
       // The retention removes nobody who has a waiting message, and a hub of 0.2.0 has no parked ones.
@@ -68,11 +70,11 @@ export class Traces implements Dependents {
     await this.#removeFromGroups(name, mentionedIn);
     this.hasExpiredAliases ||= isExpired;
     if (isExpired || channelOf(name) === "") return 0;
-    const wanted = { name, aliases: personId === undefined ? [] : await directory.aliasesOf(personId) };
+    const wanted = { name, aliases: personId === undefined ? [] : await resolver.aliasesOf(personId) };
     await engine.hubs.forEachPartition((partition) => this.#prepare(partition, { ...wanted, partition }));
     const changed = await this.#parts.shared.search(wanted);
     // The aliases go last, because a repeat needs them.
-    if (personId !== undefined) await directory.unlink(name, personId, wanted.aliases);
+    if (personId !== undefined) await resolver.unlink(name, personId, wanted.aliases);
     return changed;
   }
 
@@ -99,7 +101,7 @@ export class Traces implements Dependents {
       for (const lane of queues.get(`download/${name}`).lanes) if (lane.startsWith(personId)) lanes.push(lane);
     for (const task of queues.all().flatMap((queue) => lanes.flatMap((lane) => queue.tasksOf(lane).reverse()))) {
       queues.drop(task);
-      await personTurn(pseudonym);
+      await personSlice(pseudonym);
     }
     backlog.attempts.forget(personId);
     await this.#parts.forgetCounted(backlog, pseudonym, personId);

@@ -10,13 +10,13 @@ import {
   type Person,
   type PersonKey,
 } from "../../history/internal.ts";
-import { personAt } from "../accounts/directory.ts";
+import { channelOf, personAt } from "../accounts/address-resolver.ts";
 import { type Context, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
 import { editFailed, editWaiting } from "./events.ts";
-import { channelOf, Mentions, type Wanted } from "./mentions.ts";
-import { readableBlocks } from "./rows.ts";
+import { Mentions, type Wanted } from "./mentions.ts";
+import { readableBlocks } from "../restore/rows.ts";
 
 const ACCOUNT = "account:";
 /** Only a message with one of these fields can name someone other than the owner of its history. */

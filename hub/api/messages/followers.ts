@@ -1,15 +1,15 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { type WebSocket, WebSocketServer } from "ws";
-import { invalidArgument, ConcordError } from "../../common/errors.ts";
-import { ignore } from "../../common/concurrency.ts";
-import type { HistoryEvent } from "../history/model/schema.ts";
-import { stepTurn } from "../history/model/turns.ts";
-import type { Access, Admission } from "./access/access.ts";
-import type { Exchange } from "./exchange.ts";
-import type { Observation } from "./observability/events.ts";
-import { problemOf } from "./problem.ts";
-import type { Usage } from "./shares/shares.ts";
+import { invalidArgument, ConcordError } from "../../../common/errors.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import type { HistoryEvent } from "../../history/model/schema.ts";
+import { stepSlice } from "../../load/time-slices.ts";
+import type { Access, Admission } from "../access/access.ts";
+import type { Exchange } from "../exchange.ts";
+import type { Observation } from "../observability/events.ts";
+import { problemOf } from "../problem.ts";
+import type { Usage } from "../shares.ts";
 
 // Streams the events of a history over Server-Sent Events and WebSockets.
 
@@ -177,7 +177,7 @@ class Follower {
   async #sendNext(): Promise<boolean> {
     const next = await this.#events.next();
     // The events of one person have had their turn. Each follower has its own copy, which must not wait in memory.
-    if (this.#admission.person === undefined) await stepTurn(this.#usage.caller);
+    if (this.#admission.person === undefined) await stepSlice(this.#usage.caller);
     if (next.done === true || !this.#mayGoOn()) return false;
     const json = JSON.stringify(next.value);
     // Only the stream of one person can be resumed.

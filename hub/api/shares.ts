@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { ConcordError } from "../../../common/errors.ts";
-import { Lanes } from "../../history/model/lanes.ts";
-import { LIMITS } from "../../history/model/limits.ts";
-import { fitted, MEMORY_BYTES } from "../../history/model/memory.ts";
-import { ANONYMOUS, type Hold, Pool } from "../../history/model/pool.ts";
-import { callerTurn, type Size, stepTurn } from "../../history/model/turns.ts";
-import { overloaded } from "../overload.ts";
-import { isPerson } from "./caller-key.ts";
-import { CONNECTION_BYTES, Connections } from "./connections.ts";
-import { Space } from "./space.ts";
+import { ConcordError } from "../../common/errors.ts";
+import { Lanes } from "../load/lanes.ts";
+import { LIMITS } from "../history/model/limits.ts";
+import { fitted, MEMORY_BYTES } from "../load/memory.ts";
+import { ANONYMOUS, type Hold, Pool } from "../load/pool.ts";
+import { callerSlice, type Size, stepSlice } from "../load/time-slices.ts";
+import { overloaded } from "../load/overload.ts";
+import { isPerson } from "./access/caller-key.ts";
+import { CONNECTION_BYTES, Connections } from "../load/connections.ts";
+import { Space } from "../load/space.ts";
 
 // What each caller may use of the hub's memory and slots, over HTTP and gRPC together: see adr/0020.
 
@@ -131,7 +131,7 @@ export class Usage {
         await sleep(UNREAD_CHECK_MS);
       }
     }
-    await callerTurn(this.caller, this.size);
+    await callerSlice(this.caller, this.size);
     if (this.#eviction !== undefined) throw this.#eviction;
   }
 
@@ -158,7 +158,7 @@ export class Usage {
   /** Passes on the content of an upload, within the caller's share of time and space. */
   async *upload(content: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of this.shares.space.admitFile(this.caller, content)) {
-      await stepTurn(this.caller);
+      await stepSlice(this.caller);
       yield chunk;
     }
   }

@@ -6,14 +6,14 @@ import { messageOf, type Row } from "../model/row.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Groups } from "../partition/groups.ts";
 import { mayMention, mentionsIn } from "../partition/mentions.ts";
-import type { People } from "../partition/people.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import { startOf } from "../partition/positions.ts";
 import { blockAt, type FileFilter } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
-import { isNotFound } from "./attachments.ts";
+import { isNotFound } from "../files/attachments.ts";
 import type { Erasure } from "./erasures.ts";
-import type { Flusher } from "./flusher.ts";
+import type { Flusher } from "../files/flusher.ts";
 
 /** An edit in a group can copy a name to a member who was just cleaned, so passes repeat until one changes nothing. */
 const PASSES_MAX = 4;
@@ -27,7 +27,7 @@ type Names = readonly (readonly [name: string, untilMs: number])[];
 
 /** Removes the names of erased people from the messages of groups, and from the copies that members have. */
 export class Redaction {
-  readonly #people: People;
+  readonly #people: LoadedPeople;
   readonly #groups: Groups;
   readonly #indexing = new Mutex();
   readonly #indexTails: AtOwner<number, void>;
@@ -35,7 +35,7 @@ export class Redaction {
   readonly #redact: ForPerson<Names, number>;
   readonly #rebuild: ForPerson<undefined, void>;
 
-  constructor(people: People, runner: Runner, flusher: Flusher, groups: Groups) {
+  constructor(people: LoadedPeople, runner: Runner, flusher: Flusher, groups: Groups) {
     const { hubs, mentions } = people.services;
     this.#people = people;
     this.#groups = groups;
@@ -92,7 +92,7 @@ function unlessDamaged(error: unknown): 0 {
   return 0;
 }
 
-async function indexTails(people: People, number: number): Promise<void> {
+async function indexTails(people: LoadedPeople, number: number): Promise<void> {
   for (const { pseudonym, recovered, tail } of [...(await people.running(number)).retaining]) {
     if (recovered === undefined && ![...tail.rows.values()].some(mayMention)) continue;
     await people
@@ -103,7 +103,7 @@ async function indexTails(people: People, number: number): Promise<void> {
 }
 
 /** Flushes a partition, and resolves when the journal no longer has any of its present entries. */
-async function trim(people: People, flusher: Flusher, number: number): Promise<void> {
+async function trim(people: LoadedPeople, flusher: Flusher, number: number): Promise<void> {
   const partition = await people.running(number);
   const end = partition.writer.durableEnd.at;
   const deadlineMs = performance.now() + TRIM_WAIT_MS;

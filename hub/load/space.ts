@@ -1,11 +1,11 @@
 import type { StatsFs } from "node:fs";
 import { stat, statfs } from "node:fs/promises";
-import { op, when } from "../../../node/client/store/operations.ts";
-import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import { Concord } from "../../../node/index.ts";
-import { ignore } from "../../../common/concurrency.ts";
-import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
-import { fitted, MEMORY_BYTES } from "../../history/model/memory.ts";
+import { op, when } from "../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../node/client/store/store.ts";
+import { Concord } from "../../node/index.ts";
+import { ignore } from "../../common/concurrency.ts";
+import { ConcordError, type ErrorCode } from "../../common/errors.ts";
+import { fitted, MEMORY_BYTES } from "./memory.ts";
 import { FreeSpace } from "./free-space.ts";
 
 const MIB = 1024 * 1024;

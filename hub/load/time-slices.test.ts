@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
 import { beforeEach, expect, test, vi } from "vitest";
-import { callerTurn, noteConnection, personTurn, type Size } from "./turns.ts";
+import { callerSlice, noteConnection, personSlice, type Size } from "./time-slices.ts";
 
 // The clock advances only with the work, so no result depends on the machine's load.
 let nowMs = 0;
@@ -15,15 +15,15 @@ beforeEach(async () => {
 
 test("a short queue does not wait for a long one, nor a caller for many people", async () => {
   const order: string[] = [];
-  const run = async (name: string, turn: typeof callerTurn): Promise<void> => {
+  const run = async (name: string, turn: typeof callerSlice): Promise<void> => {
     await turn(name);
     order.push(name);
   };
-  expect(callerTurn("first")).toBeUndefined();
+  expect(callerSlice("first")).toBeUndefined();
   work(10);
-  const people = Array.from({ length: 50 }, (_, at) => run(`person${at}`, personTurn));
-  const greedy = Array.from({ length: 50 }, () => run("ann", callerTurn));
-  await Promise.all([...people, ...greedy, run("bob", callerTurn)]);
+  const people = Array.from({ length: 50 }, (_, at) => run(`person${at}`, personSlice));
+  const greedy = Array.from({ length: 50 }, () => run("ann", callerSlice));
+  await Promise.all([...people, ...greedy, run("bob", callerSlice)]);
   expect(order.indexOf("bob")).toBeLessThan(4);
   expect(order).toHaveLength(101);
 });
@@ -33,15 +33,15 @@ test("lanes that take long steps wait for one that does not", async () => {
   let late: Promise<unknown> | undefined;
   const run = async (name: string): Promise<void> => {
     for (const round of [0, 1]) {
-      await personTurn(name);
+      await personSlice(name);
       order.push(name);
       work(round === 0 ? 50 : 11);
       // By now every lane has taken a long step, and is waiting for another.
-      if (round === 1) late ??= Promise.resolve(personTurn("light")).then(() => order.push("light"));
+      if (round === 1) late ??= Promise.resolve(personSlice("light")).then(() => order.push("light"));
     }
   };
   // With the slice used up, the lanes start one at a time.
-  await callerTurn("first");
+  await callerSlice("first");
   work(5);
   await Promise.all(["a", "b", "c", "d"].map(run));
   await late;
@@ -50,13 +50,13 @@ test("lanes that take long steps wait for one that does not", async () => {
 
 test("a lane that takes long steps waits while connections are being accepted", async () => {
   const step = async (): Promise<void> => {
-    await personTurn("exporting");
+    await personSlice("exporting");
     work(50);
   };
   await step();
   await step();
   // This turn comes when the rest is over, so only the connections can delay the next one.
-  await personTurn("exporting");
+  await personSlice("exporting");
   await setImmediate();
   let hasRun = false;
   noteConnection();
@@ -72,7 +72,7 @@ test("a lane that takes long steps waits while connections are being accepted", 
 test("short requests of one lane take each stage together, in groups that leave turns for other lanes", async () => {
   const order: string[] = [];
   const run = async (lane: string, size: Size): Promise<void> => {
-    await callerTurn(lane, size);
+    await callerSlice(lane, size);
     order.push(lane.toUpperCase());
     await Promise.resolve();
     order.push(lane);
@@ -91,12 +91,12 @@ test.each([
   async (size, ms, yields) => {
     const lane = `${size} ${ms}`;
     for (let step = 0; step < 4; step++) {
-      await callerTurn(lane, size);
+      await callerSlice(lane, size);
       work(ms);
       await setImmediate();
     }
     noteConnection();
-    const turn = callerTurn(lane, size);
+    const turn = callerSlice(lane, size);
     expect(turn !== undefined).toBe(yields);
     await turn;
   },

@@ -1,5 +1,7 @@
 import { LRUCache } from "lru-cache";
-import { type Engine, isNotFound, type Message, personTurn } from "../../history/internal.ts";
+import { type Engine, isNotFound, type Message } from "../../history/internal.ts";
+import { personSlice } from "../../load/time-slices.ts";
+import { channelOf } from "../accounts/address-resolver.ts";
 import { PHONE_NUMBER } from "../anonymous.ts";
 import { isName, OVERFLOW_FILE } from "../storable.ts";
 
@@ -14,9 +16,6 @@ export interface Wanted {
 const QUOTED = /(?<=")[^"\\]{1,256}(?=\\*")/g;
 /** Matches numbers, user names and email addresses inside a text. Shorter words would match by chance. */
 const WORD = /[\w@+-][\w.@+-]{2,254}\w/g;
-
-/** Returns the part of a name up to its colon, which all people of a channel share. */
-export const channelOf = (name: string): string => name.slice(0, name.indexOf(":") + 1);
 
 const digitsOf = (text: string): string => text.replace(/\D/g, "");
 
@@ -46,7 +45,7 @@ export class Mentions {
    * Another member's message loses only its quote of them, and the contact cards and JSON that name them.
    */
   async removedFrom(message: Message): Promise<Message | undefined> {
-    await personTurn("mentions");
+    await personSlice("mentions");
     if (this.isAddress(message.sender) || (await this.#isInOverflow(message))) return undefined;
     const { quote, ...unquoted } = message;
     let kept: Message = this.isAddress(quote?.sender) ? unquoted : message;
@@ -81,7 +80,7 @@ export class Mentions {
       for (const [found] of text.matchAll(pattern)) {
         const spellings = pattern === PHONE_NUMBER ? [digitsOf(found), `+${digitsOf(found)}`] : [found];
         if (spellings.some((spelling) => this.isAddress(spelling))) return true;
-        if ((count += 1) % 256 === 0) await personTurn("mentions");
+        if ((count += 1) % 256 === 0) await personSlice("mentions");
       }
     return false;
   }

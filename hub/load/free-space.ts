@@ -1,4 +1,4 @@
-import { ConcordError } from "../../../common/errors.ts";
+import { ConcordError } from "../../common/errors.ts";
 
 /** With less than this, hardly any write fits. */
 const FULL_BYTES = 64 * 1024;

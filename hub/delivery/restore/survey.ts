@@ -2,10 +2,11 @@ import { op } from "../../../node/client/store/operations.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { isMoved, writeAsOwner } from "../../cluster/ownership.ts";
-import { commitPatch, isDamaged, messageOf, type Person, personTurn, type Row, rowAt } from "../../history/internal.ts";
+import { commitPatch, isDamaged, messageOf, type Person, type Row, rowAt } from "../../history/internal.ts";
+import { personSlice } from "../../load/time-slices.ts";
+import { channelOf } from "../accounts/address-resolver.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
-import { channelOf } from "./mentions.ts";
 import { readableBlocks } from "./rows.ts";
 
 /**
@@ -122,7 +123,7 @@ export class Survey {
           // A deleted message has an account only while it waits to be deleted on its channel.
           else if (person.key?.id === personId && row.json.includes('"account":'))
             this.#found({ pseudonym, personId, change: changeFor(row) });
-          await personTurn("survey");
+          await personSlice("survey");
         }
       if (engine.restoredAt !== 0) await this.#restored(person);
     });

@@ -1,6 +1,6 @@
-import { printable } from "../../../node/api/http/exchange.ts";
-import { invalidArgument } from "../../../common/errors.ts";
-import type { Steps } from "../../history/model/turns.ts";
+import { printable } from "../../node/api/http/exchange.ts";
+import { invalidArgument } from "../../common/errors.ts";
+import type { Steps } from "../load/time-slices.ts";
 
 // Parses a large JSON text in steps. Each piece is wrapped in the brackets that are open at its ends, so `JSON.parse`
 // still checks all of the syntax.

@@ -1,4 +1,4 @@
-import { ConcordError } from "../../../common/errors.ts";
+import { ConcordError } from "../../common/errors.ts";
 
 /** Stands for all clients that have not authenticated. */
 export const ANONYMOUS = "";
