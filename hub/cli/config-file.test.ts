@@ -1,11 +1,10 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { readConfigFile } from "./config-file.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "concord-hub-config-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryFolder();
 mkdirSync(join(directory, "secrets"));
 writeFileSync(join(directory, "secrets/token"), "\ufeff123:hush\r\n");
 writeFileSync(join(directory, "secrets/wide"), Buffer.from("\ufeffwide\r\n", "utf16le"));

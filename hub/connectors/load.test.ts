@@ -1,12 +1,12 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { BUILT_IN } from "./index.ts";
 import { loadConnectors } from "./load.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "connectors #1 "));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = join(temporaryFolder(), "connectors #1");
+mkdirSync(folder);
 
 let count = 0;
 function file(code: string, extension = "mjs") {

@@ -1,13 +1,12 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { BUILT_IN } from "../../connectors/index.ts";
 import { type ListOptions, readList } from "./recipients.ts";
 import { readText } from "./table.ts";
+import { temporaryFolder } from "../../../test/support/folder.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "lists-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = temporaryFolder();
 
 type Options = Omit<ListOptions, "connector"> & { type?: string; text?: string; encoding?: string };
 

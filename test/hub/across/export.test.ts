@@ -5,7 +5,7 @@ import { afterAll, expect, test } from "vitest";
 import { exportAll } from "../../../hub/cli/across/export-all.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { ExportPage } from "../../../hub/history/model/schema.ts";
-import { dataDirectory } from "../../support/hub/history-sql.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { Prng } from "../../support/prng.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { Rig } from "../model/rig.ts";
@@ -45,7 +45,7 @@ const filesIn = (folder: string): string[] =>
 
 test("each run reflects the additions, edits, deletions and erasures since the last one", async () => {
   await using rig = await Rig.open({ partitions: 2 });
-  const [{ engine }, folder, random] = [rig, dataDirectory(), new Prng(58)];
+  const [{ engine }, folder, random] = [rig, temporaryFolder(), new Prng(58)];
   const names = ["ann", "bob", "cy", "__proto__", 'd"/..\\ee'];
   await engine.append("keeper", [on(1)]);
   for (let round = 0; round < 10; round++) {
@@ -64,7 +64,7 @@ test("each run reflects the additions, edits, deletions and erasures since the l
 
 test("a run reads only the people who have changed, and replaces only the days that differ or are missing", async () => {
   await using rig = await Rig.open();
-  const [{ engine }, folder] = [rig, dataDirectory()];
+  const [{ engine }, folder] = [rig, temporaryFolder()];
   for (const name of ["ann", "bob"]) await engine.append(name, [on(1), on(2)]);
   const run = () => exportAll(sourceOf(engine), folder);
   const inodes = () =>
@@ -84,7 +84,7 @@ test("a run reads only the people who have changed, and replaces only the days t
 
 test("a person who is erased after an interrupted run leaves no trace, even if the next download fails", async () => {
   await using rig = await Rig.open();
-  const [{ engine }, folder] = [rig, dataDirectory()];
+  const [{ engine }, folder] = [rig, temporaryFolder()];
   await engine.append("ann", [on(1), on(2)]);
   await exportAll(sourceOf(engine), folder);
   await engine.append("Secret", [on(1, "Secret"), on(3, "Secret"), on(4, "Secret")]);
@@ -108,7 +108,7 @@ test("a person who is erased after an interrupted run leaves no trace, even if t
 
 test("a history that is larger than a page and than the buffer is exported once", async () => {
   await using rig = await Rig.open();
-  const [{ engine }, folder] = [rig, dataDirectory()];
+  const [{ engine }, folder] = [rig, temporaryFolder()];
   for (let batch = 0; batch < 3; batch++)
     await engine.append(
       "ann",
@@ -123,7 +123,7 @@ test("a history that is larger than a page and than the buffer is exported once"
 
 test("a folder with other files is rejected, and so is one that another run is writing", async () => {
   await using rig = await Rig.open();
-  const [source, folder] = [sourceOf(rig.engine), dataDirectory()];
+  const [source, folder] = [sourceOf(rig.engine), temporaryFolder()];
   writeFileSync(join(folder, "notes.txt"), "");
   await expect(exportAll(source, folder)).rejects.toThrow(/has other files/);
   const second = async () => {
@@ -136,7 +136,7 @@ test("a folder with other files is rejected, and so is one that another run is w
 
 test("one hub exports the people of all hubs, while partitions move", async () => {
   const cluster = await HubCluster.open();
-  const [a, b, folder] = [await cluster.join(), await cluster.join(), dataDirectory()];
+  const [a, b, folder] = [await cluster.join(), await cluster.join(), temporaryFolder()];
   for (const name of [a.own("ann"), b.own("bob"), b.own("cy")]) await a.engine.append(name, [on(1), on(2)]);
   const source = sourceOf(a.engine);
   let pages = 0;

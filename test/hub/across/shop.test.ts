@@ -4,8 +4,8 @@ import { tableFromIPC } from "@uwdata/flechette";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { SqlResult } from "../../../hub/history/model/schema.ts";
 import { fencedBlocks } from "../../repository/documents.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { IS_DEEP } from "../../support/depth.ts";
-import { dataDirectory } from "../../support/hub/history-sql.ts";
 import { hasPython, PythonClient } from "../../support/python.ts";
 import { of, openShop, type Shop } from "../people/shop.ts";
 
@@ -114,7 +114,7 @@ test("linked SQL covers only the histories that the caller may read, and has no 
 });
 
 test("the export is audited without names", async () => {
-  const folder = dataDirectory();
+  const folder = temporaryFolder();
   expect((await shop.command("export", "--all", folder)).out).toMatch(
     /is up to date \(people: 3, updated: 3, removed: 0, messages read: 8\)/,
   );
@@ -133,7 +133,7 @@ print(messages.num_rows, people.num_rows, "day" in messages.column_names)
 print(sorted({str(field.type) for table in [messages, people] for field in table.schema if field.name != "day"}))`;
 
 test.runIf(IS_DEEP && hasPython())("DuckDB and PyArrow read the export as the manual describes", async () => {
-  const folder = dataDirectory();
+  const folder = temporaryFolder();
   await shop.command("export", "--all", folder);
   using python = new PythonClient();
   await python.install(["pyarrow==27.0.0", "duckdb==2.0.1"]);

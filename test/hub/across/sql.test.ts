@@ -1,16 +1,12 @@
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Engine } from "../../../hub/history/engine.ts";
 import { ALL_LIMITS } from "../../../hub/history/sql/joint.ts";
-import type { SqlAllQuery, SqlResult } from "../../../hub/history/model/schema.ts";
+import { rowsIn, rowsOfAll } from "../../support/hub/reading.ts";
 import { Prng } from "../../support/prng.ts";
 import { HubCluster } from "../cluster/rig.ts";
 import { Rig } from "../model/rig.ts";
 
-const parsed = (bytes: Uint8Array) => (JSON.parse(Buffer.from(bytes).toString()) as SqlResult).rows;
-const all = async (engine: Engine, sql: string, period: Partial<SqlAllQuery> = {}, caller?: string) =>
-  parsed(await engine.sqlAll({ sql, ...period }, "json", { caller }));
 const TEXTS = "select person, text from messages order by all";
 const on = (day: number, text = `day ${day}`) => ({ text, time: new Date(Date.UTC(2026, 0, day, 12)).toISOString() });
 
@@ -45,7 +41,9 @@ test.each([true, false])(
       const lists = await Promise.all(names.map((name) => rig.engine.list(name)));
       const messages = lists.flatMap(({ items }) => items).filter(({ time }) => time >= "2026-01-03T12");
       const column = round > 8 ? "message" : "{person: person, id: id, text: text, time: time, metadata: metadata}";
-      const rows = await all(rig.engine, `select ${column} as m from messages`, { since: "2026-01-03T13:00:00+01:00" });
+      const rows = await rowsOfAll(rig.engine, `select ${column} as m from messages`, {
+        since: "2026-01-03T13:00:00+01:00",
+      });
       const byId = (a: { id: string }, b: { id: string }) => a.id.localeCompare(b.id);
       expect(messages.sort(byId)).toMatchObject(rows.map(({ m }) => m as { id: string }).sort(byId));
     }
@@ -59,29 +57,31 @@ test("a query reads only the people of its period, and a repeated one only those
   await rig.restart();
   await rig.engine.people({ sort: "active" });
   const [reads, cached] = [watchReads(rig), rig.engine.status().cachedPeople];
-  expect(await all(rig.engine, "select count(*) as n from people where not optedOut")).toEqual([{ n: 3 }]);
+  expect(await rowsOfAll(rig.engine, "select count(*) as n from people where not optedOut")).toEqual([{ n: 3 }]);
   expect(reads()).toEqual([]);
 
   const period = { since: "2026-01-10", until: "2026-01-20T12:00:00Z" };
   const found = ["ann", "bob"].map((person) => ({ person, text: "day 10" }));
-  expect(await all(rig.engine, TEXTS, period)).toEqual(found);
+  expect(await rowsOfAll(rig.engine, TEXTS, period)).toEqual(found);
   expect(reads()).toHaveLength(2);
-  expect(await all(rig.engine, "select count(*) as n from people", period)).toEqual([{ n: 2 }]);
+  expect(await rowsOfAll(rig.engine, "select count(*) as n from people", period)).toEqual([{ n: 2 }]);
   expect(rig.engine.status().cachedPeople).toBe(cached);
-  expect(await all(rig.engine, TEXTS, { ...period, until: "2026-01-20T12:00:00.001Z" })).toHaveLength(4);
+  expect(await rowsOfAll(rig.engine, TEXTS, { ...period, until: "2026-01-20T12:00:00.001Z" })).toHaveLength(4);
   expect(reads()).toEqual([]);
 
   await rig.engine.append("bob", [on(11)]);
   reads();
-  expect(await all(rig.engine, TEXTS, period)).toEqual([...found, { person: "bob", text: "day 11" }]);
+  expect(await rowsOfAll(rig.engine, TEXTS, period)).toEqual([...found, { person: "bob", text: "day 11" }]);
   expect(reads()).toHaveLength(1);
   // This column has not been loaded yet.
-  expect(await all(rig.engine, "select max(position) as n from messages", period)).toEqual([{ n: 4 }]);
+  expect(await rowsOfAll(rig.engine, "select max(position) as n from messages", period)).toEqual([{ n: 4 }]);
 
   await rig.engine.erase("ann");
-  expect(await all(rig.engine, "select distinct name from people")).not.toContainEqual({ name: "ann" });
+  expect(await rowsOfAll(rig.engine, "select distinct name from people")).not.toContainEqual({ name: "ann" });
   reads();
-  expect(await all(rig.engine, "select distinct person from loaded.messages", period)).toEqual([{ person: "bob" }]);
+  expect(await rowsOfAll(rig.engine, "select distinct person from loaded.messages", period)).toEqual([
+    { person: "bob" },
+  ]);
   expect(reads(), "The erasure has dropped the table").toHaveLength(1);
 });
 
@@ -89,7 +89,7 @@ test("the table of people follows every change of the directory, also of a link 
   await using rig = await Rig.open({ partitions: 2 });
   const { engine } = rig;
   for (const name of ["ann", "bob", "cy"]) await engine.append(name, [on(1)]);
-  const ann = async () => (await all(engine, "from people where name = 'ann'"))[0];
+  const ann = async () => (await rowsOfAll(engine, "from people where name = 'ann'"))[0];
   expect(await ann()).toMatchObject({ displayName: null, linked: [], optedOut: false, lastActive: on(1).time });
   for (const patch of [{ displayName: "Ann" }, { attributes: { tier: 2 } }, { optedOut: true }]) {
     await engine.directory.update(engine.pseudonymOf("ann"), patch);
@@ -117,9 +117,9 @@ test("a history of many pages is read once, with its edits, and a large file out
   await rig.engine.append("ann", [on(4)]);
   const counts =
     "select count(*) as n, count(distinct id) as ids, count(*) filter (text = 'edited') as edited from messages";
-  expect(await all(rig.engine, counts)).toEqual([{ n: 48, ids: 48, edited: 1 }]);
+  expect(await rowsOfAll(rig.engine, counts)).toEqual([{ n: 48, ids: 48, edited: 1 }]);
   const reads = watchReads(rig);
-  expect(await all(rig.engine, counts, { since: "2026-01-04" })).toEqual([{ n: 13, ids: 13, edited: 0 }]);
+  expect(await rowsOfAll(rig.engine, counts, { since: "2026-01-04" })).toEqual([{ n: 13, ids: 13, edited: 0 }]);
   expect(reads(), "four footers and one file").toHaveLength(5);
 });
 
@@ -132,10 +132,10 @@ test("a damaged or missing file fails the query, which succeeds once the file is
   const bytes = readFileSync(path);
   for (const damage of [() => writeFileSync(path, bytes.with(20, bytes[20]! ^ 1)), () => rmSync(path)]) {
     damage();
-    await expect(all(rig.engine, TEXTS)).rejects.toMatchObject({ code: "CONCORD_STORAGE_DAMAGED" });
+    await expect(rowsOfAll(rig.engine, TEXTS)).rejects.toMatchObject({ code: "CONCORD_STORAGE_DAMAGED" });
   }
   writeFileSync(path, bytes);
-  expect(await all(rig.engine, TEXTS)).toHaveLength(2);
+  expect(await rowsOfAll(rig.engine, TEXTS)).toHaveLength(2);
 });
 
 test("a query is confined, and bad input is rejected with the cause", async () => {
@@ -149,8 +149,8 @@ test("a query is confined, and bad input is rejected with the cause", async () =
     ["select missing from people", {}, /missing/],
     [`from read_parquet('${rig.directory}/history/messages/*/*.parquet')`, {}, /disabled/],
   ] as const)
-    await expect(all(rig.engine, sql, period), sql).rejects.toThrow(message);
-  expect(await all(rig.engine, "from query_table('messages') select text")).toEqual([{ text: "day 1" }]);
+    await expect(rowsOfAll(rig.engine, sql, period), sql).rejects.toThrow(message);
+  expect(await rowsOfAll(rig.engine, "from query_table('messages') select text")).toEqual([{ text: "day 1" }]);
 });
 
 test("a query over too many messages is rejected with its size before any file is read", async () => {
@@ -164,12 +164,12 @@ test("a query over too many messages is rejected with its size before any file i
   const limit = ALL_LIMITS.messages;
   using _restored = { [Symbol.dispose]: () => void Object.assign(ALL_LIMITS, { messages: limit }) };
   Object.assign(ALL_LIMITS, { messages: 20 });
-  await expect(all(rig.engine, TEXTS)).rejects.toMatchObject({
+  await expect(rowsOfAll(rig.engine, TEXTS)).rejects.toMatchObject({
     code: "CONCORD_REQUEST_TOO_LARGE",
     message: expect.stringMatching(/about 30 messages of 1 people.*since and until.*export --all/) as string,
   });
   expect(reads()).toEqual([]);
-  expect(await all(rig.engine, TEXTS, { since: "2026-01-28" })).toHaveLength(3);
+  expect(await rowsOfAll(rig.engine, TEXTS, { since: "2026-01-28" })).toHaveLength(3);
 });
 
 test("a greedy caller delays another by one query, and delays no person's query or write", async () => {
@@ -180,13 +180,13 @@ test("a greedy caller delays another by one query, and delays no person's query 
   await engine.people({ sort: "active" });
   const held = rig.hold(/^folder.read/);
   const order: string[] = [];
-  const ask = (caller: string) => all(engine, TEXTS, {}, caller).then(() => order.push(caller));
+  const ask = (caller: string) => rowsOfAll(engine, TEXTS, {}, caller).then(() => order.push(caller));
   const greedy = Array.from({ length: ALL_LIMITS.queries }, () => ask("greedy"));
   await expect(ask("greedy")).rejects.toMatchObject({ code: "CONCORD_TOO_MANY_REQUESTS" });
   await held.reached;
   const other = ask("other");
   await engine.append("bob", [on(2)]);
-  expect(parsed(await engine.sql("bob", { sql: "select text from messages" }, "json"))).toEqual([{ text: "day 2" }]);
+  expect(rowsIn(await engine.sql("bob", { sql: "select text from messages" }, "json"))).toEqual([{ text: "day 2" }]);
   held.release();
   await Promise.all([...greedy, other]);
   expect(order.indexOf("other")).toBe(1);
@@ -200,7 +200,7 @@ test("any hub answers for all hubs, also after a handover and after an erasure a
   await a.engine.flush();
   await b.engine.append(bob, [on(2)]);
   const sql = "select name, count(*) as n from people join messages on name = person group by all order by all";
-  const counts = async () => (await all(a.engine, sql)).map(({ name, n }) => [name, n]);
+  const counts = async () => (await rowsOfAll(a.engine, sql)).map(({ name, n }) => [name, n]);
   expect(await counts()).toEqual([
     [ann, 1],
     [bob, 2],

@@ -1,14 +1,12 @@
 import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
-import type { Engine } from "../../../hub/history/engine.ts";
-import type { ExportPage, SqlResult } from "../../../hub/history/model/schema.ts";
+import type { ExportPage } from "../../../hub/history/model/schema.ts";
+import { rowsOfAll } from "../../support/hub/reading.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { useFormat1 } from "../../support/hub/file-formats.ts";
 import { DeliveryRig } from "../delivery/rig.ts";
 import { ignore, Rig } from "../model/rig.ts";
 
-const all = async (engine: Engine, sql: string, since?: string) =>
-  (JSON.parse(Buffer.from(await engine.sqlAll({ sql, ...(since && { since }) }, "json")).toString()) as SqlResult).rows;
 const TEXTS = "select person, text from messages order by all";
 
 test.each([
@@ -40,16 +38,16 @@ test.each([
   const columns = "person, text, time, metadata, content, sender";
   const absent = { text: null, metadata: null, sender: null };
   expect(listed.map((message) => ({ ...absent, ...message }))).toMatchObject(
-    await all(engine, `select ${columns} from messages where person = 'ann' order by position`),
+    await rowsOfAll(engine, `select ${columns} from messages where person = 'ann' order by position`),
   );
-  const whole = await all(engine, "select message from messages where person = 'ann' order by position");
+  const whole = await rowsOfAll(engine, "select message from messages where person = 'ann' order by position");
   expect(whole.map(({ message }) => message)).toEqual(listed);
   const counts = "select person, count(*) as n from messages group by all order by all";
-  expect(await all(engine, counts, "2020-01-01")).toEqual([
+  expect(await rowsOfAll(engine, counts, { since: "2020-01-01" })).toEqual([
     { person: "ann", n: 1 },
     { person: "bob", n: 3000 },
   ]);
-  expect(await all(engine, "select attributes from people where name = 'ann'")).toEqual([{ attributes: odd }]);
+  expect(await rowsOfAll(engine, "select attributes from people where name = 'ann'")).toEqual([{ attributes: odd }]);
   const page = await engine.across.exportPage({ people: [{ name: "ann" }] });
   expect(JSON.parse(page.toString()) as ExportPage).toEqual({ items: listed, rest: [] });
 });
@@ -64,8 +62,8 @@ test("after a restore, a query has the newer files and lacks whoever was erased"
   await rig.engine.erase("bob");
   await rig.engine.flush();
   await restore();
-  expect(await all(rig.engine, TEXTS, "2026-01-02")).toEqual([{ person: "ann", text: "new" }]);
-  expect(await all(rig.engine, "select name from people")).toEqual([{ name: "ann" }]);
+  expect(await rowsOfAll(rig.engine, TEXTS, { since: "2026-01-02" })).toEqual([{ person: "ann", text: "new" }]);
+  expect(await rowsOfAll(rig.engine, "select name from people")).toEqual([{ name: "ann" }]);
 });
 
 test("a full store answers queries, also after a flush, an erasure and a restart", async () => {
@@ -81,6 +79,6 @@ test("a full store answers queries, also after a flush, an erasure and a restart
   await rig.engine.erase("bob");
   rig.crash();
   await rig.recover();
-  expect(await all(rig.engine, TEXTS, "2026-01-02")).toEqual([{ person: "ann", text: "new" }]);
-  expect(await all(rig.engine, "select name from people")).toEqual([{ name: "ann" }]);
+  expect(await rowsOfAll(rig.engine, TEXTS, { since: "2026-01-02" })).toEqual([{ person: "ann", text: "new" }]);
+  expect(await rowsOfAll(rig.engine, "select name from people")).toEqual([{ name: "ann" }]);
 });

@@ -3,9 +3,10 @@ import { join, relative } from "node:path";
 import { describe, expect, test } from "vitest";
 import { History } from "../../../hub/history/index.ts";
 import { Release } from "../../compat/released/release.ts";
+import { textsOf } from "../../support/hub/reading.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
-import { hubCommand, temporaryPaths, textsOf } from "./rig.ts";
+import { hubCommand, temporaryPaths } from "./rig.ts";
 
 /** Ann has three Parquet files and an attachment, which Bob can read as a member of her group. Eve has one file. */
 async function filled(dataDir: string): Promise<History> {

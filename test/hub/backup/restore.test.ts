@@ -9,11 +9,12 @@ import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import { startHub } from "../../../hub/server.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord } from "../../../node/index.ts";
+import { textsOf } from "../../support/hub/reading.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { runCommand } from "../../support/command.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { HubCluster } from "../cluster/rig.ts";
-import { filesWith, hubCommand, temporaryPaths, textsOf } from "./rig.ts";
+import { filesWith, hubCommand, temporaryPaths } from "./rig.ts";
 
 const nothing = () => Promise.resolve();
 
@@ -264,7 +265,7 @@ describe("a backup of a cluster", () => {
         await engine.flush();
       }
     })();
-    await expect.poll(() => state.written, { interval: 1, timeout: 60_000 }).toBeGreaterThan(14);
+    await expect.poll(() => state.written).toBeGreaterThan(14);
     const { written } = state;
     const report = await engine.backup(at("backup")).finally(() => (state.isWriting = false));
     await writing;

@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AIMessage, type BaseMessage, ToolMessage } from "@langchain/core/messages";
@@ -23,6 +22,7 @@ import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from 
 import { z } from "zod";
 import { History, type Message, type NewMessage } from "../../../hub/history/index.ts";
 import { fencedExamples } from "../../repository/documents.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // The real frameworks with fake models. Neither framework may export traces.
 setTracingDisabled(true);
@@ -30,8 +30,7 @@ setTraceProcessors([]);
 for (const name of ["LANGSMITH_TRACING", "LANGSMITH_TRACING_V2", "LANGCHAIN_TRACING", "LANGCHAIN_TRACING_V2"])
   vi.stubEnv(name, undefined);
 
-const directory = mkdtempSync(join(tmpdir(), "concord-ai-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryFolder();
 
 /** Imports the example of the manual that contains this text, so that the tested code is the documented code. */
 async function example<Exports>(containing: string): Promise<Exports> {

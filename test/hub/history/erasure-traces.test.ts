@@ -39,7 +39,6 @@ const SECRETS = [NAME, PHONE, LINKED, ...Object.values(TEXTS)];
 const P = `/v1/people/${NAME}`;
 /** The rows of scheduled messages and campaigns that belong to one person. */
 const ROWS = ["tasks-parked/", "campaign-messages/", "campaign-failed/"];
-const POLL = { interval: 200 };
 
 async function startShop(keepHistoryMs?: number) {
   const bucket = await FakeBucket.open();
@@ -110,7 +109,7 @@ async function useEverything({ bucket, whatsApp, app, hub, call }: Shop): Promis
     );
   const sendText = async (text: string, status: string) => {
     await call("POST /v1/messages", { account: "wa", to: PHONE, text }, { "idempotency-key": unique(PHONE) });
-    await expect.poll(newest, POLL).toMatchObject({ text, status });
+    await expect.poll(newest).toMatchObject({ text, status });
   };
   app.chooseFault = () => ({ respond: { status: 500, body: "down" } });
   await call("PUT /v1/endpoints/app", { url: app.url, secret: app.secret });
@@ -119,7 +118,7 @@ async function useEverything({ bucket, whatsApp, app, hub, call }: Shop): Promis
   await say({ type: "text", text: { body: TEXTS.received } });
   whatsApp.media.set("77", { name: "", type: "text/plain", content: Buffer.from("content") });
   await say({ type: "document", document: { id: "77", filename: TEXTS.download } });
-  await expect.poll(newest, POLL).toMatchObject({ files: [{ id: expect.any(String) as string }] });
+  await expect.poll(newest).toMatchObject({ files: [{ id: expect.any(String) as string }] });
   await say({
     type: "text",
     text: { body: "Hello all" },
@@ -128,7 +127,7 @@ async function useEverything({ bucket, whatsApp, app, hub, call }: Shop): Promis
   await sendText(TEXTS.sent, "sent");
   await sendText(TEXTS.failed, "sent");
   await hook(whatsApp.receipt(PHONE, "failed", { errors: [{ code: 131_026, title: PHONE }] }));
-  await expect.poll(newest, POLL).toMatchObject({ status: "failed" });
+  await expect.poll(newest).toMatchObject({ status: "failed" });
 
   const file = await call(`POST ${P}/files?name=${TEXTS.fileName}`, "content", { "content-type": "text/plain" });
   await call(`POST ${P}/messages`, { id: "stream", status: "open", files: [{ id: file["id"] }] });
@@ -152,7 +151,7 @@ async function useEverything({ bucket, whatsApp, app, hub, call }: Shop): Promis
   await call("POST /v1/campaigns/winter/pause");
   await call(`PATCH ${P}`, { optedOut: true });
   await call("POST /v1/messages", { account: "wa", to: PHONE, text: TEXTS.campaign, campaign: "spring" });
-  await expect.poll(() => call("GET /v1/campaigns/spring"), POLL).toMatchObject({ reasons: { opted_out: 1 } });
+  await expect.poll(() => call("GET /v1/campaigns/spring")).toMatchObject({ reasons: { opted_out: 1 } });
   expect(await found(call)).toEqual([1, 1, 1, 1]);
 
   // The person is a member, a sender and a group. Half of that is in files, and half only in the journal.
@@ -219,10 +218,10 @@ test("the retention leaves none either, once no message or event is waiting", as
 
   keepFor(1);
   const texts = async () => (await hub.engine.list(NAME)).items.map(({ text }) => text);
-  await expect.poll(texts, POLL).toEqual([TEXTS.waiting, TEXTS.paused, TEXTS.scheduled]);
+  await expect.poll(texts).toEqual([TEXTS.waiting, TEXTS.paused, TEXTS.scheduled]);
   for (const id of ["waiting", "paused", "scheduled"]) await call(`DELETE ${P}/messages/${id}`);
   await call("DELETE /v1/endpoints/app");
-  await expect.poll(async () => (await hub.engine.people()).items, POLL).toEqual([]);
-  await expect.poll(() => shop.unfinished(), POLL).toEqual([]);
+  await expect.poll(async () => (await hub.engine.people()).items).toEqual([]);
+  await expect.poll(() => shop.unfinished()).toEqual([]);
   await expectNoTraces(shop, secrets);
 });

@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { cp, mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
@@ -8,28 +7,22 @@ import { openEngine } from "../../../hub/history/open.ts";
 import { Concord } from "../../../node/index.ts";
 import { Rig } from "../model/rig.ts";
 import { piecesOfFolder } from "./traces.ts";
+import { messagesOf } from "../../support/hub/reading.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
-const POLL = { interval: 100 };
 const servicesOf = (engine: Engine) =>
   engine.runner.use(engine.pseudonymOf("nobody"), ({ partition }) => Promise.resolve(partition.services));
-const messages = async (engine: Engine, name: string) => (await engine.list(name)).items.toReversed();
 const keysBelow = async ({ store }: Rig, table: string) => store.count({ prefix: `hub/data/${table}/` });
 const bytesOf = (text: string) => ReadableStream.from([Buffer.from(text)]);
-
-async function temporaryFolder(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), "erasure-"));
-  onTestFinished(() => rm(folder, { recursive: true, force: true }));
-  return folder;
-}
 
 async function chat(engine: Engine): Promise<void> {
   await engine.append("group", [{ id: "a", sender: "ann", text: "Saturday?", copyTo: ["ann", "bob"] }]);
 }
 
 async function expectAnnGone(engine: Engine): Promise<void> {
-  await expect.poll(() => messages(engine, "group"), POLL).toMatchObject([{ copyTo: ["bob"] }]);
-  const all = async () => JSON.stringify([await messages(engine, "group"), await messages(engine, "bob")]);
-  await expect.poll(all, POLL).not.toContain('"ann"');
+  await expect.poll(() => messagesOf(engine, "group")).toMatchObject([{ copyTo: ["bob"] }]);
+  const all = async () => JSON.stringify([await messagesOf(engine, "group"), await messagesOf(engine, "bob")]);
+  await expect.poll(all).not.toContain('"ann"');
 }
 
 test("an erasure reports what it has removed", async () => {
@@ -60,8 +53,8 @@ test("a member leaves groups whose files have no index, also after deleting thei
 
   await rig.engine.append("ann", [{ id: "new", text: "New" }]);
   await rig.engine.update("group", "a", { text: "Sunday?" });
-  expect(await messages(rig.engine, "bob")).toMatchObject([{ text: "Sunday?", group: "group" }]);
-  expect(await messages(rig.engine, "ann")).toMatchObject([{ id: "new" }]);
+  expect(await messagesOf(rig.engine, "bob")).toMatchObject([{ text: "Sunday?", group: "group" }]);
+  expect(await messagesOf(rig.engine, "ann")).toMatchObject([{ id: "new" }]);
 });
 
 test("an erased group leaves its members' copies and their descriptions of its attachments", async () => {
@@ -70,9 +63,9 @@ test("an erased group leaves its members' copies and their descriptions of its a
   const { id } = await engine.upload("group", bytesOf("content"), { name: "map" });
   await engine.append("group", [{ sender: "ann", files: [{ id }], copyTo: ["bob"] }]);
   await engine.erase("group");
-  expect(JSON.stringify(await messages(engine, "bob"))).not.toContain("group");
+  expect(JSON.stringify(await messagesOf(engine, "bob"))).not.toContain("group");
   expect(await engine.erase("ann")).toMatchObject({ found: false });
-  expect((await messages(engine, "bob"))[0]).not.toHaveProperty("sender");
+  expect((await messagesOf(engine, "bob"))[0]).not.toHaveProperty("sender");
   expect(await keysBelow(rig, "mentions")).toBe(0);
   expect(await engine.erase("bob")).toMatchObject({ messages: 1, files: 0 });
 });
@@ -99,7 +92,7 @@ test("a full store deletes the key, and the rest follows after a restart with sp
 });
 
 test("the key leaves the disk of an idle history, also after a crash, in one purge for many", async () => {
-  const [dataDir, crashed] = [await temporaryFolder(), await temporaryFolder()];
+  const [dataDir, crashed] = [temporaryFolder(), temporaryFolder()];
   const engine = await openEngine({ dataDir, partitions: 1 });
   onTestFinished(() => engine.close());
   const names = ["ann", "bob", "eve"];
@@ -114,13 +107,13 @@ test("the key leaves the disk of an idle history, also after a crash, in one pur
   for (const name of names) await engine.erase(name);
   await cp(dataDir, crashed, { recursive: true, filter: (path) => !path.endsWith(".tmp") });
   copied.resolve(undefined);
-  await expect.poll(() => hasKey(dataDir), POLL).toBe(false);
+  await expect.poll(() => hasKey(dataDir), { interval: 200 }).toBe(false);
   expect(purges).toHaveBeenCalledTimes(1);
 
   expect(await hasKey(crashed)).toBe(true);
   const restarted = await openEngine({ dataDir: crashed, partitions: 1 });
   onTestFinished(() => restarted.close());
-  await expect.poll(() => hasKey(crashed), POLL).toBe(false);
+  await expect.poll(() => hasKey(crashed), { interval: 200 }).toBe(false);
 });
 
 test("a store that belongs to the caller is never compacted", async () => {
@@ -140,8 +133,8 @@ test("the retention removes people without messages, but not while they have an 
   await rig.engine.append("eve", [{ text: "New" }]);
   await rig.restart();
   const names = async () => (await rig.engine.people()).items.map(({ name }) => name).sort();
-  await expect.poll(names, POLL).toEqual(["bob", "eve"]);
-  await expect.poll(() => messages(rig.engine, "bob"), POLL).toEqual([]);
+  await expect.poll(names).toEqual(["bob", "eve"]);
+  await expect.poll(() => messagesOf(rig.engine, "bob")).toEqual([]);
 });
 
 test("a large batch reaches every member in order, while the journal stays small", async () => {
@@ -157,5 +150,5 @@ test("a large batch reaches every member in order, while the journal stays small
   await engine.append("group", batch);
   expect(peakBytes).toBeLessThan(70_000_000);
   for (const name of copyTo)
-    expect((await messages(engine, name)).map(({ id }) => id)).toEqual(batch.map(({ id }) => id));
+    expect((await messagesOf(engine, name)).map(({ id }) => id)).toEqual(batch.map(({ id }) => id));
 });

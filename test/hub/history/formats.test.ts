@@ -1,21 +1,20 @@
-import { cp, mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { History, type Message } from "../../../hub/history/index.ts";
 import { Release } from "../../compat/released/release.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { runCommand } from "../../support/command.ts";
 import { formatsIn } from "../../support/hub/file-formats.ts";
-import { dataDirectory, parquetFiles } from "../../support/hub/history-sql.ts";
+import { parquetFiles } from "../../support/hub/history-sql.ts";
 
 // Each folder in `formats/` is a backup in that file format, with plain and encrypted files, an attachment, and changes
 // that are only in the journal. Every later version must open them, so never record one again.
 
 test.each([1, 2])("a history in format %i opens whole, and still recognizes retries and imports", async (format) => {
   const recorded = (path: string) => join(import.meta.dirname, `../formats/${format}`, path);
-  const dataDir = await mkdtemp(join(tmpdir(), "history-format-"));
-  onTestFinished(() => rm(dataDir, { recursive: true }));
+  const dataDir = temporaryFolder();
   const restore = ["snapshot", "restore", recorded("backup/store.zst"), `--data-dir=${dataDir}/store`];
   expect(await runCommand(restore)).toMatchObject({ status: 0 });
   await cp(recorded("backup/history"), join(dataDir, "history"), { recursive: true });
@@ -38,7 +37,7 @@ test.each([1, 2])("a history in format %i opens whole, and still recognizes retr
 });
 
 test("a history of release 0.2.0 is read, queried, edited, erased and converted", async () => {
-  const dataDir = join(dataDirectory(), "data");
+  const dataDir = join(temporaryFolder(), "data");
   const release = new Release("0.2.0");
   release.unpack("hub/killed", dataDir);
   const encryptionKeyFile = release.path("hub/encryption.key");

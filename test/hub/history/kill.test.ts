@@ -1,16 +1,14 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { cpSync, mkdtempDisposableSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { cpSync, rmSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { openEngine } from "../../../hub/history/open.ts";
+import { messagesOf } from "../../support/hub/reading.ts";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { sized } from "../../support/depth.ts";
 import { Prng } from "../../support/prng.ts";
 import { LEDGER_MEMBER, LEDGER_PEOPLE, textsAfter } from "../model/ledger.ts";
-import { allPages } from "../model/reader.ts";
 
 const WRITER = fileURLToPath(new URL("../model/writer-process.ts", import.meta.url));
 
@@ -18,23 +16,21 @@ const WRITER = fileURLToPath(new URL("../model/writer-process.ts", import.meta.u
 async function writeAndKill(dataDir: string, ledger: Map<string, number>, lines: number): Promise<void> {
   // The writer starts with the write that may have been under way, as a client without a response would.
   const starts = LEDGER_PEOPLE.map((person) => String(ledger.get(person)! + 1));
-  const child = spawn(process.execPath, [WRITER, dataDir, ...starts], { stdio: ["ignore", "pipe", "inherit"] });
-  const exited = once(child, "exit");
+  await using child = Child.node([WRITER, dataDir, ...starts]);
   let stage: "starting" | "writing" | "flushing" | "counting" = "starting";
   let left = lines;
-  for await (const line of createInterface(child.stdout)) {
+  for await (const line of createInterface(child.process.stdout!)) {
     const [person = "", number] = line.split(" ");
     if (number !== undefined) ledger.set(person, Number(number));
     if (stage === "starting" && number !== undefined) stage = "writing";
     else if (stage !== "starting" && number === undefined) stage = stage === "writing" ? "flushing" : "counting";
-    if (stage === "counting" && left-- === 0) child.kill("SIGKILL");
+    if (stage === "counting" && left-- === 0) child.process.kill("SIGKILL");
   }
-  expect(await exited).toEqual([null, "SIGKILL"]);
+  expect((await child.exited).signal, child.err).toBe("SIGKILL");
 }
 
 test("after kill -9, every acknowledged write is there once and in order", async () => {
-  using directory = mkdtempDisposableSync(join(tmpdir(), "concord-kill-"));
-  const [dataDir, copy] = [join(directory.path, "data"), join(directory.path, "copy")];
+  const [dataDir, copy] = [temporaryFolder({ onDisk: true }), temporaryFolder()];
   const random = new Prng(1);
   const ledger = new Map(LEDGER_PEOPLE.map((person) => [person, 0]));
   for (let kill = 0; kill < sized(1, 25); kill += 1) {
@@ -44,10 +40,7 @@ test("after kill -9, every acknowledged write is there once and in order", async
     cpSync(dataDir, copy, { recursive: true });
     const engine = await openEngine({ dataDir: copy, partitions: 2 });
     try {
-      const read = async (person: string) => {
-        const messages = await allPages((cursor) => engine.list(person, { limit: 1000, cursor }));
-        return messages.reverse().map(({ id, text }) => [id, text]);
-      };
+      const read = async (person: string) => (await messagesOf(engine, person)).map(({ id, text }) => [id, text]);
       for (const [person, acknowledged] of ledger) {
         const { changed } = await engine.list(person);
         expect([acknowledged, acknowledged + 1]).toContain(changed);

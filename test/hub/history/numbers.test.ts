@@ -1,28 +1,19 @@
-import { cp, mkdtemp, readdir, rename, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { floorAfter, markRestored } from "../../../hub/history/keys/restores.ts";
-import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { openEngine } from "../../../hub/history/open.ts";
-import { Concord } from "../../../node/index.ts";
+import { textsOf } from "../../support/hub/reading.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { runCommand } from "../../support/command.ts";
 import { Rig } from "../model/rig.ts";
 
-let root: string;
-const engines: Engine[] = [];
-beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), "history-numbers-"));
-});
-afterEach(async () => {
-  for (const engine of engines.splice(0)) await engine.close();
-  await rm(root, { recursive: true, force: true });
-});
+const root = temporaryFolder();
 
-async function open(name: string, options: OpenOptions = {}) {
-  const engine = await openEngine({ dataDir: join(root, name), partitions: 1, ...options });
-  engines.push(engine);
+async function open(name: string) {
+  const engine = await openEngine({ dataDir: join(root, name), partitions: 1 });
+  onTestFinished(() => engine.close());
   return engine;
 }
 
@@ -35,8 +26,6 @@ async function add(engine: Engine, ...texts: string[]) {
   return messages.at(-1)!.changed;
 }
 
-const texts = async (engine: Engine) => (await engine.list("ann")).items.map(({ text }) => text).reverse();
-
 /** Returns what a follower gets until it has the last change. */
 async function resume(engine: Engine, after: number) {
   const { changed } = await engine.list("ann");
@@ -46,15 +35,6 @@ async function resume(engine: Engine, after: number) {
     if (data.changed === changed) return seen;
   }
   return seen;
-}
-
-async function pathOf(directory: string, name: string) {
-  const found = await readdir(join(directory, "history"), { recursive: true });
-  return join(
-    directory,
-    "history",
-    found.find((path) => path.endsWith(`/${name}`))!,
-  );
 }
 
 describe("after an erasure", () => {
@@ -99,7 +79,7 @@ describe("after an erasure", () => {
     await add(rig.engine, "new");
     await arrive();
     await rig.restart();
-    expect(await texts(rig.engine)).toEqual(["new"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["new"]);
   });
 });
 
@@ -143,7 +123,7 @@ describe("after a restore", () => {
     const overwritten = await open("renamed");
     expect(await add(overwritten, "c")).toBe(overwritten.restoredAt + 1);
     expect(overwritten.restoredAt).toBeGreaterThan(2 ** 32);
-    expect(await texts(overwritten)).toEqual(["a", "c"]);
+    expect(await textsOf(overwritten, "ann")).toEqual(["a", "c"]);
   });
 
   test("an open message continues across the jump, also after a crash", async () => {
@@ -166,64 +146,5 @@ describe("after a restore", () => {
       expect(floorAfter(floor, nowMs)).toBeGreaterThan(floor + 10 ** 9);
       expect(floorAfter(floor, nowMs)).toBeLessThan(2 ** 48);
     }
-  });
-});
-
-describe("a person's newest file", () => {
-  async function twoFiles(options: OpenOptions = {}) {
-    const engine = await open("data", options);
-    await add(engine, "a", "b");
-    await engine.flush();
-    await add(engine, "c", "d");
-    await engine.close();
-    return pathOf(join(root, "data"), "3-4-4.parquet");
-  }
-
-  test("is reported if it is missing, and nothing is lost when it returns", async () => {
-    const path = await twoFiles();
-    await rename(path, join(root, "saved"));
-    const engine = await open("data");
-    await expect(engine.list("ann")).rejects.toThrow(`${path}" is missing`);
-    expect(engine.status().damagedFiles).toEqual([expect.stringContaining("3-4-4.parquet")]);
-    expect(await add(engine, "e")).toBe(5);
-    await engine.flush();
-    await rename(join(root, "saved"), path);
-    expect(await texts(engine)).toEqual(["a", "b", "c", "d", "e"]);
-    expect(engine.status().damagedFiles).toEqual([]);
-  });
-
-  test("can be given up", async () => {
-    const path = await twoFiles();
-    await rm(path);
-    await writeFile(`${path}.lost`, "");
-    const engine = await open("data");
-    expect(await add(engine, "e")).toBe(5);
-    expect(await texts(engine)).toEqual(["a", "b", "e"]);
-  });
-
-  test("is not replaced by its older copy, which still has a deleted message", async () => {
-    await twoFiles();
-    await cp(join(root, "data/history"), join(root, "older"), { recursive: true });
-    const engine = await open("data");
-    await engine.delete("ann", (await engine.list("ann")).items.at(-1)!.id);
-    await engine.close();
-    await rm(join(root, "data/history"), { recursive: true });
-    await rename(join(root, "older"), join(root, "data/history"));
-    await expect((await open("data")).list("ann")).rejects.toThrow('1-2-5.parquet" is missing');
-  });
-
-  test("is recorded for a history of 0.2.0 when the person is first read", async () => {
-    await using store = await Concord.open({ memory: true });
-    const first = await open("data", { store });
-    await add(first, "a");
-    const [unmarked] = await store.list({ prefix: "hub/data/people/" });
-    await first.close();
-    await store.put(unmarked!.key, unmarked!.value);
-    const second = await open("data", { store });
-    await second.list("ann");
-    await second.close();
-    await rm(await pathOf(join(root, "data"), "1-1-1.parquet"));
-    await expect((await open("data", { store })).list("ann")).rejects.toThrow("is missing");
-    await engines.at(-1)!.close();
   });
 });

@@ -2,8 +2,8 @@ import { symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { expect, test } from "vitest";
 import { fencedBlocks } from "../../repository/documents.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { IS_DEEP } from "../../support/depth.ts";
-import { dataDirectory } from "../../support/hub/history-sql.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { hasPython, PythonClient } from "../../support/python.ts";
 import { COMMAND } from "../chaos/deployment/hub-process.ts";
@@ -42,7 +42,7 @@ test.runIf(IS_DEEP && hasPython())("DuckDB and PyArrow read and decrypt files as
   const folder = await python.python(["-c", READ_FOLDER, join(dataDir, "history/messages")]);
   expect(folder).toEqual(["1010 timestamp[ms, tz=UTC] 0"]);
 
-  const bin = dataDirectory();
+  const bin = temporaryFolder();
   symlinkSync(COMMAND, join(bin, "concord"));
   const lines = await python.python(["-c", fencedBlocks("docs/hub/storage.md", "python")[0]!.code, dataDir, "ann"], {
     PATH: [bin, process.env["PATH"]].join(delimiter),

@@ -1,22 +1,20 @@
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { mkdir, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { ROUTES } from "../../../hub/api/routes.ts";
 import { decompress } from "../../../node/audit/decompress.ts";
-import { packagePath } from "../../../common/package.ts";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { runCommand } from "../../support/command.ts";
 import { SpanReceiver } from "../../support/span-receiver.ts";
 import { MockTelegram, telegramError } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { type Fields, send } from "../secured-hub.ts";
-import { rowsOfParquet } from "./traces.ts";
+import { rowsOfParquet, withoutFinalZeros } from "./traces.ts";
 
 // Names, addresses, content and secrets are never stored, logged or traced in plain text.
 
@@ -55,22 +53,11 @@ function spellings(text: string): Buffer[] {
 async function startProcess(folder: string, receiver: SpanReceiver, ...flags: string[]) {
   const settings = ["--listen=127.0.0.1:0", "--data-dir=data", "--log-level=debug", ...flags];
   const otel = { OTEL_EXPORTER_OTLP_ENDPOINT: receiver.url, OTEL_BSP_SCHEDULE_DELAY: "10" };
-  const child = spawn(process.execPath, [packagePath("node/cli/concord.js"), "hub", ...settings], {
-    cwd: folder,
-    env: { PATH: process.env["PATH"], TMPDIR: join(folder, "tmp"), ...otel },
-  });
-  onTestFinished(() => void child.kill("SIGKILL"));
-  const closed = once(child, "close");
-  let output = "";
-  for (const stream of [child.stdout, child.stderr])
-    stream.setEncoding("utf8").on("data", (text: string) => (output += text));
-  await expect.poll(() => output).toMatch(/ready at http/);
-  return {
-    url: /ready at (http\S+)/.exec(output)![1]!,
-    root: (await readFile(join(folder, "data/store/root-token"), "utf8")).trim(),
-    output: () => output,
-    stop: (signal: NodeJS.Signals) => child.kill(signal) && closed,
-  };
+  const { PATH, NODE_COMPILE_CACHE } = process.env;
+  const env = { PATH, NODE_COMPILE_CACHE, TMPDIR: join(folder, "tmp"), ...otel };
+  const child = Child.concord(["hub", ...settings], { cwd: folder, env });
+  const [, url = ""] = await child.printed(/ready at (http[^\s"]+)[\s"]/);
+  return { child, url, root: (await readFile(join(folder, "data/store/root-token"), "utf8")).trim() };
 }
 
 /** Uses every route with good and bad input, and returns the tokens that were involved. */
@@ -209,10 +196,10 @@ async function deliver(url: string, root: string, channels: Awaited<ReturnType<t
     document: { ...telegram.file(Buffer.from(fileContent)), file_name: fileName },
   });
   await expect
-    .poll(() => newest(`telegram:${chat}`))
+    .poll(() => newest(`telegram:${chat}`), { interval: 50 })
     .toMatchObject({ channelId, files: [{ id: expect.any(String) as string }] });
   await expectStatus(202, "POST /v1/messages", { account: "bot", to: chat, text: `reject ${text}` });
-  await expect.poll(() => newest(`telegram:${chat}`)).toMatchObject({ status: "failed" });
+  await expect.poll(() => newest(`telegram:${chat}`), { interval: 50 }).toMatchObject({ status: "failed" });
   await expectStatus(204, "POST /v1/typing", { account: "bot", to: chat });
 
   await hook(200, "wa", whatsApp.hook(whatsApp.message(phone, text)));
@@ -226,7 +213,7 @@ async function deliver(url: string, root: string, channels: Awaited<ReturnType<t
     { account: "wa", to: phone, text, choices },
     { "idempotency-key": unique(phone) },
   );
-  await expect.poll(() => newest(`whatsapp:${phone}`)).toMatchObject({ status: "sent" });
+  await expect.poll(() => newest(`whatsapp:${phone}`), { interval: 50 }).toMatchObject({ status: "sent" });
   const errors = [{ code: phone, title: text }];
   await hook(200, "wa", whatsApp.hook(whatsApp.receipt(phone, "failed", { errors })));
   await expectStatus(400, "POST /v1/messages", { account: "wa", to: handle, text });
@@ -257,8 +244,7 @@ async function readAll(folder: string): Promise<[string, Buffer][]> {
     found.push([path, Buffer.from(path)]);
     if (!entry.isFile() || entry.name === "root-token") continue;
     const bytes = await readFile(path);
-    // The log's files are preallocated with zeros, in which a search for UTF-16 is very slow.
-    found.push([path, bytes.subarray(0, bytes.findLastIndex((byte) => byte !== 0) + 2)]);
+    found.push([path, withoutFinalZeros(bytes)]);
     if (path.endsWith(".zst")) found.push([path, await buffer(decompress(Readable.from([bytes])))]);
     if (!path.endsWith(".parquet")) continue;
     const rows = await rowsOfParquet(bytes, true);
@@ -272,20 +258,17 @@ async function readAll(folder: string): Promise<[string, Buffer][]> {
 
 /** Kills one hub with unflushed messages, lets a second one flush and stop, and returns what can be found where. */
 async function leaks(...flags: string[]): Promise<string[]> {
-  const folder = await mkdtemp(join(tmpdir(), "privacy-"));
+  const folder = temporaryFolder();
   await mkdir(join(folder, "tmp"));
   const receiver = await SpanReceiver.open();
-  onTestFinished(async () => {
-    await receiver.close();
-    await rm(folder, { recursive: true, maxRetries: 3 });
-  });
+  onTestFinished(() => receiver.close());
   const channels = await startChannels();
   const found = new Set<string>();
   const search = (secrets: object, places: [string, Buffer][]) => {
     for (const [name, secret] of Object.entries({ ...SECRETS, ...channels.secrets, ...secrets }))
-      for (const [place, bytes] of places)
-        if (spellings(secret).some((each) => bytes.includes(each)))
-          found.add(`${name} in ${place.replace(folder, "")}`);
+      for (const spelling of spellings(secret))
+        for (const [place, bytes] of places)
+          if (bytes.includes(spelling)) found.add(`${name} in ${place.replace(folder, "")}`);
   };
   for (const signal of ["SIGKILL", "SIGTERM"] as const) {
     const flushes = signal === "SIGTERM";
@@ -298,10 +281,10 @@ async function leaks(...flags: string[]): Promise<string[]> {
     const metrics = (await send(hub.url, undefined, "GET /metrics")).text;
     const audit = ["audit", "query", join(folder, "data/audit"), "-o", "json"];
     await expect
-      .poll(async () => (JSON.parse((await runCommand(audit)).out || "{}") as Fields)["matched"])
+      .poll(async () => (JSON.parse((await runCommand(audit)).out || "{}") as Fields)["matched"], { interval: 100 })
       .toBeGreaterThan(10);
-    await hub.stop(signal);
-    const reports = { log: hub.output(), metrics, spans: JSON.stringify(receiver.spans) };
+    const { out, err } = await hub.child.stop(signal);
+    const reports = { log: out + err, metrics, spans: JSON.stringify(receiver.spans) };
     const places = Object.entries(reports).map(([place, text]): [string, Buffer] => [place, Buffer.from(text)]);
     search(tokens, [...places, ...(await readAll(folder))]);
   }

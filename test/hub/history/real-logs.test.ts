@@ -1,14 +1,15 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import type { Backend } from "../../../hub/history/model/backend.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { NewMessage } from "../../../hub/history/model/schema.ts";
+import { Child } from "../../support/child.ts";
+import { rowsOf } from "../../support/hub/reading.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { HAS_SAMPLES, samplePath } from "../../support/hub/samples.ts";
-import { dataDirectory, parquetFiles, queryFiles, rowsOf } from "../../support/hub/history-sql.ts";
+import { parquetFiles, queryFiles } from "../../support/hub/history-sql.ts";
 
 // Real conversations, with counts that were computed without any database.
 
@@ -94,7 +95,7 @@ async function open(dataDir: string) {
 const run = test.runIf(IS_DEEP && HAS_SAMPLES);
 
 run("SQL matches the counts before and after a flush", async () => {
-  const dataDir = dataDirectory();
+  const dataDir = temporaryFolder();
   const history = await open(dataDir);
   for (const [person, messages] of histories())
     for (const batch of batches(messages, 500)) await history.append(person, batch);
@@ -106,7 +107,7 @@ run("SQL matches the counts before and after a flush", async () => {
 });
 
 run("SQL matches the counts after a merge", async () => {
-  const dataDir = dataDirectory();
+  const dataDir = temporaryFolder();
   const history = await open(dataDir);
   const flushes = { [BUSIEST]: 0, [AGENT]: 0 };
   for (const [person, messages] of histories()) {
@@ -130,7 +131,7 @@ run("SQL matches the counts after a merge", async () => {
 });
 
 run("SQL matches the counts after kill -9 during a flush", async () => {
-  const dataDir = dataDirectory();
+  const dataDir = temporaryFolder();
   const script = `
     import { json } from "node:stream/consumers";
     import { openEngine } from ${JSON.stringify(import.meta.resolve("../../../hub/history/open.ts"))};
@@ -139,13 +140,10 @@ run("SQL matches the counts after kill -9 during a flush", async () => {
     console.log("acknowledged");
     await history.flush();
     setInterval(() => {}, 1000);`;
-  const child = spawn(process.execPath, ["--input-type=module", "-e", script], { stdio: ["pipe", "pipe", "inherit"] });
-  onTestFinished(() => void child.kill("SIGKILL"));
   const appends = [...histories()].flatMap(([person, all]) => [...batches(all, 100)].map((batch) => [person, batch]));
-  child.stdin.end(JSON.stringify(appends));
-  await once(child.stdout, "data");
+  await using child = Child.node(["--input-type=module", "-e", script], { input: JSON.stringify(appends) });
+  await child.printed(/^acknowledged/);
   await expect.poll(() => parquetFiles(dataDir).length, { interval: 1 }).toBeGreaterThan(10);
-  child.kill("SIGKILL");
-  await once(child, "exit");
+  await child.stop();
   expect(await counts(await open(dataDir))).toEqual(expected());
 });

@@ -34,7 +34,7 @@ async function lossyConnection() {
     proxy.answersToPass = 0;
     const result = call();
     result.catch(() => undefined);
-    await expect.poll(requests, { interval: 5 }).toBeGreaterThan(before);
+    await expect.poll(requests).toBeGreaterThan(before);
     proxy.cut();
     proxy.answersToPass = Infinity;
     return result;

@@ -1,13 +1,14 @@
-import { mkdtempDisposableSync, readdirSync, readFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { describe, expect, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { HistoryEvent } from "../../../hub/history/model/schema.ts";
-import { nextEvent, query } from "../model/reader.ts";
+import { nextEvent } from "../model/reader.ts";
 import { ignore, injected, Rig } from "../model/rig.ts";
+import { rowsOf, textsOf } from "../../support/hub/reading.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // The rules that the history must keep. mutants.ts lists the broken variants of the history that these tests must find.
 
@@ -15,8 +16,6 @@ const CONFLICT = { code: "CONCORD_IDEMPOTENCY_CONFLICT" };
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => at + 1);
 const report = async (engine: Engine, person: string, id: string, copyTo?: string[]) =>
   (await engine.append(person, [{ id, text: id, ...(copyTo && { copyTo }) }])).messages[0]!;
-const texts = async (engine: Engine, person: string) =>
-  (await engine.list(person, { limit: 1000 })).items.reverse().map(({ text }) => text);
 
 async function crashAndRestart(rig: Rig): Promise<void> {
   rig.crash();
@@ -53,7 +52,7 @@ describe("a repeated request makes one message", () => {
       expect(results.filter(({ added }) => added > 0)).toHaveLength(1);
       for (const { messages } of results) expect(messages).toEqual(results[0]?.messages);
     }
-    expect(await texts(rig.engine, "ann")).toEqual(["Hello", "First", "Hello"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["Hello", "First", "Hello"]);
   });
 
   test("after a crash, a flush and a restart, and other content is rejected", async () => {
@@ -66,7 +65,7 @@ describe("a repeated request makes one message", () => {
         await expect(request(rig.engine, "Other")).rejects.toMatchObject(CONFLICT);
       }
     }
-    expect(await texts(rig.engine, "ann")).toEqual(["Hello", "First", "Hello"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["Hello", "First", "Hello"]);
   });
 
   test("when the response of the journal was lost", async () => {
@@ -74,7 +73,7 @@ describe("a repeated request makes one message", () => {
     rig.arm("fail after", 0, /journal.append/);
     await expect(byKey(rig.engine)).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
     expect(await byKey(rig.engine)).toMatchObject({ added: 0 });
-    expect(await texts(rig.engine, "ann")).toEqual(["First", "Hello"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["First", "Hello"]);
   });
 
   test("whatever the order of its fields, and also after an edit or a deletion", async () => {
@@ -85,7 +84,7 @@ describe("a repeated request makes one message", () => {
     expect(await rig.engine.append("ann", [reordered])).toMatchObject({ added: 0, messages: [{ text: "Edited" }] });
     await rig.engine.delete("ann", "m1");
     expect(await byId(rig.engine)).toMatchObject({ added: 0, messages: [{ status: "deleted" }] });
-    expect(await texts(rig.engine, "ann")).toEqual([]);
+    expect(await textsOf(rig.engine, "ann")).toEqual([]);
   });
 
   test("a conflict rejects its whole batch, and ids of other people do not count", async () => {
@@ -93,7 +92,7 @@ describe("a repeated request makes one message", () => {
     await byId(rig.engine);
     const batch = [{ text: "New" }, { id: "m1", text: "Other" }];
     await expect(rig.engine.append("ann", batch)).rejects.toMatchObject(CONFLICT);
-    expect(await texts(rig.engine, "ann")).toEqual(["Hello"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["Hello"]);
     expect(await rig.engine.append("bob", batch)).toMatchObject({ added: 2 });
   });
 
@@ -193,7 +192,7 @@ describe("order is kept", () => {
     await rig.engine.flush();
     const take = await follow(rig.engine, "ann", 0);
     expect((await take(2)).map((event) => event.split(" ")[2])).toEqual(["g2", "two"]);
-    expect(await texts(rig.engine, "bob")).toEqual(["g2"]);
+    expect(await textsOf(rig.engine, "bob")).toEqual(["g2"]);
   });
 
   test("a follower that resumes first gets what it missed, by the last change", async () => {
@@ -262,7 +261,7 @@ describe("a read sees every acknowledged write", () => {
     await report(rig.engine, "ann", "b");
     await rig.engine.flush();
     const held = rig.hold(/folder.read .*\/2-2-2/);
-    const reading = texts(rig.engine, "ann");
+    const reading = textsOf(rig.engine, "ann");
     await held.reached;
     rig.intercept = (_, perform) => perform();
     await rig.engine.update("ann", "a", { text: "edited" });
@@ -279,7 +278,7 @@ describe("a read sees every acknowledged write", () => {
     await otherWork(rig);
     held.release(injected("the append"));
     expect(await writing).toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
-    expect(await texts(rig.engine, "ann")).toEqual([]);
+    expect(await textsOf(rig.engine, "ann")).toEqual([]);
   });
 
   test("because a write that arrives late cannot overwrite its successor", async () => {
@@ -290,7 +289,7 @@ describe("a read sees every acknowledged write", () => {
     await report(rig.engine, "ann", "b");
     await late().catch(ignore);
     await crashAndRestart(rig);
-    expect(await texts(rig.engine, "ann")).toEqual(["a", "b"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["a", "b"]);
   });
 
   test("because the journal is trimmed only after the file is durable", async () => {
@@ -308,7 +307,7 @@ describe("a read sees every acknowledged write", () => {
     held.release();
     await flushing;
     await rig.recover();
-    expect(await texts(rig.engine, "ann")).toEqual(["a", "b"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["a", "b"]);
   });
 
   test("including deltas that arrive during a flush", async () => {
@@ -320,9 +319,9 @@ describe("a read sees every acknowledged write", () => {
     for (const delta of ["b", "c"]) await rig.engine.update("ann", "m1", { delta });
     held.release();
     await flushing;
-    expect(await texts(rig.engine, "ann")).toEqual(["abc"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["abc"]);
     await crashAndRestart(rig);
-    expect(await texts(rig.engine, "ann")).toEqual(["abc"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["abc"]);
   });
 
   test("when a merged file arrives after its write has timed out", async () => {
@@ -337,7 +336,7 @@ describe("a read sees every acknowledged write", () => {
     await rig.engine.flush().catch(ignore);
     await late();
     await crashAndRestart(rig);
-    expect(await texts(rig.engine, "ann")).toEqual(
+    expect(await textsOf(rig.engine, "ann")).toEqual(
       numbers(17)
         .filter((each) => each !== 5)
         .map((each) => `m${each}`),
@@ -363,7 +362,7 @@ describe("a read sees every acknowledged write", () => {
     await otherWork(rig);
     held.release(injected("the append"));
     expect((await reads).map(({ status }) => status)).toEqual(Array(7).fill("rejected"));
-    expect(await texts(engine, "ann")).toEqual(["durable"]);
+    expect(await textsOf(engine, "ann")).toEqual(["durable"]);
     rig.crash();
     await expect(engine.close()).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
   });
@@ -374,10 +373,10 @@ describe("one person never reaches another's data", () => {
     await using rig = await Rig.open();
     for (const person of ["ann", "bob"]) await rig.engine.append(person, [{ id: "m1", text: `${person}'s` }]);
     for (const person of ["ann", "bob", "ann"])
-      expect(await query(rig.engine, person, "select text from messages")).toEqual([{ text: `${person}'s` }]);
+      expect(await rowsOf(rig.engine, person, "select text from messages")).toEqual([{ text: `${person}'s` }]);
     await rig.engine.erase("ann");
     await report(rig.engine, "ann", "new");
-    expect(await query(rig.engine, "ann", "select text from messages")).toEqual([{ text: "new" }]);
+    expect(await rowsOf(rig.engine, "ann", "select text from messages")).toEqual([{ text: "new" }]);
   });
 
   test("with a similar name, the id of a message or the id of an attachment", async () => {
@@ -388,7 +387,7 @@ describe("one person never reaches another's data", () => {
     const NOT_FOUND = { code: "CONCORD_NOT_FOUND" };
     for (const other of ["Ann", "ann ", "ann/", "bob/../ann", "%61nn"]) {
       await report(engine, other, "own");
-      expect(await texts(engine, other)).toEqual(["own"]);
+      expect(await textsOf(engine, other)).toEqual(["own"]);
       await expect(engine.delete(other, "m1")).rejects.toMatchObject(NOT_FOUND);
       await expect(engine.download(other, file.id)).rejects.toMatchObject(NOT_FOUND);
       await expect(engine.append(other, [{ files: [file] }])).rejects.toMatchObject(NOT_FOUND);
@@ -400,16 +399,16 @@ describe("one person never reaches another's data", () => {
     await rig.engine.append("ann", [{ id: "m1", text: "Ann's own" }]);
     await report(rig.engine, "group", "m1", ["ann"]);
     await rig.engine.update("group", "m1", { text: "The group's" });
-    expect(await texts(rig.engine, "ann")).toEqual(["Ann's own", "The group's"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["Ann's own", "The group's"]);
     expect(await rig.engine.get("ann", "m1")).toMatchObject({ text: "Ann's own" });
     await rig.engine.delete("group", "m1");
-    expect(await texts(rig.engine, "ann")).toEqual(["Ann's own"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["Ann's own"]);
   });
 });
 
 describe("content is never stored or logged in plain text", () => {
   test("in the store, the journal, the files, the attachments or the log", async () => {
-    using directory = mkdtempDisposableSync(join(tmpdir(), "concord-rules-"));
+    const directory = temporaryFolder();
     const log: unknown[] = [];
     const write = (...line: unknown[]) => void log.push(line);
     const logger = { debug: write, info: write, warn: write, error: write };
@@ -424,13 +423,13 @@ describe("content is never stored or logged in plain text", () => {
     const more = { delta: "Gn4delta", file: "Fm8bytes", name: "Dp6name", key: "Sr1key" };
     const visible = "Tc0conversation";
     const found = () => {
-      const entries = readdirSync(directory.path, { recursive: true, withFileTypes: true });
+      const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
       const files = entries.filter((each) => each.isFile()).map(({ parentPath, name }) => join(parentPath, name));
       const stored = files.map((path) => path + readFileSync(path, "latin1")).join() + JSON.stringify(log);
       return [visible, ...Object.values({ ...secrets, ...more })].filter((each) => stored.includes(each));
     };
 
-    const engine = await openEngine({ dataDir: directory.path, logger });
+    const engine = await openEngine({ dataDir: directory, logger });
     try {
       const { person, member, ...fields } = secrets;
       const file = await engine.upload(person, ReadableStream.from([Buffer.from(more.file)]), { name: more.name });
@@ -463,7 +462,7 @@ describe("an erasure is final", () => {
     rig.arm("crash before", 2, /journal.append/);
     await report(rig.engine, "group", "g1", ["ann"]).catch(ignore);
     await rig.calm();
-    expect(await texts(rig.engine, "ann")).toEqual(["g1"]);
+    expect(await textsOf(rig.engine, "ann")).toEqual(["g1"]);
     await rig.engine.erase("ann");
     await rig.engine.flush();
     expect((await rig.engine.people()).items).toMatchObject([{ name: "group" }]);
@@ -495,8 +494,8 @@ describe("an erasure ends", () => {
     state.isErased = true;
     await Promise.all(writers);
     expect(state.writes).toBeLessThan(500);
-    expect(await texts(rig.engine, "group")).not.toContain("before");
-    expect(await texts(rig.engine, "ann")).toHaveLength(state.writes + 1);
+    expect(await textsOf(rig.engine, "group")).not.toContain("before");
+    expect(await textsOf(rig.engine, "ann")).toHaveLength(state.writes + 1);
   });
 
   test("when another person's key is damaged", async () => {
@@ -507,6 +506,6 @@ describe("an erasure ends", () => {
     await rig.store.put(row!.key, "damaged");
     await crashAndRestart(rig);
     await rig.engine.erase("ann");
-    expect(await texts(rig.engine, "ann")).toEqual([]);
+    expect(await textsOf(rig.engine, "ann")).toEqual([]);
   });
 });

@@ -1,14 +1,15 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import type { MessageSource } from "../../../hub/history/parquet/message-source.ts";
-import type { SqlResult } from "../../../hub/history/model/schema.ts";
 import { SqlRunner } from "../../../hub/history/sql/runner.ts";
 import { cpuSecondsOf } from "../../bench/system.ts";
+import { rowsIn } from "../../support/hub/reading.ts";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { ListSource } from "../../support/message-source.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
@@ -26,10 +27,8 @@ afterEach(() => unsubscribe("child_process", record));
 function open(limits?: ConstructorParameters<typeof SqlRunner>[0]) {
   const runner = new SqlRunner(limits);
   onTestFinished(() => runner.close());
-  const query = async (source: MessageSource, sql = TEXTS, signal?: AbortSignal) => {
-    const bytes = await runner.query(source, { sql }, "json", signal);
-    return (JSON.parse(Buffer.from(bytes).toString()) as SqlResult).rows.flatMap((row) => Object.values(row));
-  };
+  const query = async (source: MessageSource, sql = TEXTS, signal?: AbortSignal) =>
+    rowsIn(await runner.query(source, { sql }, "json", signal)).flatMap((row) => Object.values(row));
   return { runner, query };
 }
 
@@ -131,11 +130,8 @@ function program(root: string, body: string) {
     const query = (runner, sql) => runner.query({ cacheKey: "ann", changed: 0 }, { sql }, "json");
     const runner = new SqlRunner();
     ${body}`;
-  const parent = spawn(process.execPath, ["--input-type=module", "-e", script], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  onTestFinished(() => void parent.kill("SIGKILL"));
-  return { parent, output: once(parent.stdout, "data").then(String) };
+  const parent = Child.node(["--input-type=module", "-e", script]);
+  return { parent, output: parent.printed(/^(\d|CONCORD_).*\n/).then(([line]) => line) };
 }
 
 const isRunning = (pid: number) =>
@@ -143,9 +139,8 @@ const isRunning = (pid: number) =>
 
 test("a process does not keep a program alive", async () => {
   const { parent, output } = program(ROOT, `await query(runner, "select 1"); console.log(String(child.pid));`);
-  const exit = once(parent, "exit");
   const pid = Number(await output);
-  expect(await exit).toEqual([0, null]);
+  expect(await parent.exited).toMatchObject({ status: 0 });
   await expect.poll(() => isRunning(pid)).toBe(false);
 });
 
@@ -155,13 +150,12 @@ test("a running query does not outlive a killed program", async () => {
   const pid = Number(await output);
   const idleSeconds = cpuSecondsOf(pid);
   await expect.poll(() => cpuSecondsOf(pid)).toBeGreaterThan(idleSeconds + 0.2);
-  parent.kill("SIGKILL");
+  parent.process.kill("SIGKILL");
   await expect.poll(() => isRunning(pid)).toBe(false);
 });
 
 test("without DuckDB, the error names the package and the version that the project uses", async () => {
-  const root = mkdtempSync(join(tmpdir(), "concord-sql-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = temporaryFolder();
   for (const path of ["common", "hub/history", "package.json"])
     cpSync(join(ROOT, path), join(root, path), { recursive: true });
   mkdirSync(join(root, "node_modules"));

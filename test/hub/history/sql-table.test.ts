@@ -6,8 +6,8 @@ import { openEngine } from "../../../hub/history/open.ts";
 import { ParquetFile } from "../../../hub/history/parquet/format.ts";
 import { BATCH_BYTES } from "../../../hub/history/sql/batches.ts";
 import { type ColumnName, COLUMNS } from "../../../hub/history/sql/table.ts";
+import { messagesOf, rowsOf } from "../../support/hub/reading.ts";
 import { sized } from "../../support/depth.ts";
-import { rowsOf } from "../../support/hub/history-sql.ts";
 import { Prng } from "../../support/prng.ts";
 
 // The table is filled from stored columns or from JSON, and only as far as queries need it. None of that may show.
@@ -37,18 +37,9 @@ function randomMessage(random: Prng): NewMessage {
   return { ...fields, status: "text" in fields && random.chance(0.9) ? "complete" : "open" };
 }
 
-async function listAll(history: Engine): Promise<Message[]> {
-  const messages: Message[] = [];
-  for (let cursor: string | undefined; ;) {
-    const page = await history.list("ann", { limit: 1000, ...(cursor !== undefined && { cursor }) });
-    messages.push(...page.items);
-    if ((cursor = page.cursor) === undefined) return messages.sort((a, b) => a.position - b.position);
-  }
-}
-
 async function expectColumns(history: Engine, names: readonly ColumnName[]): Promise<void> {
   const valueOf = (message: Message, name: ColumnName) => (name === "message" ? message : (message[name] ?? null));
-  const expected = (await listAll(history)).map((message) => names.map((name) => valueOf(message, name)));
+  const expected = (await messagesOf(history, "ann")).map((message) => names.map((name) => valueOf(message, name)));
   const rows = await rowsOf(history, "ann", `select "${names.join('", "')}" from messages order by position`);
   const actual = rows.map((row) => Object.values(row));
   expect(actual.length).toBe(expected.length);

@@ -10,8 +10,10 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { rowsOf } from "../../support/hub/reading.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { sized } from "../../support/depth.ts";
-import { dataDirectory, parquetFiles, parquetPattern, queryFiles, rowsOf } from "../../support/hub/history-sql.ts";
+import { parquetFiles, parquetPattern, queryFiles } from "../../support/hub/history-sql.ts";
 import { Prng } from "../../support/prng.ts";
 
 const SECRET = "only-for-bob-7f3a";
@@ -82,7 +84,7 @@ function randomSelect(random: Prng, table: string, depth: number): string {
 
 test("no SQL reaches another person's data, a file, the network or the environment", async () => {
   vi.stubEnv("HUB_TEST_SECRET", SECRET);
-  const dataDir = dataDirectory();
+  const dataDir = temporaryFolder();
   const logged: unknown[] = [];
   const log = (...line: unknown[]) => void logged.push(line);
   const logger = { debug: log, info: log, warn: log, error: log };
@@ -175,7 +177,7 @@ test("any text and long ids come back unchanged, and an erasure empties the tabl
 });
 
 test.each([true, false])("DuckDB reads the stored files, with encryption %s", async (encryption) => {
-  const dataDir = dataDirectory();
+  const dataDir = temporaryFolder();
   const history = await openEngine({ dataDir, encryption });
   onTestFinished(() => history.close());
   await history.append("ann", [

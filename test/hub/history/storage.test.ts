@@ -1,11 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { appendFile, cp, mkdtemp, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { appendFile, cp, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { parquetMetadata } from "hyparquet";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { History } from "../../../hub/history/index.ts";
 import { openEngine } from "../../../hub/history/open.ts";
@@ -13,21 +12,23 @@ import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { locationError } from "../../../common/objects/location.ts";
 import { connect } from "../../../node/client/index.ts";
 import { Concord } from "../../../node/index.ts";
+import { allPages, textsOf } from "../../support/hub/reading.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 
 let root: string;
 let dataDir: string;
 let errors: string[];
+/** It outlasts the engines of a test. Tests about the store's own files pass `OWN_STORE` instead. */
+let store: Concord;
+const OWN_STORE = { store: undefined };
 beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), "history-storage-"));
+  root = temporaryFolder();
   dataDir = join(root, "data");
   errors = [];
-});
-const engines: Engine[] = [];
-afterEach(async () => {
-  for (const engine of engines.splice(0)) await engine.close();
-  await rm(root, { recursive: true, force: true });
+  store = await Concord.open({ memory: true });
+  onTestFinished(() => store.close());
 });
 
 const quiet = () => undefined;
@@ -39,8 +40,8 @@ const logger = {
 };
 
 async function open(options: OpenOptions = {}) {
-  const engine = await openEngine({ dataDir, partitions: 1, logger, ...options });
-  engines.push(engine);
+  const engine = await openEngine({ dataDir, store, partitions: 1, logger, ...options });
+  onTestFinished(() => engine.close());
   return engine;
 }
 
@@ -50,8 +51,7 @@ async function filesIn() {
   return new Map(files.map(({ name, parentPath }) => [name, join(parentPath, name)]));
 }
 const names = async () => [...(await filesIn()).keys()].sort();
-const texts = async (from: Pick<Engine, "list">, person = "ann") =>
-  (await from.list(person, { limit: 1000 })).items.map(({ text }) => text).reverse();
+const texts = (from: Pick<Engine, "list">, person = "ann") => textsOf(from, person);
 const add = (engine: Engine, ...ids: string[]) =>
   engine.append(
     "ann",
@@ -72,8 +72,7 @@ async function twoFiles(options: OpenOptions = {}) {
 
 describe("files", () => {
   test("a person is flushed after the idle time, and the journal is then trimmed", async () => {
-    await using store = await Concord.open({ memory: true });
-    const engine = await open({ store, flushAfterMs: 20 });
+    const engine = await open({ flushAfterMs: 20 });
     await add(engine, "a");
     await expect.poll(names).toEqual(["1-1-1.parquet"]);
     await expect.poll(() => store.count({ prefix: "hub/data/journal/entries/" })).toBe(0);
@@ -85,13 +84,8 @@ describe("files", () => {
     const ids = Array.from({ length: 1300 }, (_, at) => `m${at}`);
     await Promise.all([0, 450, 900].map((at) => add(engine, ...ids.slice(at, at + 450))));
     await expect.poll(async () => (await names()).length).toBe(1);
-    const seen = [];
-    for (let cursor: string | undefined, isFirst = true; isFirst || cursor !== undefined; isFirst = false) {
-      const page = await engine.list("ann", { limit: 333, cursor });
-      seen.push(...page.items.map(({ id }) => id));
-      cursor = page.cursor;
-    }
-    expect(seen.reverse()).toEqual(ids);
+    const seen = await allPages((cursor) => engine.list("ann", { limit: 333, cursor }));
+    expect(seen.map(({ id }) => id).reverse()).toEqual(ids);
     expect((await add(engine, "m0", "m999", "m1000", "m1299", "new")).added).toBe(1);
   });
 
@@ -223,6 +217,57 @@ describe("a damaged file", () => {
   });
 });
 
+describe("a person's newest file", () => {
+  const newest = async () => (await twoFiles()).replace("1-2-2", "3-4-4");
+  const nextNumber = async (engine: Engine) => (await engine.append("ann", [{ text: "e" }])).messages[0]?.changed;
+
+  test("is reported if it is missing, and nothing is lost when it returns", async () => {
+    const path = await newest();
+    await rename(path, join(root, "saved"));
+    const engine = await open();
+    await expect(engine.list("ann")).rejects.toThrow(`${path}" is missing`);
+    expect(engine.status().damagedFiles).toEqual([expect.stringContaining("3-4-4.parquet")]);
+    expect(await nextNumber(engine)).toBe(5);
+    await engine.flush();
+    await rename(join(root, "saved"), path);
+    expect(await texts(engine)).toEqual(["a", "b", "c", "d", "e"]);
+    expect(engine.status().damagedFiles).toEqual([]);
+  });
+
+  test("can be given up", async () => {
+    const path = await newest();
+    await rm(path);
+    await writeFile(`${path}.lost`, "");
+    const engine = await open();
+    expect(await nextNumber(engine)).toBe(5);
+    expect(await texts(engine)).toEqual(["a", "b", "e"]);
+  });
+
+  test("is not replaced by its older copy, which still has a deleted message", async () => {
+    await twoFiles();
+    await cp(join(dataDir, "history"), join(root, "older"), { recursive: true });
+    const engine = await open();
+    await engine.delete("ann", "a");
+    await engine.close();
+    await rm(join(dataDir, "history"), { recursive: true });
+    await rename(join(root, "older"), join(dataDir, "history"));
+    await expect((await open()).list("ann")).rejects.toThrow('1-2-5.parquet" is missing');
+  });
+
+  test("is recorded for a history of 0.2.0 when the person is first read", async () => {
+    const first = await open();
+    await add(first, "a");
+    const [unmarked] = await store.list({ prefix: "hub/data/people/" });
+    await first.close();
+    await store.put(unmarked!.key, unmarked!.value);
+    const second = await open();
+    await second.list("ann");
+    await second.close();
+    await rm((await filesIn()).get("1-1-1.parquet")!);
+    await expect((await open()).list("ann")).rejects.toThrow("is missing");
+  });
+});
+
 describe("retention", () => {
   const keepHistoryMs = 86_400_000;
   const time = "2020-01-01T00:00:00Z";
@@ -273,8 +318,7 @@ describe("attachments", () => {
   });
 
   test("a failed upload leaves nothing, and neither does one that a crash ended", async () => {
-    await using store = await Concord.open({ memory: true });
-    const first = await open({ store });
+    const first = await open();
     async function* failing(end: Promise<unknown>) {
       yield randomBytes(200_000);
       await end;
@@ -288,7 +332,7 @@ describe("attachments", () => {
     const hanging = first.upload("ann", failing(once(end.signal, "abort")), { name: "a" }).catch(quiet);
     await expect.poll(names).toEqual([expect.stringMatching(/^\..*\.partial$/)]);
     await first.close();
-    const second = await open({ store });
+    const second = await open();
     await expect.poll(names).toEqual([]);
     end.abort();
     await Promise.all([hanging, second.close()]);
@@ -305,9 +349,9 @@ describe("attachments", () => {
 
 describe("erasure", () => {
   test.each(["a Parquet file", "empty"])("a restored key is deleted again if the marker is %s", async (marker) => {
-    await twoFiles();
+    await twoFiles(OWN_STORE);
     await cp(join(dataDir, "store"), join(root, "store"), { recursive: true });
-    const first = await open();
+    const first = await open(OWN_STORE);
     await first.upload("ann", bytesOf("content"), { name: "a" });
     await first.erase("ann");
     await first.close();
@@ -320,7 +364,7 @@ describe("erasure", () => {
 
     await rm(join(dataDir, "store"), { recursive: true });
     await rename(join(root, "store"), join(dataDir, "store"));
-    const engine = await open();
+    const engine = await open(OWN_STORE);
     expect(await engine.people()).toEqual({ items: [] });
     expect((await add(engine, "a")).messages[0]?.position).toBe(engine.restoredAt + 1);
   });
@@ -353,7 +397,7 @@ describe("opening", () => {
   test("a wrong folder, store or key file is rejected, because people would look empty", async () => {
     await twoFiles();
     await expect(open({ history: join(root, "typo") })).rejects.toThrow("is not this store's history");
-    await expect(open({ dataDir: join(root, "new"), history: join(dataDir, "history") })).rejects.toThrow(
+    await expect(open({ ...OWN_STORE, dataDir: join(root, "new"), history: join(dataDir, "history") })).rejects.toThrow(
       "another store",
     );
     await writeFile(join(root, "other.key"), randomBytes(32).toString("base64"));
@@ -364,8 +408,8 @@ describe("opening", () => {
   });
 
   test("a restart logs no warning", async () => {
-    await twoFiles();
-    await open({ logger: { ...logger, warn: logger.error } });
+    await twoFiles(OWN_STORE);
+    await open({ ...OWN_STORE, logger: { ...logger, warn: logger.error } });
     expect(errors).toEqual([]);
   });
 
@@ -388,9 +432,8 @@ describe("opening", () => {
   });
 
   test("data of a newer version is rejected", async () => {
-    await using store = await Concord.open({ memory: true });
     await store.put("hub/data/identity", '{"format":99}');
-    await expect(open({ store })).rejects.toMatchObject(code("DATA_NEWER"));
+    await expect(open()).rejects.toMatchObject(code("DATA_NEWER"));
   });
 
   test.each<[unknown, string]>([
@@ -405,17 +448,17 @@ describe("opening", () => {
   });
 
   test("a second process cannot open the directory, and a history in a shared store holds a lock", async () => {
-    await open();
-    await expect(open()).rejects.toMatchObject(code("DATA_DIR_LOCKED"));
+    await open(OWN_STORE);
+    await expect(open(OWN_STORE)).rejects.toMatchObject(code("DATA_DIR_LOCKED"));
 
     const endpoints = [`unix://${root}/store.sock`];
-    await using store = await Concord.open({ memory: true, listenClientUrls: endpoints });
+    await using server = await Concord.open({ memory: true, listenClientUrls: endpoints });
     await using client = await connect({ endpoints });
     const shared = { store: client, dataDir: join(root, "shared") };
     const first = await open(shared);
     await add(first, "a");
     const second = open(shared);
-    await expect.poll(() => store.count({ prefix: "hub/data/owner/" })).toBe(2);
+    await expect.poll(() => server.count({ prefix: "hub/data/owner/" })).toBe(2);
     await add(first, "b");
     await first.close();
     expect(await texts(await second)).toEqual(["a", "b"]);
@@ -480,7 +523,7 @@ describe("a backup", () => {
         await history.flush();
       }
     })();
-    await expect.poll(() => written.length, { interval: 1 }).toBeGreaterThan(13);
+    await expect.poll(() => written.length).toBeGreaterThan(13);
     const before = [...written];
     const backup = join(root, "backup");
     expect(await history.backup(backup)).toMatchObject({ people: 2 });

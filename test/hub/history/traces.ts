@@ -1,6 +1,5 @@
 import { createSecretKey, type KeyObject } from "node:crypto";
-import { cp, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp, readdir, readFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
@@ -14,6 +13,7 @@ import { Keys } from "../../../hub/history/keys/keys.ts";
 import { blockPurpose } from "../../../hub/history/parquet/format.ts";
 import { decompress } from "../../../node/audit/decompress.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // Searches a hub's data as someone would who has a copy of its disks and its key file.
 
@@ -37,13 +37,19 @@ export async function piecesOfFolder(folder: string): Promise<Piece[]> {
   return pieces;
 }
 
-export async function piecesOfFile(path: string, bytes: Buffer): Promise<Piece[]> {
+/** The log's files are preallocated with zeros, in which a search is slow. */
+export function withoutFinalZeros(bytes: Buffer): Buffer {
   const zeros = Buffer.alloc(4096);
   let end = bytes.length;
   while (end >= zeros.length && bytes.subarray(end - zeros.length, end).equals(zeros)) end -= zeros.length;
+  // A text in UTF-16 may end with a zero.
+  return bytes.subarray(0, end + 1);
+}
+
+export async function piecesOfFile(path: string, bytes: Buffer): Promise<Piece[]> {
   const pieces: Piece[] = [
     [path, Buffer.from(path)],
-    [path, bytes.subarray(0, end)],
+    [path, withoutFinalZeros(bytes)],
   ];
   if (path.endsWith(".zst")) pieces.push([path, await buffer(decompress(Readable.from([bytes])))]);
   if (path.endsWith(".parquet"))
@@ -60,20 +66,18 @@ export function rowsOfParquet(bytes: Buffer, utf8 = false): Promise<Record<strin
 
 /** LevelDB compresses its tables, which could hide a text from a search of their bytes. */
 async function rowsOfCheckpoint(path: string): Promise<Piece[]> {
-  const copy = await mkdtemp(join(tmpdir(), "checkpoint-"));
-  const level = new ClassicLevel<Buffer, Buffer>(join(copy, "db"), { keyEncoding: "buffer", valueEncoding: "buffer" });
+  const copy = temporaryFolder();
+  let level: ClassicLevel<Buffer, Buffer> | undefined;
   try {
-    await level.close();
-    await rm(join(copy, "db"), { recursive: true, force: true });
-    await cp(path, join(copy, "db"), { recursive: true });
+    await cp(path, copy, { recursive: true });
+    level = new ClassicLevel(copy, { keyEncoding: "buffer", valueEncoding: "buffer" });
     await level.open();
     return (await level.values().all()).map((value) => [path, value]);
   } catch {
     // A purge is replacing this checkpoint. Its bytes are searched all the same.
     return [];
   } finally {
-    await level.close();
-    await rm(copy, { recursive: true, force: true });
+    await level?.close();
   }
 }
 

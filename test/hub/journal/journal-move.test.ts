@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
@@ -8,9 +5,10 @@ import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import { Concord, type Lock } from "../../../node/index.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { sized } from "../../support/depth.ts";
 import { MockEndpoint } from "../delivery/endpoint-mock.ts";
-import { NEVER_MS, openDelivery, started, until } from "../delivery/rig.ts";
+import { NEVER_MS, openDelivery, started } from "../delivery/rig.ts";
 import { ignore, injected } from "../model/rig.ts";
 
 const PEOPLE = ["ann", "bob", "eve", "kim"];
@@ -19,9 +17,9 @@ const WRITES = new Set<unknown>(["put", "delete", "txn"]);
 
 /** A store and a folder for a series of processes. A second `ConcordJournal` stands in for Kafka. */
 async function storage() {
-  const dataDir = mkdtempSync(join(tmpdir(), "hub-journal-move-"));
+  const dataDir = temporaryFolder();
   const real = await Concord.open({ memory: true });
-  onTestFinished(() => real.close().then(() => rmSync(dataDir, { recursive: true })));
+  onTestFinished(() => real.close());
   /** The process is killed when it has used up its writes. */
   function process(writes = Infinity) {
     const store = new Proxy(real, {
@@ -62,7 +60,7 @@ test("a move that is killed at any write keeps every change, and repeats no even
   const delivery = await openDelivery(engine, first.store, { testing: { checkpointMs: NEVER_MS } });
   await delivery.endpoints.put("app", endpoint.endpoint);
   for (const person of PEOPLE) await engine.append(person, [{ text: "consumed" }]);
-  await until(async () => (await delivery.endpoints.get("app")).waiting).toBe(0);
+  await expect.poll(async () => (await delivery.endpoints.get("app")).waiting).toBe(0);
   await delivery.close();
   for (const person of PEOPLE) await engine.append(person, [{ text: "waiting" }]);
   first.kill();
@@ -79,7 +77,7 @@ test("a move that is killed at any write keeps every change, and repeats no even
   const moved = await open({ topic: "a", partitions: 3 });
   expect(await textsOf(moved)).toEqual(PEOPLE.map(() => ["consumed", "waiting"]));
   const resumed = await openDelivery(moved, real, {});
-  await until(async () => (await resumed.endpoints.get("app")).waiting).toBe(0);
+  await expect.poll(async () => (await resumed.endpoints.get("app")).waiting).toBe(0);
   for (const person of PEOPLE)
     expect(endpoint.events(person).map(({ data }) => data.text)).toEqual(["consumed", "waiting"]);
   expect((await real.read("hub/data/identity"))?.json()).toMatchObject({ format: 3, generation: 1, partitions: 3 });
@@ -150,7 +148,7 @@ test("a hub that lost its lease does not register again after the journal has mo
   // The hub notices this with its next renewal, and must then wait for the start lock that the move holds.
   for (const id of await real.leases()) await real.leaseOf(id, 8).revoke();
   const moved = await open({ topic: "a" }, true);
-  await until(() => JSON.stringify(errors)).toContain("Restart this hub with the settings of the others");
+  await expect.poll(() => JSON.stringify(errors)).toContain("Restart this hub with the settings of the others");
   expect(await real.count({ prefix: "hub/data/cluster/hubs/" })).toBe(1);
   await Promise.all([stale.close(), moved.close()]);
 });

@@ -2,24 +2,13 @@ import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
 import { unzipSync } from "fflate";
 import type { Engine } from "../../../hub/history/engine.ts";
-import type { HistoryEvent, Message, Page, SqlResult } from "../../../hub/history/model/schema.ts";
+import type { HistoryEvent, Message } from "../../../hub/history/model/schema.ts";
 import type { Prng } from "../../support/prng.ts";
 import { comparable, type PersonModel } from "./model.ts";
 import { ignore, isInjected } from "./rig.ts";
+import { allPages, rowsOf } from "../../support/hub/reading.ts";
 
 // Every way to read a history, compared with the model.
-
-export async function allPages<Item>(read: (cursor: string | undefined) => Promise<Page<Item>>): Promise<Item[]> {
-  const items: Item[] = [];
-  for (let page = await read(undefined); ; page = await read(page.cursor)) {
-    items.push(...page.items);
-    if (page.cursor === undefined) return items;
-  }
-}
-
-export async function query(engine: Engine, person: string, sql: string) {
-  return (JSON.parse(Buffer.from(await engine.sql(person, { sql }, "json")).toString()) as SqlResult).rows;
-}
 
 /** Names the first difference, because a diff of two long histories is unreadable. */
 function assertMessages(actual: readonly Message[], expected: readonly Message[]): void {
@@ -107,7 +96,7 @@ export const CHECKS = {
   },
 
   async sql(engine, name, person) {
-    const rows = await query(
+    const rows = await rowsOf(
       engine,
       name,
       "select id, changed, text, message::varchar as json from messages order by position",

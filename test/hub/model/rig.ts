@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
@@ -10,6 +7,7 @@ import type { Journal } from "../../../hub/journal/journal.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { Concord } from "../../../node/index.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 /** `before` keeps an operation from happening. `after` lets it happen and loses its response. */
 export const FAULTS = ["fail before", "fail after", "crash before", "crash after"] as const;
@@ -29,7 +27,7 @@ const STORE_METHODS = new Set<unknown>(["read", "page", "list", "put", "delete",
  * of the old engine reaches the storage any more, so the next engine finds what a killed process would have left.
  */
 export class Rig implements AsyncDisposable {
-  readonly directory = mkdtempSync(join(tmpdir(), "concord-model-"));
+  readonly directory = temporaryFolder();
   readonly store: Concord;
   engine!: Engine;
   /** The store as the present engine sees it, with its faults. */
@@ -133,7 +131,6 @@ export class Rig implements AsyncDisposable {
     void this.engine.close().catch(ignore);
     await Promise.allSettled(this.#running);
     await this.store.close();
-    rmSync(this.directory, { recursive: true, force: true });
   }
 
   async #stop(): Promise<void> {

@@ -6,7 +6,7 @@ import { repairActivity } from "../../../hub/history/partition/activity.ts";
 import { findRow } from "../../../hub/history/partition/reads.ts";
 import { appendMessages } from "../../../hub/history/partition/writes.ts";
 import { commitProgress } from "../../../hub/delivery/progress.ts";
-import { DeliveryRig, until } from "../delivery/rig.ts";
+import { DeliveryRig } from "../delivery/rig.ts";
 import { Rig } from "../model/rig.ts";
 import { Prng } from "../../../test/support/prng.ts";
 
@@ -121,7 +121,7 @@ test("deleted and expired messages leave neither their name nor their time", asy
   await rig.engine.delete(ANN, (await add(rig.engine, { ...IN, senderName: "Newname" })).id);
   expect(await rig.engine.getPerson(ANN)).toMatchObject({ lastActive: kept.time });
   await rig.restart();
-  await until(() => waitingSince(rig.engine).catch(String)).toBe(kept.time);
+  await expect.poll(() => waitingSince(rig.engine).catch(String)).toBe(kept.time);
   await rig.engine.flush();
   const { marks } = (await rig.engine.keyOf(rig.engine.pseudonymOf(ANN)))!;
   expect(JSON.stringify(marks)).not.toMatch(new RegExp(`name"|${Date.parse(old.time)}`));

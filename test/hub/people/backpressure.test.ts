@@ -1,11 +1,10 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openEngine } from "../../../hub/history/open.ts";
-import { temporaryPaths } from "../backup/rig.ts";
-import { DeliveryRig, NEVER_MS, until } from "../delivery/rig.ts";
+import { DeliveryRig, NEVER_MS } from "../delivery/rig.ts";
 import { Rig } from "../model/rig.ts";
 
 test("when flushes fall behind, busy people wait before the others do", async () => {
-  const engine = await openEngine({ dataDir: temporaryPaths()("hub"), partitions: 1 });
+  const engine = await openEngine({ memory: true, partitions: 1 });
   onTestFinished(() => engine.close());
   // No single person has filled the partition.
   const names = Array.from({ length: 8 }, (_, at) => `busy${at}`);
@@ -35,7 +34,7 @@ test("when flushes fall behind, a campaign waits and a reply does not", async ()
 
   await rig.delivery.campaigns.setState("spring", "active");
   const added = rig.send("2", "Offer", { campaign: "spring" });
-  await until(() => admitted.mock.calls.length).toBe(2);
+  await expect.poll(() => admitted.mock.calls.length).toBe(2);
   await rig.reached("sent", await rig.send("3", "Reply"));
   expect([rig.channel.texts("1"), await rig.history("shop:2")]).toEqual([[], []]);
   pressure.mockReturnValue(0);
@@ -61,7 +60,7 @@ test("a partition whose writers wait is flushed before the people who are only d
 
   vi.spyOn(last.partition, "pressure", "get").mockImplementation(() => (last.files.length === 0 ? 9 : 0));
   const written = rig.engine.append(urgent, [{ text: "b" }]);
-  await until(() => last.admitting.isLocked).toBe(true);
+  await expect.poll(() => last.admitting.isLocked).toBe(true);
   flushes.release();
   await written;
   expect(people.filter(({ files }) => files.length > 0).length).toBeLessThan(due.length / 2);

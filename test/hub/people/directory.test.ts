@@ -1,15 +1,16 @@
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { History } from "../../../hub/history/index.ts";
-import type { Page, PeopleOptions, PersonInfo } from "../../../hub/history/model/schema.ts";
+import type { PeopleOptions, PersonInfo } from "../../../hub/history/model/schema.ts";
 import { Release } from "../../compat/released/release.ts";
+import { allPages } from "../../support/hub/reading.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { sized } from "../../support/depth.ts";
 import { HubCluster } from "../cluster/rig.ts";
-import { DeliveryRig, NEVER_MS, until } from "../delivery/rig.ts";
+import { DeliveryRig, NEVER_MS } from "../delivery/rig.ts";
 import { ignore, Rig } from "../model/rig.ts";
 import { of, openShop, type Shop } from "./shop.ts";
 
@@ -17,12 +18,8 @@ const ask = (engine: Engine, name: string, minutesAgo = 0) =>
   engine.append(name, [{ role: "user", text: "Hello?", time: new Date(Date.now() - 60_000 * minutesAgo) }]);
 
 async function namesOf(engine: Pick<Engine, "people">, options: PeopleOptions = {}): Promise<string[]> {
-  const names: string[] = [];
-  for (let cursor: string | undefined; ;) {
-    const page: Page<PersonInfo> = await engine.people({ sort: "active", ...options, cursor });
-    names.push(...page.items.map(({ name }) => name));
-    if ((cursor = page.cursor) === undefined) return names;
-  }
+  const people = await allPages((cursor) => engine.people({ sort: "active", ...options, cursor }));
+  return people.map(({ name }) => name);
 }
 
 /** Waits until a start would trust the saved entries. */
@@ -158,8 +155,7 @@ describe("the entries", () => {
   });
 
   test("are built for the data directory of a killed hub of 0.2.0", async () => {
-    const parent = mkdtempSync(join(tmpdir(), "directory-"));
-    onTestFinished(() => rmSync(parent, { recursive: true }));
+    const parent = temporaryFolder();
     const release = new Release("0.2.0");
     release.unpack("hub/killed", join(parent, "data"));
     const options = { dataDir: join(parent, "data"), encryptionKeyFile: release.path("hub/encryption.key") };
@@ -184,7 +180,7 @@ describe("the entries", () => {
     await rig.engine.directory.list({ search: "bob" }, { waitMs: 1, onIncomplete: () => (isIncomplete = true) });
     held.release();
     expect(isIncomplete).toBe(true);
-    await until(async () => (await rig.store.list({ prefix: "hub/data/directory/" })).length).toBe(1);
+    await expect.poll(async () => (await rig.store.list({ prefix: "hub/data/directory/" })).length).toBe(1);
   });
 });
 

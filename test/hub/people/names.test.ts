@@ -7,7 +7,7 @@ import { History } from "../../../hub/history/index.ts";
 import { runCommand } from "../../support/command.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../cluster/rig.ts";
-import { DeliveryRig, started, until } from "../delivery/rig.ts";
+import { DeliveryRig, started } from "../delivery/rig.ts";
 import type { Fields } from "../secured-hub.ts";
 import { of, openShop, type Shop } from "./shop.ts";
 
@@ -208,7 +208,7 @@ describe("an erasure", () => {
     const key = `hub/data/aliases/${rig.engine.pseudonymOf("shop:new")}`;
     const row = { pseudonym: rig.engine.pseudonymOf("shop:old"), personId: "0".repeat(32) };
     await rig.restart(() => store.put(key, JSON.stringify(row)));
-    await until(() => store.read(key)).toBeUndefined();
+    await expect.poll(() => store.read(key)).toBeUndefined();
   });
 
   test("finds the person at either of two hubs", async () => {
@@ -216,7 +216,7 @@ describe("an erasure", () => {
     const hubs = [await cluster.join(), await cluster.join()] as const;
     const meta = await started(new MockWhatsApp());
     await hubs[0].delivery.accounts.put("wa", meta.account);
-    await until(() => hubs[1].delivery.accounts.find("wa")).toBeDefined();
+    await expect.poll(() => hubs[1].delivery.accounts.find("wa")).toBeDefined();
     for (const [at, hub] of hubs.entries()) {
       await hubs[0].receive("wa", meta.hook(meta.message(`1555555016${at}`, "hello")));
       await hubs[0].receive("wa", meta.hook(meta.message(`1555555016${at}`, changedTo(`1555555017${at}`))));

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { plainWords } from "../../../hub/delivery/accounts/words.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../cluster/rig.ts";
-import { DeliveryRig, until } from "../delivery/rig.ts";
+import { DeliveryRig } from "../delivery/rig.ts";
 
 const WORDS = { optOutWords: ["stop", "no more offers"], optInWords: ["start"] };
 const [PHONE, USER_ID] = ["4915123456789", "DE.1349120865530274"];
@@ -15,7 +15,7 @@ const isOut = async (rig: DeliveryRig, name: string) => (await rig.engine.getPer
 /** Sends a message, and returns `sent` or the reason of its failure. */
 async function outcome(rig: DeliveryRig, to: string, fields: object): Promise<string> {
   const { person, id } = await rig.send(to, "Offer", fields);
-  await until(async () => (await rig.engine.get(person, id))?.status).not.toBe("accepted");
+  await expect.poll(async () => (await rig.engine.get(person, id))?.status).not.toBe("accepted");
   return (await rig.engine.get(person, id))?.error?.reason ?? "sent";
 }
 
@@ -159,9 +159,9 @@ describe("an opt-out", () => {
   test("outlasts the retention", async () => {
     const rig = await DeliveryRig.open({}, WORDS, { keepHistoryMs: 100 });
     await say(rig, "1", "stop");
-    await until(() => rig.engine.people()).toEqual({ items: [] });
+    await expect.poll(() => rig.engine.people()).toEqual({ items: [] });
     await rig.send("1", "Offer", CAMPAIGN);
-    await until(async () => (await rig.delivery.campaigns.get("spring")).reasons).toEqual({ opted_out: 1 });
+    await expect.poll(async () => (await rig.delivery.campaigns.get("spring")).reasons).toEqual({ opted_out: 1 });
   });
 
   test("holds at every hub", async () => {
@@ -172,7 +172,9 @@ describe("an opt-out", () => {
     await a.receive("sandbox", { headers: {}, body: JSON.stringify({ messages: [{ from, text: "STOP" }] }) });
     expect(await a.engine.erase(`sandbox:${from}`)).toMatchObject({ keptOptOut: true });
     await a.delivery.send([{ account: "sandbox", to: from, text: "Offer", ...CAMPAIGN }]);
-    await until(async () => (await a.engine.list(`sandbox:${from}`)).items[0]?.error).toEqual({ reason: "opted_out" });
+    await expect
+      .poll(async () => (await a.engine.list(`sandbox:${from}`)).items[0]?.error)
+      .toEqual({ reason: "opted_out" });
   });
 });
 

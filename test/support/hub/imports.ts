@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { zipSync } from "fflate";
 import { afterAll, beforeAll } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
-import type { Message } from "../../../hub/history/model/schema.ts";
 import { importFile, type ImportOptions } from "../../../hub/history/transfer/import.ts";
+import { temporaryFolder } from "../folder.ts";
+import { messagesOf } from "./reading.ts";
 
 type Content = string | Uint8Array;
 
@@ -27,15 +27,11 @@ export async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Buffer
 /** Opens one history for a test file. Each call of `person` returns someone new to import files for. */
 export function useImports() {
   let engine: Engine;
-  let folder: string;
+  const folder = temporaryFolder();
   beforeAll(async () => {
-    folder = mkdtempSync(join(tmpdir(), "concord-import-"));
     engine = await openEngine({ memory: true });
   });
-  afterAll(async () => {
-    await engine.close();
-    rmSync(folder, { recursive: true });
-  });
+  afterAll(() => engine.close());
 
   /** The default name has no extension, because formats are detected from the content. */
   function write(content: Content, name: string = randomUUID()): string {
@@ -50,17 +46,7 @@ export function useImports() {
     import: (content: Content, options?: ImportOptions) => importFile(engine, name, write(content), options),
     importPath: (path: string, options?: ImportOptions) => importFile(engine, name, path, options),
     attachment: async (id = "") => (await collect((await engine.download(name, id)).content)).toString(),
-    /** Returns all messages, oldest first. */
-    async messages(): Promise<Message[]> {
-      const messages: Message[] = [];
-      let cursor: string | undefined;
-      do {
-        const page = await engine.list(name, { limit: 1000, cursor });
-        messages.push(...page.items);
-        cursor = page.cursor;
-      } while (cursor !== undefined);
-      return messages.reverse();
-    },
+    messages: () => messagesOf(engine, name),
   });
   return { person, write, engine: () => engine };
 }
