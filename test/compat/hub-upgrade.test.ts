@@ -3,9 +3,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { HUB_ENV, Load } from "../hub/chaos/delivery/load.ts";
-import { COMMAND, type HubProcess } from "../hub/chaos/deployment/hub-process.ts";
+import { Load } from "../hub/chaos/delivery/load.ts";
+import type { HubProcess } from "../hub/chaos/deployment/hub-process.ts";
 import { Deployment } from "../hub/chaos/deployment/deployment.ts";
+import { Run } from "../hub/chaos/driver.ts";
+import { EXECUTABLE } from "../support/child.ts";
 import { formatsIn } from "../support/hub/file-formats.ts";
 import { hasKafka } from "../support/kafka.ts";
 import { checkOut } from "./released/checkout.ts";
@@ -39,56 +41,57 @@ async function expectRejected(hub: HubProcess, log: string): Promise<void> {
 }
 
 const SETUPS = [
-  { name: "Concord", history: "folder", kafka: undefined },
-  { name: "Kafka", history: "bucket", kafka: { brokers: 1 } },
+  { name: "Concord", history: "folder", journal: "concord" },
+  { name: "Kafka", history: "bucket", journal: "kafka" },
 ] as const;
 
 test.for(SETUPS)("upgrade, rollback and conversion under load: $name", { timeout: TIMEOUT_MS }, async (setup, t) => {
-  t.skip(setup.kafka !== undefined && !hasKafka());
-  await using parts = new AsyncDisposableStack();
+  t.skip(setup.journal === "kafka" && !hasKafka());
   const directory = folder(setup.name);
   const flags = ["--flush-after=1s", "--partitions=6"];
-  const { hubs } = parts.use(
-    await Deployment.start({ ...setup, directory, flags, hubs: 3, env: HUB_ENV, command: released }),
-  );
+  const deployment = { flags, history: setup.history, command: released };
+  await using run = await Run.start(deployment, { seed: 1, rate: 15, journal: setup.journal, directory });
+  const { hubs } = run;
   const [first, second, third] = hubs as [HubProcess, HubProcess, HubProcess];
-  const load = await Load.open(parts, hubs, { seed: 1, rate: 15, directory, hasReleasedHubs: true });
+  const load = await Load.open(run);
+  load.hasReleasedHubs = true;
   const confirmed = (): number => load.confirmedWrites;
   const progress = async (): Promise<void> => {
     const goal = confirmed() + 20;
     await until(() => Promise.resolve(confirmed() >= goal));
   };
   const install = async (hub: HubProcess, command: string): Promise<void> => {
-    await load.stop(hub, "SIGTERM");
+    await run.stop(hub, "SIGTERM");
     hub.command = command;
     await hub.start();
     await progress();
   };
   const formatAt = async (hub: HubProcess) => (await hub.json<{ fileFormat: number }>("GET", "status")).fileFormat;
 
-  load.clients.isPatient = true;
+  run.clients.isPatient = true;
   await load.period("Upgrade", async () => {
     await progress();
-    await install(first, COMMAND);
-    await install(second, COMMAND);
+    await install(first, EXECUTABLE);
+    await install(second, EXECUTABLE);
     await expect(first.json("POST", "convert")).rejects.toThrow(`cannot read file format 2: ${third.url} (0.2.0)`);
-    await install(third, COMMAND);
+    await install(third, EXECUTABLE);
     await install(second, released);
-    await install(second, COMMAND);
+    await install(second, EXECUTABLE);
     expect(await formatAt(first)).toBe(1);
 
     const interrupted = first.json("POST", "convert").catch(() => undefined);
     await until(async () => (await formatAt(second)) === 2);
-    await load.stop(first, "SIGKILL");
+    await run.stop(first, "SIGKILL");
     await interrupted;
     await expectRejected(first, join(directory, "hub1.log"));
-    first.command = COMMAND;
+    first.command = EXECUTABLE;
     await first.start();
     await progress();
     expect(await second.json("POST", "convert")).toMatchObject({ fileFormat: 2, damagedFiles: [] });
     await progress();
   });
-  const { figures, violations } = await load.finish({ periods: {}, faults: [] });
+  await load.finish({ periods: {} });
+  const { figures, violations } = run.findings;
   expect(violations).toEqual([]);
   expect(await Promise.all(hubs.map(formatAt))).toEqual([2, 2, 2]);
   expect(await third.json("POST", "convert")).toMatchObject({ files: 0, damagedFiles: [] });

@@ -7,13 +7,15 @@ import { MUTANTS } from "./mutants.ts";
 const VITEST = [
   "node_modules/vitest/vitest.mjs",
   "run",
-  "--experimental.viteModuleRunner=false",
-  "--testTimeout=240000",
-  // Several mutants are found by a condition that never holds.
-  "--expect.poll.timeout=10000",
+  "--config=tools/test/vitest.config.ts",
+  // The configuration must load through the hook that applies `IMPATIENT`.
+  "--configLoader=native",
+  "--project=hub",
   "--reporter=tap-flat",
   "--bail=1",
 ];
+/** Several mutants are found by a condition that never holds, so `until` and `expect.poll` give up sooner. */
+const IMPATIENT = { file: "test/support/wait.ts", find: "timeout: 60_000", replace: "timeout: 10_000" };
 
 test("every mutant refers to source text and a test that exist", () => {
   const stale = MUTANTS.filter(
@@ -25,7 +27,7 @@ test("every mutant refers to source text and a test that exist", () => {
 
 test.runIf(IS_DEEP).each(MUTANTS.map((mutant) => [mutant.name, mutant] as const))("%s is found", async (_, mutant) => {
   const [file, name] = mutant.foundBy;
-  const output = await runMutant(mutant, [...VITEST, `test/hub/${file}`, "-t", name]);
+  const output = await runMutant({ ...mutant, also: IMPATIENT }, [...VITEST, `test/hub/${file}`, "-t", name]);
   const lines = output.split("\n");
   expect(output).not.toMatch(/SyntaxError|ERR_MODULE_NOT_FOUND|timed out in/);
   expect(

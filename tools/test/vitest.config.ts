@@ -4,7 +4,7 @@ import { defineConfig, type ViteUserConfig } from "vitest/config";
 import { POLL } from "../../test/support/wait.ts";
 
 /** These run last. One checks the requests that other tests recorded, and the other needs the cores for its faults. */
-const LAST = ["test/operator/rbac.test.ts", "test/hub/chaos/delivery/ledger.test.ts"];
+const LAST = ["test/operator/rbac.test.ts", "test/hub/chaos/chaos.test.ts"];
 const MANUAL = ["test/repository/docs-examples.test.ts"];
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;

@@ -8,8 +8,8 @@ const include = globSync("{common,node,operator,hub,test}/**/*.test.ts", { cwd: 
   /\b(IS_DEEP|sized)\b.*support\/depth\.ts/.test(readFileSync(join(SHARED.root, path), "utf8")),
 );
 
-/** Its ledger excuses a duplicate only near a fault, and other tests on the same cores would stall its nine servers. */
-const ALONE = "test/hub/chaos/delivery/scale.test.ts";
+/** Its checks excuse a duplicate only near a fault, and other tests on the same cores would stall its servers. */
+const ALONE = "test/hub/chaos/chaos.test.ts";
 
 export default defineConfig({
   test: {

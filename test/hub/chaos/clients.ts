@@ -1,11 +1,11 @@
 import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { EventSourceParserStream } from "eventsource-parser/stream";
-import type { MessageEvent } from "../../../hub/history/model/schema.ts";
+import type { Message, MessageEvent, MessagePage } from "../../../hub/history/model/schema.ts";
 import { pause } from "../../../common/timers.ts";
 import type { Prng } from "../../support/prng.ts";
 import type { HubProcess } from "./deployment/hub-process.ts";
-import type { Findings } from "./delivery/ledger.ts";
+import type { Findings } from "./findings.ts";
 
 /** Longer than a call that hangs, followed by several pauses between retries. */
 export const STALL_MS = 100_000;
@@ -77,6 +77,23 @@ export class Clients implements Disposable {
     return JSON.parse(text) as Result;
   }
 
+  /** Returns a person's messages, newest first, and the number of their last change. */
+  async history(person: string): Promise<{ changed: number; messages: Message[] }> {
+    const messages: Message[] = [];
+    for (let query = ""; ;) {
+      const { items, changed, cursor } = await this.get<MessagePage>(`people/${person}/messages?limit=1000${query}`);
+      messages.push(...items);
+      if (cursor === undefined) return { changed, messages };
+      query = `&cursor=${cursor}`;
+    }
+  }
+
+  /** Returns the number of tasks in the queues of these accounts and endpoints. */
+  async waiting(...paths: string[]): Promise<number> {
+    const queues = await Promise.all(paths.map((path) => this.get<{ waiting: number }>(path)));
+    return queues.reduce((sum, { waiting }) => sum + waiting, 0);
+  }
+
   /** Adds a person's events to the list until the clients close. A restless follower also changes hubs by itself. */
   async follow(person: string, events: MessageEvent[], isRestless: boolean): Promise<void> {
     const closed = this.#closed.signal;
@@ -88,7 +105,7 @@ export class Clients implements Disposable {
           headers: { authorization, "last-event-id": String(events.at(-1)?.data.changed ?? 0) },
           signal: AbortSignal.any([closed, ...left]),
         });
-        if (ok) this.#findings.count("3 connections of followers");
+        if (ok) this.#findings.count("client connections of followers");
         const stream = body!.pipeThrough(new TextDecoderStream()).pipeThrough(new EventSourceParserStream());
         for await (const { event, data } of stream)
           if (event !== "problem" && data !== "") events.push(JSON.parse(data) as MessageEvent);
@@ -114,14 +131,14 @@ export class Clients implements Disposable {
     })
       .then(async (response) => ({ ok: response.ok, status: response.status, text: await response.text() }))
       .catch(() => undefined);
-    if (reply === undefined) this.#findings.count("2 retries after no response");
+    if (reply === undefined) this.#findings.count("client retries after no response");
     else if (reply.ok) onSuccess?.(reply.text);
     else {
       const { code, retryable, outcome } = JSON.parse(reply.text) as Record<string, unknown>;
-      this.#findings.count(`2 retries after ${reply.status} ${String(code)}`);
+      this.#findings.count(`client retries after ${reply.status} ${String(code)}`);
       // The caller has an idempotency key, so it may also repeat a write whose outcome is unknown.
       const mayRetry = reply.status > 500 && (retryable === true || outcome === "unknown");
-      this.#findings.require(mayRetry, 1, `${path} got ${reply.text}`);
+      if (!mayRetry) this.#findings.violations.push(`${path} got an error that allows no retry: ${reply.text}`);
       if (reply.status < 500) throw new Error(`${path} was rejected`);
     }
     return reply?.ok === true;

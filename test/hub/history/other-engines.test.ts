@@ -6,7 +6,7 @@ import { temporaryFolder } from "../../support/folder.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { hasPython, PythonClient } from "../../support/python.ts";
-import { COMMAND } from "../chaos/deployment/hub-process.ts";
+import { EXECUTABLE } from "../../support/child.ts";
 
 const REQUIREMENTS = ["pyarrow==27.0.0", "cryptography==51.0.1", "duckdb==2.0.1"];
 const QUERY = `import duckdb, sys
@@ -43,7 +43,7 @@ test.runIf(IS_DEEP && hasPython())("DuckDB and PyArrow read and decrypt files as
   expect(folder).toEqual(["1010 timestamp[ms, tz=UTC] 0"]);
 
   const bin = temporaryFolder();
-  symlinkSync(COMMAND, join(bin, "concord"));
+  symlinkSync(EXECUTABLE, join(bin, "concord"));
   const lines = await python.python(["-c", fencedBlocks("docs/hub/storage.md", "python")[0]!.code, dataDir, "ann"], {
     PATH: [bin, process.env["PATH"]].join(delimiter),
     CONCORD_ENDPOINTS: hub.storeUrl,

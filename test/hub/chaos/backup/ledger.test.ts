@@ -1,21 +1,7 @@
 import { expect, test } from "vitest";
 import type { Message } from "../../../../hub/history/model/schema.ts";
-import { IS_DEEP } from "../../../support/depth.ts";
-import { Findings } from "../delivery/ledger.ts";
+import { Findings } from "../findings.ts";
 import { RestoreLedger } from "./ledger.ts";
-import { runRestores } from "./backup.ts";
-import { temporaryPaths } from "../../backup/rig.ts";
-
-test.runIf(IS_DEEP).for([
-  { hubs: "one hub", restores: 3, journal: undefined },
-  { hubs: "several hubs", restores: 1, journal: "concord" as const },
-])("the rules hold through backups and restores of $hubs", async ({ restores, journal }) => {
-  const directory = temporaryPaths()();
-  const { figures, violations } = await runRestores({ seed: 1, rate: 20, directory, restores, journal });
-  expect(violations).toEqual([]);
-  for (const label of ["8 accepted messages that reached the channel", "9 checks that an erased message is absent"])
-    expect(figures[label], label).toBeGreaterThan(0);
-});
 
 const sent: Message = {
   id: "a",

@@ -1,5 +1,5 @@
 import type { Message } from "../../../../hub/history/model/schema.ts";
-import type { Findings } from "../delivery/ledger.ts";
+import type { Findings } from "../findings.ts";
 
 // Checks the rules of backups and restores against what clients, the channel and the endpoint saw. It does no I/O.
 

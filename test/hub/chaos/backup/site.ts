@@ -1,108 +1,70 @@
-import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { closeSync, cpSync, openSync, readFileSync } from "node:fs";
+import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { COMMAND, HubProcess } from "../deployment/hub-process.ts";
-import { Deployment } from "../deployment/deployment.ts";
+import { Child } from "../../../support/child.ts";
+import type { HubProcess } from "../deployment/hub-process.ts";
+import type { Run } from "../driver.ts";
 
-export interface Output {
-  /** Null if the command was killed. */
-  readonly status: number | null;
-  readonly text: string;
-}
-
-/** The hubs whose history is saved and restored: one with its own store, or several on a cluster. */
-export interface Site {
-  readonly hubs: readonly HubProcess[];
+/** Knows where the hubs keep their data, and moves them to a new place for each restore. */
+export class Site {
+  readonly keyFile: string;
   /** The folder or bucket that the hubs use now. */
   history: string;
-  readonly keyFile: string;
-  /** Returns a new place for a backup. */
-  placeFor(name: string): string;
+  readonly #run: Run;
+  /** Only a hub with its own store has one. */
+  #dataDir: string;
+  #places = 0;
+
+  constructor(run: Run) {
+    [this.#run, this.#dataDir] = [run, join(run.options.directory, "data")];
+    this.history = run.cluster ? "s3://bucket/history" : join(this.#dataDir, "history");
+    this.keyFile = run.cluster?.keyFile ?? join(this.#dataDir, "encryption.key");
+  }
+
+  /** Returns a new place for a backup. A cluster uses a bucket and a folder in turn. */
+  placeFor(name: string): string {
+    const { cluster, options } = this.#run;
+    return cluster && this.#places++ % 2 === 0 ? `s3://bucket/${name}` : join(options.directory, name);
+  }
+
   /** Returns the flags with which a command reaches a hub. */
-  flagsFor(hub: HubProcess): string[];
-  run(words: readonly string[], killAfterMs?: number): Promise<Output>;
+  flagsFor({ url }: HubProcess): string[] {
+    const { cluster } = this.#run;
+    return [`--url=${url}`, cluster ? `--token-file=${cluster.rootTokenFile}` : `--data-dir=${this.#dataDir}`];
+  }
+
+  command(words: readonly string[], killAfterMs = 0): Child {
+    const env = { ...process.env, ...this.#run.cluster?.env };
+    return Child.concord(words, { env, timeout: killAfterMs, killSignal: "SIGKILL" });
+  }
+
   /** Discards the stopped hubs' store, points them at a new place, and returns the flags that restore to it. */
-  moveTo(name: string): Promise<string[]>;
+  async moveTo(name: string): Promise<string[]> {
+    const { cluster, hubs, options } = this.#run;
+    this.#dataDir = join(options.directory, name);
+    this.history = cluster ? `s3://bucket/${name}` : join(this.#dataDir, "history");
+    const flag = cluster ? `--history=${this.history}` : `--data-dir=${this.#dataDir}`;
+    for (const { words } of hubs) words.push(flag);
+    if (cluster === undefined) return [flag];
+    // The cluster and its id stay the same, so only the restore can tell the hubs that it has happened.
+    const asHub = [`--endpoints=${cluster.endpoints.join()}`, `--token-file=${cluster.tokenFile}`];
+    await this.command(["del", "hub/data/", "--prefix", ...asHub]).output();
+    return [...asHub, flag];
+  }
+
   /** Restores only the store, for the current files. A cluster has no such steps. */
-  readonly restoreByHand?: (backup: string, name: string) => Promise<void>;
+  async restoreByHand(backup: string, name: string): Promise<void> {
+    const current = this.history;
+    await this.moveTo(name);
+    await this.command(["snapshot", "restore", `${backup}/store.zst`, `--data-dir=${this.#dataDir}/store`]).output();
+    cpSync(current, this.history, { recursive: true });
+    cpSync(this.keyFile, join(this.#dataDir, "encryption.key"));
+  }
+
   /** Starts the stopped hubs. */
-  start(): Promise<void>;
-}
-
-const FLAGS = ["--flush-after=300ms", "--partitions=4"];
-
-function runner(env: Readonly<Record<string, string>>): Site["run"] {
-  return (words, timeout = 0) =>
-    new Promise((resolve) => {
-      const options = { env: { ...process.env, ...env }, timeout, killSignal: "SIGKILL" } as const;
-      const child = execFile(process.execPath, [COMMAND, ...words], options, (_, out, err) =>
-        resolve({ status: child.exitCode, text: out + err }),
-      );
-    });
-}
-
-async function succeeded(running: Promise<Output>): Promise<void> {
-  const { status, text } = await running;
-  assert.equal(status, 0, text);
-}
-
-export async function singleSite(directory: string, parts: AsyncDisposableStack): Promise<Site> {
-  const log = parts.adopt(openSync(join(directory, "hub.log"), "a"), closeSync);
-  let dataDir = join(directory, "data");
-  const hub = parts.use(await HubProcess.open(dataDir, FLAGS, { log }));
-  const moveTo = (name: string): string[] => {
-    dataDir = join(directory, name);
-    site.history = join(dataDir, "history");
-    hub.words.push(`--data-dir=${dataDir}`);
-    return [`--data-dir=${dataDir}`];
-  };
-  const site: Site = {
-    hubs: [hub],
-    history: join(dataDir, "history"),
-    keyFile: join(dataDir, "encryption.key"),
-    placeFor: (name) => join(directory, name),
-    flagsFor: ({ url }) => [`--url=${url}`, `--data-dir=${dataDir}`],
-    run: runner({}),
-    moveTo: (name) => Promise.resolve(moveTo(name)),
-    async restoreByHand(backup, name) {
-      const current = site.history;
-      moveTo(name);
-      await succeeded(site.run(["snapshot", "restore", join(backup, "store.zst"), `--data-dir=${dataDir}/store`]));
-      cpSync(current, site.history, { recursive: true });
-      cpSync(site.keyFile, join(dataDir, "encryption.key"));
-    },
-    async start() {
-      await hub.start();
-      hub.authorization = `Bearer ${readFileSync(join(dataDir, "store/root-token"), "utf8").trim()}`;
-    },
-  };
-  return site;
-}
-
-export async function clusterSite(directory: string, hasKafka: boolean, parts: AsyncDisposableStack): Promise<Site> {
-  const kafka = hasKafka ? ({ brokers: 1 } as const) : undefined;
-  const deployment = parts.use(await Deployment.start({ directory, hubs: 3, history: "bucket", flags: FLAGS, kafka }));
-  const { hubs, keyFile, endpoints, tokenFile, rootTokenFile } = deployment;
-  const asHub = [`--endpoints=${endpoints.join()}`, `--token-file=${tokenFile}`];
-  let places = 0;
-  const site: Site = {
-    hubs,
-    history: "s3://bucket/history",
-    keyFile,
-    placeFor: (name) => (places++ % 2 === 0 ? `s3://bucket/${name}` : join(directory, name)),
-    flagsFor: ({ url }) => [`--url=${url}`, `--token-file=${rootTokenFile}`],
-    run: runner(deployment.env),
-    async moveTo(name) {
-      // The cluster and its id stay the same, so only the restore can tell the hubs that it has happened.
-      await succeeded(site.run(["del", "hub/data/", "--prefix", ...asHub]));
-      site.history = `s3://bucket/${name}`;
-      for (const { words } of hubs) words.push(`--history=${site.history}`);
-      return [...asHub, `--history=${site.history}`];
-    },
-    start: async () => {
-      await Promise.all(hubs.map((hub) => hub.start()));
-    },
-  };
-  return site;
+  async start(): Promise<void> {
+    const { cluster, hubs } = this.#run;
+    await Promise.all(hubs.map((hub) => hub.start()));
+    if (cluster === undefined)
+      hubs[0]!.authorization = `Bearer ${readFileSync(join(this.#dataDir, "store/root-token"), "utf8").trim()}`;
+  }
 }

@@ -1,4 +1,5 @@
 import { randomUUID } from "node:crypto";
+import { flushCompileCache } from "node:module";
 import { setTimeout as delay } from "node:timers/promises";
 import { connect } from "concord-kv/hub";
 
@@ -14,6 +15,8 @@ async function* chunksOf(start: string) {
 }
 
 const hub = await connect({ url, token });
+// Node.js saves compiled code when a process exits, which this one never does.
+flushCompileCache();
 await hub.receive(
   "bot",
   async (turn) => {

@@ -1,34 +1,14 @@
-import { closeSync, openSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { mapInParallel } from "../../../../common/concurrency.ts";
 import type { CampaignInfo } from "../../../../hub/delivery/campaign-schema.ts";
 import { PARALLEL_CALLS } from "../../../../hub/delivery/send/sender.ts";
-import type { MessagePage } from "../../../../hub/history/model/schema.ts";
-import { Prng } from "../../../support/prng.ts";
 import { MockService } from "../../channels/webhook-mock.ts";
-import { Deployment } from "../deployment/deployment.ts";
-import { Clients, STALL_MS } from "../clients.ts";
-import { HUB_ENV, type LoadOptions, PID_HEADER } from "../delivery/load.ts";
-import { HubProcess } from "../deployment/hub-process.ts";
-import { Findings, type Period, type Result } from "../delivery/ledger.ts";
-
-export interface CampaignOptions extends LoadOptions {
-  readonly recipients: number;
-  /** Without it, one hub runs with its own store. */
-  readonly journal?: "kafka" | "concord" | undefined;
-}
-
-interface Call {
-  readonly atMs: number;
-  readonly pid: number;
-}
+import { type Call, failureDuring, type Period } from "../calls.ts";
+import type { Run, Scenario } from "../driver.ts";
 
 const OFFER = "Spring sale";
 const BATCH = 500;
-/** A call counts as interrupted if its hub was killed within this time. */
-const INTERRUPTED_MS = 5000;
 /** While the campaign runs, a call that began before an opt-out can arrive this long after it. */
 const IN_FLIGHT_MS = 2000;
 /** A pause lasts this long after the hubs have recovered, which gives a wrong call the time to happen. */
@@ -38,36 +18,21 @@ const addressOf = (number: number): string => `c${number}`;
 const isUnreachable = (address: string): boolean => address.endsWith("07");
 
 /** Pauses, resumes and cancels a campaign while its hubs are killed, and compares the counts with what happened. */
-export async function runCampaign(options: CampaignOptions): Promise<Result> {
-  await using parts = new AsyncDisposableStack();
-  const run = new Run(await startHubs(parts, options), parts.use(await new MockService().start()), options);
-  parts.use(run.clients);
-  await run.play();
-  await run.check();
-  const figures = Object.entries(run.findings.figures).sort(([a], [b]) => a.localeCompare(b));
-  return { figures: Object.fromEntries(figures), violations: run.findings.violations };
-}
+export const campaign = (recipients: number): Scenario => ({
+  deployment: { flags: ["--partitions=6"] },
+  async play(run) {
+    const sale = new Campaign(run, await run.mock(new MockService()), recipients);
+    await sale.play();
+    await sale.check();
+  },
+});
 
-async function startHubs(parts: AsyncDisposableStack, { directory, journal }: CampaignOptions): Promise<HubProcess[]> {
-  if (journal !== undefined) {
-    const kafka = journal === "kafka" ? ({ brokers: 1 } as const) : undefined;
-    const flags = ["--partitions=6"];
-    return parts.use(await Deployment.start({ directory, hubs: 3, flags, env: HUB_ENV, kafka })).hubs;
-  }
-  const log = parts.adopt(openSync(join(directory, "hub.log"), "a"), closeSync);
-  return [parts.use(await HubProcess.open(join(directory, "data"), [], { log, env: HUB_ENV }))];
-}
-
-class Run {
-  readonly findings = new Findings();
-  readonly clients: Clients;
-  readonly #hubs: readonly HubProcess[];
+class Campaign {
+  readonly #run: Run;
   readonly #channel: MockService;
-  readonly #options: CampaignOptions;
-  readonly #random: Prng;
+  readonly #recipients: number;
   /** The calls with the campaign's message, by address. */
   readonly #calls = new Map<string, Call[]>();
-  readonly #killedMs = new Map<number, number>();
   /** The time from which a person must get no message of the campaign. */
   readonly #optedOutMs = new Map<string, number>();
   readonly #pauses: Period[] = [];
@@ -79,59 +44,55 @@ class Run {
   /** The people who got the message in an interrupted call, and opted out before its repeat. */
   #unrepeated = 0;
 
-  constructor(hubs: readonly HubProcess[], channel: MockService, options: CampaignOptions) {
-    [this.#hubs, this.#channel, this.#options] = [hubs, channel, options];
-    this.#random = new Prng(options.seed);
-    this.clients = new Clients(hubs, this.#random.fork("clients"), new Findings());
-    channel.chooseFault = (address, { fields, headers }) => {
-      if (fields["text"] !== OFFER) return undefined;
-      const call = { atMs: performance.now(), pid: Number(headers[PID_HEADER]) };
-      this.#calls.set(address, [...(this.#calls.get(address) ?? []), call]);
+  constructor(run: Run, channel: MockService, recipients: number) {
+    [this.#run, this.#channel, this.#recipients] = [run, channel, recipients];
+    channel.chooseFault = (address, request) => {
+      if (request.fields["text"] !== OFFER) return undefined;
+      this.#calls.set(address, [...(this.#calls.get(address) ?? []), run.callOf(request)]);
       return isUnreachable(address) ? { respond: { status: 400, json: { reason: "unreachable" } } } : undefined;
     };
   }
 
   async play(): Promise<void> {
     // The rate leaves messages to pause and to cancel, whatever the size.
-    const settings = { perSecond: this.#options.rate + this.#options.recipients / 50, optOutWords: ["stop"] };
+    const settings = { perSecond: this.#run.options.rate + this.#recipients / 50, optOutWords: ["stop"] };
     await this.#request("PUT", "accounts/shop", { ...this.#channel.account, ...settings });
     await this.#optOut("before the campaign", 0);
-    const stop = new AbortController();
-    const [accepting, replying] = [this.#accept(), this.#reply(stop.signal)];
-    const faults = async (): Promise<void> => {
-      await this.#reached(0.05).then(() => this.#restart("SIGKILL"));
+    const run = this.#run;
+    const [accepting, optedOut] = [this.#accept(), [...this.#optedOutMs.keys()]];
+    run.track(accepting);
+    {
+      using _ = run.offer(() => this.#reply(optedOut), 2);
+      await this.#reached(0.05).then(() => run.restart("SIGKILL"));
       await this.#reached(0.15);
       await this.#paused(async () => {
-        await Promise.all([accepting, this.#restart("SIGKILL")]);
+        await Promise.all([accepting, run.restart("SIGKILL")]);
         await this.#optOut("during a pause", 0);
       });
       await this.#reached(0.25);
-      await Promise.all([this.#optOut("while it ran", IN_FLIGHT_MS), this.#restart("SIGTERM")]);
+      await Promise.all([this.#optOut("while it ran", IN_FLIGHT_MS), run.restart("SIGTERM")]);
       await this.#reached(0.4);
       // This pause and the cancellation each follow a kill at once, so they meet calls with an unknown outcome.
-      let restarted = this.#restart("SIGKILL");
+      let restarted = run.restart("SIGKILL");
       await this.#paused(() => restarted);
       await this.#reached(0.6);
-      restarted = this.#restart("SIGKILL");
+      restarted = run.restart("SIGKILL");
       this.#cancelledMs = await this.#control("cancel");
-      await restarted.then(() => this.#restart("SIGKILL"));
-      await this.#until("The waiting messages", async () => (await this.#info()).counts.accepted, 0);
-    };
-    await Promise.all([accepting, replying, faults().finally(() => stop.abort())]);
-    const missing = (): number =>
-      this.#replies.filter(({ to, text }) => !this.#channel.texts(to).includes(text)).length;
-    await this.#until("The missing replies", missing, 0);
-    this.findings.count("5 ordinary replies that reached the channel", this.#replies.length - missing());
+      await restarted.then(() => run.restart("SIGKILL"));
+      await run.drain("the campaign to end", async () => (await this.#info()).counts.accepted);
+    }
+    await run.drain("the replies", () => this.#replies.length - this.#arrivedReplies());
+    run.findings.count("5 ordinary replies that reached the channel", this.#arrivedReplies());
   }
 
   async check(): Promise<void> {
-    const { findings } = this;
-    this.#options.progress?.("Reading the histories");
+    const { findings } = this.#run;
+    this.#run.options.progress?.("Reading the histories");
     const [counts, reasons] = [{ accepted: 0, sent: 0, failed: 0 }, {} as Record<string, number>];
-    const addresses = Array.from({ length: this.#options.recipients }, (_, number) => addressOf(number));
+    const addresses = Array.from({ length: this.#recipients }, (_, number) => addressOf(number));
     await mapInParallel(addresses, async (address) => {
-      const { items } = await this.clients.get<MessagePage>(`people/shop:${address}/messages?limit=1000`);
-      const messages = items.filter(({ campaign }) => campaign === "spring");
+      const history = await this.#run.clients.history(`shop:${address}`);
+      const messages = history.messages.filter((message) => message.campaign === "spring");
       findings.require(messages.length === 1, 1, `${address} has ${messages.length} messages of the campaign`);
       for (const { status, error } of messages) {
         counts[status as keyof typeof counts] += 1;
@@ -141,7 +102,7 @@ class Run {
     });
     // A kill can come between the mark of a call and its arrival. The hub cannot know that, so it makes the call again.
     findings.count("3 interrupted calls that first arrived after the cancellation", this.#late);
-    const running = Math.min(PARALLEL_CALLS, Math.ceil(this.#options.recipients / 10));
+    const running = Math.min(PARALLEL_CALLS, Math.ceil(this.#recipients / 10));
     findings.require(this.#late <= running, 3, `${this.#late} first calls followed the cancellation`);
     const info = await this.#info();
     const [reported, stored] = [
@@ -163,19 +124,19 @@ class Run {
   }
 
   #checkCalls(address: string, outcome: string): void {
-    const { findings } = this;
+    const { findings } = this.#run;
     const calls = this.#calls.get(address) ?? [];
     const firstMs = calls[0]?.atMs ?? -Infinity;
     const expected =
       calls.length === 0 ? ["cancelled", "opted_out"] : [isUnreachable(address) ? "unreachable" : "sent"];
-    const wasKilled = ({ pid, atMs }: Call): boolean => (this.#killedMs.get(pid) ?? Infinity) < atMs + INTERRUPTED_MS;
+    const wasKilled = (call: Call): boolean => failureDuring(call) === "kill -9";
     if (outcome === "opted_out" && calls.length > 0 && calls.every(wasKilled)) {
       findings.count("2 interrupted calls that an opt-out kept from being repeated");
       this.#unrepeated += Number(!isUnreachable(address));
     } else findings.require(expected.includes(outcome), 2, `${address} had ${calls.length} calls, and is ${outcome}`);
     findings.count("2 messages both cancelled and sent", Number(outcome === "cancelled" && calls.length > 0));
     for (const [at, call] of calls.slice(0, -1).entries()) {
-      const isInterrupted = wasKilled(call) && calls[at + 1]?.pid !== call.pid;
+      const isInterrupted = wasKilled(call) && calls[at + 1]?.life !== call.life;
       findings.require(isInterrupted, 2, `${address} had a repeat of a call that was not interrupted`);
     }
     findings.count("2 repeats of interrupted calls", Math.max(0, calls.length - 1));
@@ -191,7 +152,7 @@ class Run {
   }
 
   async #accept(): Promise<void> {
-    const { recipients } = this.#options;
+    const recipients = this.#recipients;
     for (let first = 0; first < recipients; first += BATCH) {
       const numbers = Array.from({ length: Math.min(BATCH, recipients - first) }, (_, at) => first + at);
       const fields = { account: "shop", id: "offer", text: OFFER, campaign: "spring" };
@@ -199,27 +160,28 @@ class Run {
       this.#accepted += numbers.length;
       await this.#info();
     }
-    this.#options.progress?.(`${recipients} messages are accepted`);
+    this.#run.options.progress?.(`${recipients} messages are accepted`);
   }
 
-  /** Writes to recipients of the campaign, half of the time to one who has opted out. */
-  async #reply(stop: AbortSignal): Promise<void> {
-    const [random, optedOut] = [this.#random.fork("replies"), [...this.#optedOutMs.keys()]];
-    while (!stop.aborted) {
-      const to = random.chance(0.5)
-        ? random.pick(optedOut)
-        : addressOf(random.between(0, this.#options.recipients - 1));
-      const reply = { to, text: `Reply ${this.#replies.length}` };
-      await this.#request("POST", "messages", { ...reply, account: "shop", id: reply.text });
-      this.#replies.push(reply);
-      await delay(1000 / this.#options.rate);
-    }
+  /** Writes to a recipient of the campaign, half of the time to one who has opted out. */
+  #reply(optedOut: readonly string[]): Promise<void> {
+    const { random } = this.#run;
+    const to = random.chance(0.5) ? random.pick(optedOut) : addressOf(random.below(this.#recipients));
+    const reply = { to, text: `Reply ${this.#replies.length}` };
+    this.#replies.push(reply);
+    return this.#request("POST", "messages", { ...reply, account: "shop", id: reply.text });
+  }
+
+  #arrivedReplies(): number {
+    return this.#replies.filter(({ to, text }) => this.#channel.texts(to).includes(text)).length;
   }
 
   /** One in 200 people writes STOP. Once everybody has a history, a request opts half of them out instead. */
   async #optOut(when: string, slackMs: number): Promise<void> {
-    const { recipients } = this.#options;
-    const drawn = Array.from({ length: Math.ceil(recipients / 200) }, () => this.#random.between(0, recipients - 1));
+    const recipients = this.#recipients;
+    const drawn = Array.from({ length: Math.ceil(recipients / 200) }, () =>
+      this.#run.random.between(0, recipients - 1),
+    );
     const numbers = [...new Set(drawn)].filter((number) => !this.#optedOutMs.has(addressOf(number)));
     await mapInParallel(numbers, async (number) => {
       const from = addressOf(number);
@@ -227,21 +189,20 @@ class Run {
         await this.#request("PATCH", `people/shop:${from}`, { optedOut: true });
       else {
         const hook = this.#channel.hook({ messages: [{ from, channelId: "stop", text: "STOP" }] });
-        await this.clients.confirm({ path: "hooks/shop", ...hook });
+        await this.#run.clients.confirm({ path: "hooks/shop", ...hook });
       }
       this.#optedOutMs.set(from, performance.now() + slackMs);
     });
-    this.findings.count(`4 opt-outs ${when}`, numbers.length);
+    this.#run.findings.count(`4 opt-outs ${when}`, numbers.length);
   }
 
   async #paused(meanwhile: () => Promise<unknown>): Promise<void> {
     const fromMs = await this.#control("pause");
     await meanwhile();
     await this.#info();
-    const replies = (): number => this.#replies.filter(({ to, text }) => this.#channel.texts(to).includes(text)).length;
-    const before = replies();
+    const before = this.#arrivedReplies();
     await delay(QUIET_MS);
-    await this.#until("The replies during a pause", () => Math.sign(replies() - before), 1);
+    await this.#run.waitFor("a reply during a pause", () => this.#arrivedReplies() > before);
     this.#pauses.push({ fromMs, toMs: performance.now() });
     await this.#control("resume");
   }
@@ -249,48 +210,26 @@ class Run {
   /** Returns the time of the response. */
   async #control(verb: "pause" | "resume" | "cancel"): Promise<number> {
     await this.#request("POST", `campaigns/spring/${verb}`, {});
-    this.#options.progress?.(`${verb} after ${this.#calls.size} recipients`);
-    this.findings.count(`requests to ${verb}`);
+    this.#run.step(`requests to ${verb}`);
     return performance.now();
-  }
-
-  async #restart(signal: "SIGKILL" | "SIGTERM"): Promise<void> {
-    const hub = this.#random.pick(this.#hubs);
-    this.#options.progress?.(signal);
-    this.findings.count(`stops with ${signal}`);
-    if (signal === "SIGKILL") this.#killedMs.set(hub.pid, performance.now());
-    await hub.stop(signal);
-    await hub.start();
   }
 
   /** Reads the counts, which must include every message that has been acknowledged. */
   async #info(): Promise<CampaignInfo> {
     const least = this.#accepted;
-    const info = await this.clients.get<CampaignInfo>("campaigns/spring");
+    const info = await this.#run.clients.get<CampaignInfo>("campaigns/spring");
     const total = info.counts.accepted + info.counts.sent + info.counts.failed;
-    const most = Math.min(this.#accepted + BATCH, this.#options.recipients);
-    this.findings.require(least <= total && total <= most, 1, `${total} messages are counted, not ${least}`);
+    const most = Math.min(this.#accepted + BATCH, this.#recipients);
+    this.#run.findings.require(least <= total && total <= most, 1, `${total} messages are counted, not ${least}`);
     return info;
   }
 
   #reached(share: number): Promise<void> {
-    const wanted = Math.ceil(share * this.#options.recipients);
-    return this.#until("The people who were called", () => Math.min(this.#calls.size, wanted), wanted);
-  }
-
-  /** Waits for a value for as long as it keeps changing. */
-  async #until(what: string, read: () => number | Promise<number>, wanted: number): Promise<void> {
-    for (let [last, sinceMs] = [NaN, 0]; ;) {
-      const value = await read();
-      if (value === wanted) return;
-      if (value !== last) [last, sinceMs] = [value, performance.now()];
-      if (performance.now() - sinceMs > STALL_MS) throw new Error(`${what} stay at ${value}, expected ${wanted}`);
-      await delay(50);
-    }
+    return this.#run.drain("more calls of the campaign", () => share * this.#recipients - this.#calls.size);
   }
 
   /** Makes one attempt at a time, because a late copy of a pause would undo the resume that follows it. */
   #request(method: string, path: string, body: object): Promise<void> {
-    return this.clients.confirmInTurn({ method, path, body: JSON.stringify(body) });
+    return this.#run.clients.confirmInTurn({ method, path, body: JSON.stringify(body) });
   }
 }

@@ -4,6 +4,7 @@ import type { MockChannel, MockResponse, Seen } from "../../channels/mock.ts";
 import { MockTelegram, telegramError } from "../../channels/telegram-mock.ts";
 import { MockService } from "../../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../../channels/whatsapp-mock.ts";
+import type { Run } from "../driver.ts";
 
 export interface HookRequest {
   readonly headers: Record<string, string>;
@@ -73,7 +74,7 @@ function service(mock: MockService): Channel {
 }
 
 /** Starts a mock for each type of account, and a second one for WhatsApp. */
-export async function startChannels(parts: AsyncDisposableStack, secondName: string): Promise<Channel[]> {
+export async function startChannels(run: Run, secondName: string): Promise<Channel[]> {
   const channels = [
     meta("whatsapp", new MockWhatsApp()),
     meta("messenger", new MockMessenger()),
@@ -82,6 +83,6 @@ export async function startChannels(parts: AsyncDisposableStack, secondName: str
     service(new MockService()),
     meta("whatsapp", new MockWhatsApp("100000000000009"), secondName),
   ];
-  for (const { mock } of channels) parts.use(await mock.start());
+  for (const { mock } of channels) await run.mock(mock);
   return channels;
 }

@@ -1,36 +1,8 @@
-import { mkdtempDisposableSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import type { Message, MessageEvent } from "../../../../hub/history/model/schema.ts";
-import { IS_DEEP } from "../../../support/depth.ts";
-import { runCampaign } from "../campaign/campaign.ts";
-import { runChaos } from "./delivery.ts";
-import { check, type Life, marksIn } from "./ledger.ts";
-
-test("the rules hold while the hub is killed and the channels fail", async () => {
-  using directory = mkdtempDisposableSync(join(tmpdir(), "concord-chaos-hub-"));
-  const { figures, violations } = await runChaos({ seed: 1, seconds: 12, rate: 60, directory: directory.path });
-  expect(violations).toEqual([]);
-  for (const label of ["stops with SIGKILL", "stops with SIGTERM", "1 messages that reached the channel"])
-    expect(figures[label], label).toBeGreaterThan(0);
-});
-
-test.runIf(IS_DEEP)(
-  "a campaign's counts are exact while it is paused and cancelled, and the hub is killed",
-  async () => {
-    using directory = mkdtempDisposableSync(join(tmpdir(), "concord-chaos-hub-"));
-    const { figures, violations } = await runCampaign({
-      seed: 1,
-      recipients: 3000,
-      rate: 20,
-      directory: directory.path,
-    });
-    expect(violations).toEqual([]);
-    for (const label of ["stops with SIGKILL", "1 people who got the message", "1 the campaign counts as cancelled"])
-      expect(figures[label], label).toBeGreaterThan(0);
-  },
-);
+import type { Life } from "../calls.ts";
+import { Findings } from "../findings.ts";
+import { check, marksIn } from "./ledger.ts";
 
 test("a mark is not found inside a message's random id", () => {
   const body = { id: "ms_Qmk8bR-mk9z-Tw", text: "mk4z", files: [{ url: "https://files.invalid/mk4a.pdf" }] };
@@ -107,6 +79,7 @@ test.each<[string, string[], Spoil]>([
   spoil(conversation);
   const faults = [{ kind: "outage", ...during(0, 9), withoutJournal: during(0, 5) }];
   const recording = { conversations: [conversation], healthyEndpoint: "app", periods: {}, faults, repairedMs: 100 };
-  const { violations } = check(recording);
-  expect(violations.map((violation) => /\d/.exec(violation)?.[0])).toEqual(rules);
+  const findings = new Findings();
+  check(recording, findings);
+  expect(findings.violations.map((violation) => /\d/.exec(violation)?.[0])).toEqual(rules);
 });

@@ -1,31 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Message, type MessageEvent, SENDING_STATUSES } from "../../../../hub/history/model/schema.ts";
 import { quantile } from "../../../support/quantile.ts";
+import { type Call, failureDuring, type Period } from "../calls.ts";
+import type { Findings } from "../findings.ts";
 
 // Checks the rules of delivery against a record of what clients, channels and endpoints saw. It does no I/O.
-
-export interface Period {
-  readonly fromMs: number;
-  readonly toMs: number;
-}
-
-/** One run of a hub's process. */
-export interface Life {
-  /** The process before this one ended with kill -9. */
-  followsKill?: boolean;
-  signal?: "SIGKILL" | "SIGTERM";
-  endedMs?: number;
-  /** The times in which it was paused, or could not reach the store. */
-  stalls?: readonly Period[];
-}
-
-/** A request of the hub on which a channel or an endpoint acted. */
-export interface Call {
-  readonly life: Life;
-  readonly atMs: number;
-  /** Undefined if the response was dropped. */
-  readonly respondedMs: number | undefined;
-}
 
 /** A message of the load. Each of its parts contains a mark that occurs nowhere else. */
 export interface Entry {
@@ -73,37 +52,11 @@ export interface Recording {
   readonly repairedMs: number;
 }
 
-export interface Result {
-  /** Counts and latencies by their label, which starts with the rule. */
-  readonly figures: Record<string, number>;
-  readonly violations: string[];
-}
-
-/** Recording a response takes one disk sync. A kill that came later than this cannot explain a duplicate. */
-const RECORDING_MAX_MS = 5000;
-
 const STORED_AS = { in: "received", out: "accepted", group: "of groups and their copies" } as const;
 
 export const marksIn = (text: string): string[] => [...new Set(text.match(/(?<![\w-])mk\d+[a-z](?![\w-])/g))];
 
-export class Findings implements Result {
-  readonly figures: Record<string, number> = {};
-  readonly violations: string[] = [];
-
-  count(label: string, amount = 1): void {
-    this.figures[label] = (this.figures[label] ?? 0) + amount;
-  }
-
-  peak(label: string, value: number): void {
-    this.figures[label] = Math.max(this.figures[label] ?? 0, Math.round(value));
-  }
-
-  require(holds: boolean, rule: number, violation: string): void {
-    if (!holds) this.violations.push(`Rule ${rule}: ${violation}`);
-  }
-}
-
-export function check(recording: Recording, findings = new Findings()): Result {
+export function check(recording: Recording, findings: Findings): void {
   for (const conversation of recording.conversations) {
     const stored = storedByMark(conversation, findings);
     checkOutcomes(conversation, stored, recording.healthyEndpoint, findings);
@@ -112,10 +65,7 @@ export function check(recording: Recording, findings = new Findings()): Result {
     checkReaders(conversation, recording.healthyEndpoint, findings);
     checkCopies(conversation, recording.conversations, findings);
   }
-  const latencies = checkIsolation(recording, findings);
-  checkFaults(recording, latencies, findings);
-  const figures = Object.entries(findings.figures).sort(([a], [b]) => a.localeCompare(b));
-  return { figures: Object.fromEntries(figures), violations: findings.violations };
+  checkFaults(recording, checkIsolation(recording, findings), findings);
 }
 
 /** Rule 2: each request and delivery made one message, however often it was repeated. */
@@ -165,13 +115,6 @@ function checkOutcomes(
   }
 }
 
-/** Returns the failure of its hub that can have kept the response to a call from being recorded. */
-function failureDuring({ life, atMs, respondedMs = atMs }: Call): "kill -9" | "a pause or cut" | undefined {
-  const isSoon = (failedMs: number): boolean => failedMs - respondedMs < RECORDING_MAX_MS;
-  if (life.signal === "SIGKILL" && isSoon(life.endedMs!)) return "kill -9";
-  return life.stalls?.some(({ fromMs, toMs }) => isSoon(fromMs) && atMs < toMs) ? "a pause or cut" : undefined;
-}
-
 function timesOf(earlier: Call, later: Call): string {
   const [first, second] = [earlier, later].map(({ atMs }) => (atMs / 1000).toFixed(1));
   return `by ${earlier.life === later.life ? "the same" : "another"} process (at ${first} s and ${second} s)`;
@@ -212,14 +155,14 @@ function checkChannel({ person, shown }: Conversation, stored: ReadonlyMap<strin
 /** Rules 3 and 4 for an endpoint: every change arrives, in order, and a repeated one has the same id and content. */
 function checkEndpoint({ person, events, history }: Conversation, endpoint: string, findings: Findings): void {
   type Arrival = Conversation["events"][string][number];
-  const pendingMembers = new Map<number, Arrival>();
+  const arrived = new Map<number, Arrival>();
   const statuses = new Map<string, number>();
   for (const arrival of events[endpoint] ?? []) {
     const { id, changed, status } = arrival.data;
     const name = `change ${changed} of ${person} at "${endpoint}"`;
-    const earlier = pendingMembers.get(changed);
+    const earlier = arrived.get(changed);
     if (earlier === undefined) {
-      findings.require(changed === pendingMembers.size + 1, 3, `${name} came after change ${pendingMembers.size}`);
+      findings.require(changed === arrived.size + 1, 3, `${name} came after change ${arrived.size}`);
       const rank = (SENDING_STATUSES as readonly string[]).indexOf(status);
       findings.require(rank >= (statuses.get(id) ?? rank), 3, `${name} moves the status back to ${status}`);
       statuses.set(id, rank);
@@ -236,16 +179,12 @@ function checkEndpoint({ person, events, history }: Conversation, endpoint: stri
       findings.require(cause !== undefined, 4, `${name} was repeated ${timesOf(earlier, arrival)}`);
       findings.count(`4 repeated events with the same webhook-id, after ${cause ?? "no fault"}`);
     }
-    pendingMembers.set(changed, arrival);
+    arrived.set(changed, arrival);
   }
   const name = `"${endpoint}" for ${person}`;
-  findings.require(
-    pendingMembers.size === history.changed,
-    3,
-    `${name} got ${pendingMembers.size} of ${history.changed} changes`,
-  );
-  const ids = new Set([...pendingMembers.values()].map(({ webhookId }) => webhookId));
-  findings.require(ids.size === pendingMembers.size, 4, `${name} got different events with one webhook-id`);
+  findings.require(arrived.size === history.changed, 3, `${name} got ${arrived.size} of ${history.changed} changes`);
+  const ids = new Set([...arrived.values()].map(({ webhookId }) => webhookId));
+  findings.require(ids.size === arrived.size, 4, `${name} got different events with one webhook-id`);
 }
 
 /** Rule 3 for reads and followers. A follower may skip a change only if it gets the whole message later. */
@@ -313,12 +252,12 @@ function checkIsolation(
 ): Latency[] {
   const latencies: Latency[] = [];
   for (const { person, entries, shown, events } of conversations.filter(({ isHealthy }) => isHealthy)) {
-    const pendingMembers = {
+    const arrived = {
       out: new Map(shown.flatMap(({ marks, atMs }) => marks.map((mark) => [mark, atMs] as const))),
       in: new Map(events[healthyEndpoint]?.map(({ data, atMs }) => [data.text, atMs] as const).reverse()),
     };
     for (const { marks, direction, startedMs } of entries) {
-      const arrivedMs = pendingMembers[direction === "out" ? "out" : "in"].get(marks.at(-1)!) ?? Infinity;
+      const arrivedMs = arrived[direction === "out" ? "out" : "in"].get(marks.at(-1)!) ?? Infinity;
       findings.require(arrivedMs < repairedMs, 5, `${marks.at(-1)} of ${person} waited for the broken parts`);
       const what = direction === "out" ? "request to channel" : "channel to endpoint";
       if (direction !== "group") latencies.push({ startedMs, ms: arrivedMs - startedMs, what });

@@ -1,35 +1,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { withRole } from "../../../../hub/history/model/row.ts";
 import type { Message, MessageEvent, MessagePage } from "../../../../hub/history/model/schema.ts";
-import { Prng } from "../../../support/prng.ts";
+import type { Prng } from "../../../support/prng.ts";
 import type { Fault, MockChannel, MockRequest } from "../../channels/mock.ts";
-import { type Channel, type HookRequest, startChannels } from "./channels.ts";
-import { Clients, STALL_MS } from "../clients.ts";
 import { eventIn, MockEndpoint } from "../../delivery/endpoint-mock.ts";
-import type { HubProcess } from "../deployment/hub-process.ts";
-import {
-  type Call,
-  check,
-  type Conversation,
-  type Entry,
-  Findings,
-  type Life,
-  marksIn,
-  type Period,
-  type Recording,
-  type Result,
-} from "./ledger.ts";
-
-export interface LoadOptions {
-  readonly seed: number;
-  /** Messages per second, sent and received together. */
-  readonly rate: number;
-  /** The directory for the data and the logs. */
-  readonly directory: string;
-  readonly progress?: (line: string) => void;
-  /** Some hubs are of version 0.2.0, which does not add the `role` of a sent or received message to its events. */
-  readonly hasReleasedHubs?: boolean;
-}
+import type { Call, Period } from "../calls.ts";
+import type { Run } from "../driver.ts";
+import { type Channel, type HookRequest, startChannels } from "./channels.ts";
+import { check, type Conversation, type Entry, marksIn, type Recording } from "./ledger.ts";
 
 /** A healthy conversation meets no fault of its own, and a flaky one meets all kinds. */
 type Kind = "healthy" | "flaky" | "broken";
@@ -56,16 +34,8 @@ interface Party extends Person {
 const PEOPLE_IN_ACCOUNT = 12;
 const BROKEN_ACCOUNT = "broken";
 const ENDPOINTS = ["healthy", "flaky", "broken"] as const;
-
-export const PID_HEADER = "test-pid";
-const ADD_PID = String.raw`const { prototype } = process.getBuiltinModule("node:net").Socket;
-  const { write } = prototype;
-  const named = (head) => head.replace("\r\nuser-agent: concord/", "\r\n${PID_HEADER}: " + process.pid + "$&");
-  prototype.write = function (data, ...rest) {
-    return write.call(this, typeof data === "string" ? named(data) : data, ...rest);
-  };`;
-/** Makes a hub name its process in each call, so that the ledger knows which fault may explain a duplicate. */
-export const HUB_ENV = { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(ADD_PID)}` };
+/** The probability of each fault in a call to a flaky conversation or endpoint. */
+const CHANCES = { hang: 0.003, "rate-limit": 0.005, fail: 0.03, drop: 0.03, hold: 0.1 };
 
 function personNamed(person: string, kind: Kind = "healthy"): Person {
   return { person, kind, entries: [], reads: [], followers: [], acknowledged: 0 };
@@ -73,12 +43,11 @@ function personNamed(person: string, kind: Kind = "healthy"): Person {
 
 /** Simulates the clients, channels and endpoints of one or several hubs, and records what they see for the ledger. */
 export class Load {
-  readonly findings = new Findings();
-  readonly clients: Clients;
   /** One account, one endpoint and one conversation reject everything. */
   isBroken = false;
-  readonly #options: LoadOptions;
-  readonly #hubs: readonly HubProcess[];
+  /** Some hubs are of version 0.2.0, which does not add the `role` of a sent or received message to its events. */
+  hasReleasedHubs = false;
+  readonly #run: Run;
   readonly #channels: readonly Channel[];
   readonly #endpoints: ReadonlyMap<string, MockEndpoint>;
   readonly #random: Record<"load" | "faults", Prng>;
@@ -88,22 +57,11 @@ export class Load {
   readonly #people: readonly Person[];
   readonly #byMark = new Map<string, Entry>();
   readonly #calls = new WeakMap<MockRequest, Call>();
-  readonly #lives = new Map<number, Life>();
-  readonly #requests = new Set<Promise<unknown>>();
-  /** The work that an earlier wait has given up on. */
-  #stalled = 0;
   #isStormy = false;
 
-  private constructor(
-    options: LoadOptions,
-    hubs: readonly HubProcess[],
-    channels: Channel[],
-    endpoints: Map<string, MockEndpoint>,
-  ) {
-    [this.#options, this.#hubs, this.#channels, this.#endpoints] = [options, hubs, channels, endpoints];
-    const random = new Prng(options.seed);
-    this.#random = { load: random.fork("load"), faults: random.fork("faults") };
-    this.clients = new Clients(hubs, random.fork("clients"), this.findings);
+  private constructor(run: Run, channels: Channel[], endpoints: Map<string, MockEndpoint>) {
+    [this.#run, this.#channels, this.#endpoints] = [run, channels, endpoints];
+    this.#random = { load: run.random.fork("load"), faults: run.random.fork("faults") };
     for (const [number, channel] of channels.entries()) {
       for (let at = 0; at < PEOPLE_IN_ACCOUNT; at++) {
         const address = String(4915100000000 + 100 * number + at);
@@ -114,36 +72,34 @@ export class Load {
       }
       channel.mock.chooseFault = (address, request) => this.#atChannel(channel, address, request);
       // The hub polls again after a lost response, and gets the same updates.
-      const isUnlucky = (): boolean => this.#isStormy && this.#random.faults.chance(0.05);
-      channel.mock.fault("drop", { times: Infinity, when: ({ path }) => path.endsWith("/getUpdates") && isUnlucky() });
+      const isLost = ({ path }: MockRequest) => path.endsWith("/getUpdates") && this.#strikes("polls: drop", 0.05);
+      channel.mock.fault("drop", { times: Infinity, when: isLost });
     }
     for (const [name, mock] of endpoints) {
       mock.chooseFault = (_, request) => {
         if (name === "broken" && this.isBroken) return this.#note(request, "fail");
-        return this.#note(request, name === "flaky" ? this.#randomFault() : undefined);
+        return this.#note(request, name === "flaky" ? this.#randomFault("endpoints") : undefined);
       };
     }
     this.#people = [...this.#parties, ...this.#groups, ...this.#members];
   }
 
   /** Starts the mocks, and adds them to the hubs. */
-  static async open(parts: AsyncDisposableStack, hubs: readonly HubProcess[], options: LoadOptions): Promise<Load> {
-    const channels = await startChannels(parts, BROKEN_ACCOUNT);
+  static async open(run: Run): Promise<Load> {
     const endpoints = new Map<string, MockEndpoint>();
-    for (const name of ENDPOINTS) endpoints.set(name, parts.use(await new MockEndpoint().start()));
-    const load = new Load(options, hubs, channels, endpoints);
-    parts.use(load.clients);
+    for (const name of ENDPOINTS) endpoints.set(name, await run.mock(new MockEndpoint()));
+    const load = new Load(run, await startChannels(run, BROKEN_ACCOUNT), endpoints);
     await load.#configure();
     for (const { person, followers } of load.#people.filter((_, at) => at % 7 === 5)) {
       followers.push([], []);
-      for (const [at, events] of followers.entries()) void load.clients.follow(person, events, at === 0);
+      for (const [at, events] of followers.entries()) void run.clients.follow(person, events, at === 0);
     }
     return load;
   }
 
   /** Channels and one endpoint fail at random. On a slow machine, a request can then take any time. */
   set isStormy(isStormy: boolean) {
-    this.clients.isPatient = this.#isStormy = isStormy;
+    this.#run.clients.isPatient = this.#isStormy = isStormy;
   }
 
   /** The number of messages whose request a hub has confirmed. */
@@ -151,96 +107,67 @@ export class Load {
     return [...new Set(this.#byMark.values())].filter(({ confirmedMs }) => confirmedMs !== undefined).length;
   }
 
-  lifeOf(pid: number): Life {
-    if (!this.#lives.has(pid)) this.#lives.set(pid, {});
-    return this.#lives.get(pid)!;
-  }
-
-  async stop(hub: HubProcess, signal: "SIGKILL" | "SIGTERM"): Promise<void> {
-    const { violations } = this.findings;
-    if (!hub.isRunning) violations.push("A hub exited by itself");
-    const status = await hub.stop(signal);
-    if (status !== 0 && signal === "SIGTERM") violations.push(`SIGTERM gave the status ${status}`);
-    Object.assign(this.lifeOf(hub.pid), { signal, endedMs: performance.now() });
-  }
-
-  /** Resolves when the requests that are running now have been confirmed. */
-  async confirmed(): Promise<void> {
-    await Promise.all(this.#requests);
-  }
-
-  /**
-   * Offers load for as long as `during` runs, and then waits until the hubs have confirmed all of it.
-   *
-   * @param unconfirmedMax - the load pauses at this many requests, so that it cannot outrun a slow machine
-   */
-  async period(title: string, during: () => Promise<unknown>, unconfirmedMax = 100): Promise<Period> {
-    this.#options.progress?.(title);
-    const fromMs = performance.now();
-    let offered = 0;
-    const timer = setInterval(() => {
-      for (; offered < ((performance.now() - fromMs) * this.#options.rate) / 1000; offered++)
-        if (this.#requests.size < unconfirmedMax) this.#offer();
-    }, 5);
-    await during().finally(() => clearInterval(timer));
+  /** Offers load for as long as `during` runs, and then waits until the hubs have confirmed all of it. */
+  async period(title: string, during: () => Promise<unknown>, unconfirmedMax?: number): Promise<Period> {
+    this.#run.options.progress?.(title);
+    const [fromMs, load] = [performance.now(), this.#run.offer(() => this.#offer(), unconfirmedMax)];
+    await during().finally(load[Symbol.dispose]);
     const toMs = performance.now();
-    while (this.#requests.size > 0) await this.confirmed();
+    await this.#run.confirmed();
     return { fromMs, toMs };
   }
 
-  /** Waits until all work that can finish has finished, or makes no more progress. The ledger reports the rest. */
-  async drain(): Promise<void> {
-    this.#options.progress?.("Waiting for the queues");
-    let [least, sinceMs] = [Infinity, performance.now()];
-    for (let quiet = 0; quiet < 3 && performance.now() - sinceMs < STALL_MS;) {
-      await delay(200);
-      let left = this.#requests.size;
-      for (const name of ENDPOINTS)
-        if (name !== "broken" || !this.isBroken) left += await this.#waiting(`endpoints/${name}`);
-      for (const party of this.#people) {
-        if (party.kind === "broken" && this.isBroken) continue;
-        const pendingMembers = this.#endpoints.get("healthy")!.events(party.person);
-        const finished = new Set(
-          pendingMembers.filter(({ data }) => data.status !== "accepted").map(({ data }) => data.text),
-        );
-        left += party.entries.filter(({ marks }) => !finished.has(marks.at(-1))).length;
-        const changed = pendingMembers.reduce((highest, { data }) => Math.max(highest, data.changed), 0);
-        left += party.followers.filter((events) => (events.at(-1)?.data.changed ?? 0) < changed).length;
-      }
-      if (left < least) [least, sinceMs] = [left, performance.now()];
-      quiet = left <= this.#stalled ? quiet + 1 : 0;
-    }
-    this.#stalled = least;
+  /** Waits until all work that can finish has finished. */
+  drain(): Promise<void> {
+    this.#run.options.progress?.("Waiting for the queues");
+    const isWorking = (kind: Kind): boolean => kind !== "broken" || !this.isBroken;
+    const [people, endpoints] = [this.#people.filter(({ kind }) => isWorking(kind)), ENDPOINTS.filter(isWorking)];
+    return this.#run.drain("the queues", () =>
+      people.reduce((sum, person) => sum + this.#unfinished(person, endpoints), this.#run.unconfirmed),
+    );
   }
 
   /** Repairs the broken parts, lets the queues drain, and checks the ledger. */
-  async finish(times: Pick<Recording, "periods" | "faults">): Promise<Result> {
+  async finish(times: Pick<Recording, "periods" | "faults">): Promise<void> {
+    const { clients, findings } = this.#run;
     await this.drain();
-    this.findings.count(
-      "5 messages that waited for the broken account",
-      await this.#waiting(`accounts/${BROKEN_ACCOUNT}`),
-    );
-    this.findings.count("5 events that waited for the broken endpoint", await this.#waiting("endpoints/broken"));
+    findings.count("5 messages that waited for the broken account", await clients.waiting("accounts/broken"));
+    findings.count("5 events that waited for the broken endpoint", await clients.waiting("endpoints/broken"));
 
     // Nothing restarts from here on, because a restart could bring back work that a running process has lost.
     const repairedMs = performance.now();
     this.isBroken = false;
     await this.#configure();
     await this.drain();
-    const conversations = await Promise.all(this.#people.map((person) => this.#conversationOf(person)));
-    return check({ ...times, conversations, healthyEndpoint: "healthy", repairedMs }, this.findings);
+    // The event of a receipt may still be on its way, and only the history tells that.
+    const histories = await Promise.all(this.#people.map(({ person }) => clients.history(person)));
+    for (const [at, person] of this.#people.entries()) person.acknowledged = histories[at]!.changed;
+    await this.drain();
+    await this.#run.drain("the endpoints", () => clients.waiting(...ENDPOINTS.map((name) => `endpoints/${name}`)));
+    const conversations = this.#people.map((person, at) => this.#conversationOf(person, histories[at]!));
+    check({ ...times, conversations, healthyEndpoint: "healthy", repairedMs }, findings);
+  }
+
+  /** Counts a person's messages without an outcome, and the changes that endpoints and followers still lack. */
+  #unfinished({ person, entries, followers, acknowledged }: Person, endpoints: readonly Kind[]): number {
+    const readers = [...endpoints.map((name) => this.#endpoints.get(name)!.events(person)), ...followers];
+    const finished = new Set(readers[0]!.flatMap(({ data }) => (data.status === "accepted" ? [] : data.text)));
+    const reached = readers.map((events) => events.reduce((highest, { data }) => Math.max(highest, data.changed), 0));
+    const changed = Math.max(acknowledged, ...reached);
+    const behind = reached.reduce((sum, each) => sum + changed - each, 0);
+    return behind + entries.filter(({ marks }) => !finished.has(marks.at(-1))).length;
   }
 
   /** Saving an account or endpoint again ends its pauses. */
   async #configure(): Promise<void> {
-    const hub = this.#random.load.pick(this.#hubs);
+    const hub = this.#random.load.pick(this.#run.hubs);
     const pace = { perSecond: 1e5, perSecondInConversation: 1e5 };
     for (const [name, { endpoint }] of this.#endpoints) await hub.json("PUT", `endpoints/${name}`, endpoint);
     for (const { name, mock } of this.#channels)
       await hub.json("PUT", `accounts/${name}`, { ...mock.account, ...pace });
   }
 
-  #offer(): void {
+  #offer(): Promise<unknown> {
     const random = this.#random.load;
     const party = random.pick(this.#parties);
     const direction = random.chance(0.08) ? "group" : random.chance(0.65) ? "out" : "in";
@@ -248,16 +175,8 @@ export class Load {
     const marks = parts.map((part) => `mk${this.#byMark.size}${part}`);
     const entry: Entry = { marks, direction, ids: [], startedMs: performance.now(), mayFail: false };
     for (const mark of marks) this.#byMark.set(mark, entry);
-    if (direction === "group") this.#track(this.#appendToGroup(random.pick(this.#groups), entry));
-    else if (direction === "out") this.#track(this.#send(party, entry));
-    else this.#receive(party, entry);
-  }
-
-  #track(request: Promise<unknown>): void {
-    const tracked = request
-      .catch((error: unknown) => this.findings.violations.push(String(error)))
-      .finally(() => this.#requests.delete(tracked));
-    this.#requests.add(tracked);
+    if (direction === "group") return this.#appendToGroup(random.pick(this.#groups), entry);
+    return direction === "out" ? this.#send(party, entry) : this.#receive(party, entry);
   }
 
   #send(party: Party, entry: Entry): Promise<void> {
@@ -288,9 +207,9 @@ export class Load {
     const request = { path, headers: { "idempotency-key": text }, body: JSON.stringify({ ...fields, text }) };
     // A client repeats a request immediately, or much later, without knowing that it has succeeded.
     const waits = random.chance(0.15) ? [0, random.pick([0, 20, 1500])] : [0];
-    this.findings.count("2 requests that were repeated on purpose", waits.length - 1);
+    this.#run.findings.count("2 requests that were repeated on purpose", waits.length - 1);
     await Promise.all(
-      waits.map((ms) => delay(ms).then(() => this.clients.confirm({ ...request, attempt: () => note }))),
+      waits.map((ms) => delay(ms).then(() => this.#run.clients.confirm({ ...request, attempt: () => note }))),
     );
     if (random.chance(0.3)) await this.#read(person);
   }
@@ -301,40 +220,45 @@ export class Load {
       const { acknowledged, reads } = person;
       return (text: string) => reads.push({ acknowledged, changed: (JSON.parse(text) as MessagePage).changed });
     };
-    return this.clients.confirm({ path: `people/${person.person}/messages?limit=1`, attempt }, 2);
+    return this.#run.clients.confirm({ path: `people/${person.person}/messages?limit=1`, attempt }, 2);
   }
 
-  #receive(party: Party, entry: Entry): void {
+  #receive(party: Party, entry: Entry): Promise<unknown> {
     const random = this.#random.load;
     const delivery = party.channel.write(party.address, entry.marks[0]!);
     party.entries.push(entry);
     party.deliveries.push(delivery);
     const repeated = random.chance(0.2) ? [random.pick(party.deliveries)] : [];
-    this.findings.count("2 deliveries that were repeated on purpose", repeated.length);
+    this.#run.findings.count("2 deliveries that were repeated on purpose", repeated.length);
     for (const each of [delivery, ...repeated]) {
       party.delivering = party.delivering.then(async () => {
         if (await this.#hook(party.channel, each())) entry.confirmedMs ??= performance.now();
       });
-      this.#track(party.delivering);
     }
+    return party.delivering;
   }
 
   /** Returns false if there is no hook, because the hub polls. */
   async #hook({ name }: Channel, request: HookRequest | undefined): Promise<boolean> {
     if (request === undefined) return false;
-    const copies = this.#hubs.length > 1 && this.#random.load.chance(0.2) ? 2 : 1;
-    if (copies > 1) this.findings.count("2 deliveries at two hubs at once");
-    await this.clients.confirm({ ...request, path: `hooks/${name}` }, copies);
+    const copies = this.#run.hubs.length > 1 && this.#random.load.chance(0.2) ? 2 : 1;
+    if (copies > 1) this.#run.findings.count("2 deliveries at two hubs at once");
+    await this.#run.clients.confirm({ ...request, path: `hooks/${name}` }, copies);
     return true;
   }
 
-  #randomFault(): Fault | undefined {
-    const random = this.#random.faults;
-    if (!this.#isStormy) return undefined;
-    if (random.chance(0.003)) return "hang";
-    if (random.chance(0.005)) return "rate-limit";
-    if (random.chance(0.06)) return random.pick(["fail", "drop"] as const);
-    return random.chance(0.1) ? { hold: delay(random.between(20, 800)) } : undefined;
+  /** Decides whether a fault happens now. Each kind happens at its first chance, so that a short run has them all. */
+  #strikes(fault: string, probability: number): boolean {
+    const [{ findings }, label] = [this.#run, `faults of ${fault}`];
+    const strikes = this.#isStormy && (!(label in findings.figures) || this.#random.faults.chance(probability));
+    if (strikes) findings.count(label);
+    return strikes;
+  }
+
+  #randomFault(place: string): Fault | undefined {
+    const kinds = Object.keys(CHANCES) as (keyof typeof CHANCES)[];
+    const kind = kinds.find((each) => this.#strikes(`${place}: ${each}`, CHANCES[each]));
+    return kind === "hold" ? { hold: delay(this.#random.faults.between(20, 800)) } : kind;
   }
 
   #atChannel(channel: Channel, address: string, request: MockRequest): Fault | undefined {
@@ -342,11 +266,11 @@ export class Load {
     const { kind } = this.#parties.find((party) => party.channel === channel && party.address === address)!;
     if (kind === "broken" && this.isBroken)
       return this.#note(request, channel.name === BROKEN_ACCOUNT ? { respond: { status: 401 } } : "fail");
-    if (kind === "flaky" && this.#isStormy && random.chance(0.01)) {
+    if (kind === "flaky" && this.#strikes("channels: rejection", 0.01)) {
       for (const mark of marksIn(request.body.toString())) this.#byMark.get(mark)!.mayFail = true;
       return this.#note(request, { respond: channel.rejection });
     }
-    const fault = kind === "flaky" ? this.#randomFault() : undefined;
+    const fault = kind === "flaky" ? this.#randomFault("channels") : undefined;
     // Receipts race with the response and with each other. On WhatsApp, a conversation waits for that of a file.
     if (request.fields["type"] === "document" || random.chance(0.2)) {
       const report = async (status: "delivered" | "read"): Promise<void> => {
@@ -354,42 +278,25 @@ export class Load {
         const seen = channel.mock.seen(address).findLast((each) => each.request === request);
         await this.#hook(channel, seen && channel.receipt?.(address, seen, status));
       };
-      this.#track(Promise.all([report("delivered"), report("read")]));
+      this.#run.track(Promise.all([report("delivered"), report("read")]));
     }
     return this.#note(request, fault);
   }
 
   #note(request: MockRequest, fault: Fault | undefined): Fault | undefined {
-    const atMs = performance.now();
-    const call = {
-      life: this.lifeOf(Number(request.headers[PID_HEADER])),
-      atMs,
-      respondedMs: fault === "drop" ? undefined : atMs,
-    };
+    const call = this.#run.callOf(request);
+    if (fault === "drop") call.respondedMs = undefined;
     this.#calls.set(request, call);
     if (typeof fault === "object" && "hold" in fault)
       void fault.hold.then(() => (call.respondedMs = performance.now()));
-    if (fault !== undefined)
-      this.findings.count(`faults: ${typeof fault === "string" ? fault : Object.keys(fault).join()}`);
     return fault;
   }
 
-  async #waiting(path: string): Promise<number> {
-    return (await this.clients.get<{ waiting: number }>(path)).waiting;
-  }
-
-  async #conversationOf(who: Person | Party): Promise<Conversation> {
+  #conversationOf(who: Person | Party, history: Conversation["history"]): Conversation {
     const { person, kind, entries, reads } = who;
     const upgraded = (event: MessageEvent): MessageEvent =>
-      this.#options.hasReleasedHubs === true ? { ...event, data: withRole(event.data) } : event;
+      this.hasReleasedHubs ? { ...event, data: withRole(event.data) } : event;
     const followers = who.followers.map((events) => events.map(upgraded));
-    const history = { changed: 0, messages: [] as Message[] };
-    for (let query: string | undefined = ""; query !== undefined;) {
-      const page: MessagePage = await this.clients.get(`people/${person}/messages?limit=1000${query}`);
-      history.changed = page.changed;
-      history.messages.push(...page.items);
-      query = page.cursor && `&cursor=${page.cursor}`;
-    }
     const callsAt = <Details>(mock: MockChannel, to: string, details: (request: MockRequest) => Details) =>
       mock.seen(to).map(({ request }) => ({ ...this.#calls.get(request)!, ...details(request) }));
     const marksOf = ({ body }: MockRequest) => ({ marks: marksIn(body.toString()) });

@@ -1,12 +1,11 @@
-import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { closeSync, globSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { FakeBucket } from "../../../support/aws/fake-bucket.ts";
+import { Child } from "../../../support/child.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { KafkaCluster, type KafkaClusterOptions } from "../../../support/kafka.ts";
-import { COMMAND, HubProcess, ServerProcess } from "./hub-process.ts";
+import { HubProcess, ServerProcess } from "./hub-process.ts";
 import { type Host, Network } from "./network.ts";
 
 export interface DeploymentOptions {
@@ -92,8 +91,8 @@ export class Deployment implements AsyncDisposable {
     return this.#parts.disposeAsync();
   }
 
-  #log(name: string): number {
-    return this.#parts.adopt(openSync(join(this.#options.directory, `${name}.log`), "a"), closeSync);
+  #log(name: string): string {
+    return join(this.#options.directory, `${name}.log`);
   }
 
   async #portFor(port: number, host: () => Host): Promise<number> {
@@ -129,8 +128,7 @@ export class Deployment implements AsyncDisposable {
     this.rootToken = readFileSync(this.rootTokenFile, "utf8").trim();
     const endpoints = `--endpoints=${this.endpoints.join()}`;
     const create = ["token", "create", "hub", "--write=hub/data/", endpoints, `--token-file=${this.rootTokenFile}`];
-    const { stdout } = await promisify(execFile)(process.execPath, [COMMAND, ...create]);
-    writeFileSync(this.tokenFile, stdout, { mode: 0o600 });
+    writeFileSync(this.tokenFile, await Child.concord(create).output(), { mode: 0o600 });
     this.flags.push(endpoints, `--token-file=${this.tokenFile}`);
   }
 

@@ -1,20 +1,29 @@
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { devNull } from "node:os";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
+import { Child, EXECUTABLE } from "../../../support/child.ts";
 import { freePort } from "../../../support/free-port.ts";
+import { until } from "../../../support/wait.ts";
 
-export const COMMAND = join(import.meta.dirname, "../../../../node/cli/concord.js");
+/** A start with much data on a busy machine can take minutes. */
+const START_MAX_MS = 600_000;
 
 export interface ProcessOptions {
-  /** A file descriptor for the output. */
-  readonly log?: number | undefined;
+  /** The file to which the output is appended. */
+  readonly log?: string | undefined;
   /** Variables in addition to those of this process. */
   readonly env?: Readonly<Record<string, string>> | undefined;
   /** The executable, if it is not that of this checkout. */
   readonly command?: string | undefined;
+}
+
+/** Starts Node.js with these arguments. */
+export function startLogged(args: readonly string[], { log = devNull, env }: ProcessOptions): Child {
+  const output = openSync(log, "a");
+  const child = Child.node(args, { stdio: ["ignore", output, output], env: { ...process.env, ...env } });
+  closeSync(output);
+  return child;
 }
 
 /** Runs a `concord` server on loopback. It can be stopped and started again, with the same port and data. */
@@ -26,23 +35,22 @@ export class ServerProcess implements AsyncDisposable {
   /** The executable of the next start. */
   command: string;
   readonly #options: ProcessOptions;
-  #child: ChildProcess | undefined;
-  #exited: Promise<unknown> | undefined;
+  #child: Child | undefined;
 
   constructor(port: number, words: readonly string[], options: ProcessOptions) {
     this.port = port;
     this.url = `http://127.0.0.1:${port}`;
     this.words = [...words];
-    this.command = options.command ?? COMMAND;
+    this.command = options.command ?? EXECUTABLE;
     this.#options = options;
   }
 
   get pid(): number {
-    return this.#child!.pid!;
+    return this.#child!.pid;
   }
 
   get isRunning(): boolean {
-    return this.#child?.exitCode === null && this.#child.signalCode === null;
+    return this.#child?.isRunning === true;
   }
 
   async isReady(): Promise<boolean> {
@@ -51,26 +59,14 @@ export class ServerProcess implements AsyncDisposable {
 
   /** Resolves when the server is ready. */
   async start(): Promise<void> {
-    const { log = "ignore", env } = this.#options;
-    const child = spawn(process.execPath, [this.command, ...this.words], {
-      stdio: ["ignore", log, log],
-      env: { ...process.env, ...env },
-    });
-    const kill = (): void => void child.kill("SIGKILL");
-    process.once("exit", kill);
-    this.#child = child;
-    this.#exited = once(child, "exit").finally(() => process.off("exit", kill));
-    while (!(await this.isReady())) {
-      assert.ok(this.isRunning, `concord ${this.words[0]} exited before it was ready`);
-      await delay(20);
-    }
+    this.#child = startLogged([this.command, ...this.words], this.#options);
+    await until(() => !this.isRunning || this.isReady(), { intervalMs: 25, timeoutMs: START_MAX_MS });
+    assert.ok(this.isRunning, `concord ${this.words[0]} exited before it was ready`);
   }
 
   /** Returns the exit status, or null if the signal ended the process. */
   async stop(signal: "SIGKILL" | "SIGTERM"): Promise<number | null> {
-    this.#child?.kill(signal);
-    await this.#exited;
-    return this.#child?.exitCode ?? null;
+    return (await this.#child?.stop(signal))?.status ?? null;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

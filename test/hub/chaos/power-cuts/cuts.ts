@@ -12,21 +12,11 @@ import { Model } from "../../../chaos/power-cuts/model.ts";
 import { record } from "../../../chaos/power-cuts/record.ts";
 import { type CrashState, crashStates } from "../../../chaos/power-cuts/states.ts";
 import { killedAfter, type Trace } from "../../../chaos/power-cuts/trace.ts";
+import { until } from "../../../support/wait.ts";
+import { Findings } from "../findings.ts";
 import { demand, filesWith, keyOf, Ledger, messagesOf } from "./ledger.ts";
 import * as site from "./site.ts";
 import type { Workload } from "./workloads.ts";
-
-export interface Tally {
-  cuts: number;
-  exhaustiveCuts: number;
-  /** The states that differ in their bytes. */
-  states: number;
-  /** The states that still differ once the store has recovered. */
-  hubStates: number;
-  readonly violations: string[];
-}
-
-export const newTally = (): Tally => ({ cuts: 0, exhaustiveCuts: 0, states: 0, hubStates: 0, violations: [] });
 
 /** The store's lock and LevelDB's text log are never synced, and would multiply the states without changing them. */
 const IGNORED = /\.sock$|\/(lock-holder|lock-journal|LOG|LOG\.old)$/;
@@ -80,18 +70,24 @@ export class Cutter implements AsyncDisposable {
   }
 
   /** @param most - stops after this many violations */
-  async check(workload: Workload, trace: Trace, perCut: number, tally = newTally(), most = 20): Promise<Tally> {
+  async check(
+    workload: Workload,
+    trace: Trace,
+    perCut: number,
+    findings = new Findings(),
+    most = 20,
+  ): Promise<Findings> {
     const { cuts, exhaustiveCuts, states } = this.statesOf(trace, perCut);
-    tally.cuts += cuts;
-    tally.exhaustiveCuts += exhaustiveCuts;
+    findings.count("cuts", cuts);
+    findings.count("exhaustive cuts", exhaustiveCuts);
     for (const state of states) {
-      if (tally.violations.length >= most) break;
-      tally.states += 1;
-      await this.#checkState(workload, state, tally).catch((error: unknown) => {
-        tally.violations.push(`${(error as Error).message}\n    ${state.description.slice(0, 400)}`);
+      if (findings.violations.length >= most) break;
+      findings.count("states");
+      await this.#checkState(workload, state, findings).catch((error: unknown) => {
+        findings.violations.push(`${(error as Error).message}\n    ${state.description.slice(0, 400)}`);
       });
     }
-    return tally;
+    return findings;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -100,7 +96,7 @@ export class Cutter implements AsyncDisposable {
     rmSync(this.#root, { recursive: true });
   }
 
-  async #checkState(workload: Workload, { image, marks }: CrashState, tally: Tally): Promise<void> {
+  async #checkState(workload: Workload, { image, marks }: CrashState, findings: Findings): Promise<void> {
     const [root, ledger] = [this.#root, new Ledger(marks)];
     const [dataDir, restored] = [join(root, "data"), join(root, "restored")];
     const gone = ledger.facts.flatMap((fact) => (fact.type === "gone" ? fact.traces : []));
@@ -110,20 +106,20 @@ export class Cutter implements AsyncDisposable {
     if (workload === "restore") {
       // An interrupted restore can be repeated. If it refuses, the directory must be complete.
       if (!ledger.has("restored")) await site.restore(root, restored).catch(unless(/is not empty/));
-      return this.#checkHub(restored, new Ledger(marks, true), tally);
+      return this.#checkHub(restored, new Ledger(marks, true), findings);
     }
     if (workload === "first start") await checkServer(dataDir, ledger).finally(() => writeImage(image, root));
     const saved = [...image].filter(([path]) => path.startsWith("backups/"));
     if (workload === "backup" && this.#isNew(saved, ledger.has("backed up"))) {
       const refusal = ledger.has("backed up") ? undefined : unless(/not a complete backup/);
       await site.restore(root, restored).catch(refusal);
-      if (existsSync(restored)) await this.#checkHub(restored, new Ledger(marks, true), newTally());
+      if (existsSync(restored)) await this.#checkHub(restored, new Ledger(marks, true), new Findings());
     }
-    await this.#checkHub(dataDir, ledger, tally, image);
+    await this.#checkHub(dataDir, ledger, findings, image);
   }
 
   /** @param image - is absent for a restored directory */
-  async #checkHub(dataDir: string, ledger: Ledger, tally: Tally, image?: Image): Promise<void> {
+  async #checkHub(dataDir: string, ledger: Ledger, findings: Findings, image?: Image): Promise<void> {
     const erasures = ledger.facts.filter((fact) => fact.type === "erasing");
     const traces: string[] = [];
     {
@@ -136,7 +132,7 @@ export class Cutter implements AsyncDisposable {
         if (!this.#isNew([...files, ...rows], [traced, store.status().revision, ledger.facts.length])) return;
         await site.keepMarker(store, dataDir);
       }
-      tally.hubStates += 1;
+      findings.count("states for the hub");
       await using parts = new AsyncDisposableStack();
       const engine = await openEngine({ dataDir, store, partitions: site.PARTITIONS });
       parts.defer(() => engine.close());
@@ -179,11 +175,8 @@ export class Cutter implements AsyncDisposable {
     const isWaiting = ({ status, files = [] }: Message): boolean =>
       status === "accepted" || files.some(({ pending }) => pending);
     for (const [person, messages] of people) {
-      if (messages.some(isWaiting))
-        await site.until(
-          `${person} has no waiting work`,
-          async () => !(await messagesOf(engine, person)).some(isWaiting),
-        );
+      const isDone = async (): Promise<boolean> => !(await messagesOf(engine, person)).some(isWaiting);
+      if (messages.some(isWaiting)) await until(isDone, { what: `the waiting work of ${person}` });
       const sent = requests.filter(({ path, fields }) => path === "/send" && fields["person"] === person);
       const [got, due] = [
         sent.map(({ fields }) => keyOf(fields)),
@@ -195,7 +188,7 @@ export class Cutter implements AsyncDisposable {
     const received = people.get("shop:slow")?.filter(({ status }) => status === "received") ?? [];
     const hasEvent = ({ id }: Message): boolean =>
       requests.some(({ path, fields }) => path === "/events" && (fields as MessageEvent).data.id === id);
-    await site.until("the endpoint has an event for each received message", () => received.every(hasEvent));
+    await until(() => received.every(hasEvent), { what: "an event for each received message" });
   }
 }
 

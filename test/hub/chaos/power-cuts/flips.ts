@@ -15,20 +15,13 @@ import { flipBit, type Image, readImage, scratchDirectory, writeImage } from "..
 import { useFormat1 } from "../../../support/hub/file-formats.ts";
 import { Prng } from "../../../support/prng.ts";
 import { injected } from "../../model/rig.ts";
+import { Findings } from "../findings.ts";
 import { demand, messagesOf } from "./ledger.ts";
 import { contentOf, openStore, restore, smallVolume } from "./site.ts";
 
 export interface Variant {
   readonly format: 1 | 2;
   readonly encryption: boolean;
-}
-
-export interface Flips {
-  /** Every answer was right. */
-  harmless: number;
-  /** At least one answer was an error that names the file, and the others were right. */
-  reported: number;
-  readonly violations: string[];
 }
 
 interface Flip {
@@ -108,14 +101,14 @@ export class Flipper implements Disposable {
    * The first of those in a Parquet file is read with SQL too. A violation among them ends the series, because a hub
    * that misses damage can loop forever on a later flip.
    */
-  async flip(name: KindName, count: number): Promise<Flips> {
-    const flips: Flips = { harmless: 0, reported: 0, violations: [] };
+  async flip(name: KindName, count: number): Promise<Findings> {
+    const flips = new Findings();
     const all = Array.from({ length: count }, (_, number) => this.#draw(KINDS[name], number % 8));
     const tally = async ({ path, offset, bit }: Flip, check: Promise<number>): Promise<void> => {
       try {
         const errors = await within(HANG_MS, check);
         demand(errors !== undefined, "The hub hangs");
-        flips[errors > 0 ? "reported" : "harmless"] += 1;
+        flips.count(errors > 0 ? "reported flips" : "harmless flips");
       } catch (error) {
         flips.violations.push(`${(error as Error).message}\n    bit ${bit} of byte ${offset} in ${path}`);
       }

@@ -2,7 +2,8 @@ import { describe, expect, test } from "vitest";
 import { whyNoRecorder } from "../../../chaos/power-cuts/record.ts";
 import { textOf } from "../../../repository/documents.ts";
 import { IS_DEEP } from "../../../support/depth.ts";
-import { Cutter, killsOf, newTally } from "./cuts.ts";
+import { Findings } from "../findings.ts";
+import { Cutter, killsOf } from "./cuts.ts";
 import { Flipper } from "./flips.ts";
 import { SKIPPED_CHECKSUM, SKIPPED_SYNCS } from "./mutants.ts";
 
@@ -17,7 +18,7 @@ describe("power cuts", () => {
     expect(await cutter.check("attachments", trace, 1)).toMatchObject({ violations: [] });
     for (const { workload, skip: skipSync, violation } of Object.values(SKIPPED_SYNCS))
       if (workload === "attachments")
-        expect((await cutter.check(workload, skipSync(trace), 1, newTally(), 1)).violations[0]).toMatch(violation);
+        expect((await cutter.check(workload, skipSync(trace), 1, new Findings(), 1)).violations[0]).toMatch(violation);
   });
 
   test.runIf(IS_DEEP).for(["first start of the library", "key rotation", "flushes", "erasure", "backup"] as const)(
@@ -44,7 +45,7 @@ test("a flipped bit is reported with its file, and a merge or a backup does not 
     "backup lists and snapshot",
   ] as const;
   for (const kind of kinds)
-    expect(await flipper.flip(kind, 1), kind).toEqual({ reported: 1, harmless: 0, violations: [] });
+    expect(await flipper.flip(kind, 1), kind).toEqual({ figures: { "reported flips": 1 }, violations: [] });
 });
 
 test("the skipped checksum refers to source text that exists", () => {

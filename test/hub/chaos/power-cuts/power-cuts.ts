@@ -1,9 +1,10 @@
-import { randomInt } from "node:crypto";
 import { parseArgs } from "node:util";
 import { Prng } from "../../../support/prng.ts";
 import { runMutant } from "../../../support/mutant.ts";
 import type { Trace } from "../../../chaos/power-cuts/trace.ts";
-import { Cutter, killsOf, newTally, type Tally } from "./cuts.ts";
+import { integerOf, report, SEED } from "../command.ts";
+import { Findings } from "../findings.ts";
+import { Cutter, killsOf } from "./cuts.ts";
 import { Flipper, isCheap, type KindName, KINDS } from "./flips.ts";
 import { SKIPPED_CHECKSUM, SKIPPED_SYNCS } from "./mutants.ts";
 import { type Workload, WORKLOADS } from "./workloads.ts";
@@ -17,29 +18,23 @@ const { values } = parseArgs({
     "per-cut": { type: "string", default: "20" },
     recoveries: { type: "string", default: "2" },
     flips: { type: "string", default: "100" },
-    seed: { type: "string", default: String(randomInt(1, 1e6)) },
+    seed: SEED,
   },
 });
-const [perCut, recoveries, flips] = (["per-cut", "recoveries", "flips"] as const).map((name) => {
-  if (/^\d+$/.test(values[name])) return Number(values[name]);
-  console.error(`--${name} is "${values[name]}". Pass a non-negative integer`);
-  return process.exit(64);
-}) as [number, number, number];
+const perCut = integerOf("per-cut", values["per-cut"], 0);
+const recoveries = integerOf("recoveries", values.recoveries, 0);
+const flips = integerOf("flips", values.flips, 0);
 const { seed } = values;
 const [only, prng] = [new RegExp(values.only), new Prng(seed)];
 /** A state of these workloads takes this many times as long to check, so they get fewer. */
 const COSTS: Partial<Record<Workload, number>> = { "first start": 5, backup: 4, restore: 10 };
-const totals = { states: 0, flips: 0, violations: 0 };
+const totals = new Findings();
 
-function print(name: string, figures: string, violations: readonly string[]): void {
-  console.log(`${name.padEnd(60)} ${figures}, ${violations.length} violations`);
-  for (const violation of violations.slice(0, 3)) console.log(`  ${violation}`);
-  totals.violations += violations.length;
-}
-
-function printCuts(name: string, { cuts, exhaustiveCuts, states, hubStates, violations }: Tally): void {
-  totals.states += states;
-  print(name, `${cuts} cuts (${exhaustiveCuts} exhaustive), ${states} states (${hubStates} for the hub)`, violations);
+function print(name: string, { figures, violations }: Findings): void {
+  const counts = Object.entries(figures).map(([label, count]) => `${count} ${label}, `);
+  console.log(`${name.padEnd(60)} ${counts.join("")}${violations.length} violations`);
+  for (const [label, count] of Object.entries(figures)) totals.count(label, count);
+  totals.violations.push(...violations.map((violation) => `${name}:\n  ${violation}`));
 }
 
 async function cutPower(): Promise<void> {
@@ -49,27 +44,27 @@ async function cutPower(): Promise<void> {
     traces.get(name) ?? traces.set(name, await cutter.record(name)).get(name)!;
   for (const name of Object.keys(WORKLOADS) as Workload[])
     if (name !== "recovery" && only.test(`cut ${name}`))
-      printCuts(`cut ${name}`, await cutter.check(name, await traceOf(name), Math.ceil(perCut / (COSTS[name] ?? 1))));
+      print(`cut ${name}`, await cutter.check(name, await traceOf(name), Math.ceil(perCut / (COSTS[name] ?? 1))));
   for (const name of ["first start of the library", "flushes", "merge", "attachments", "erasure"] as const) {
     if (only.test(`kill, then cut ${name}`)) {
-      const tally = newTally();
+      const findings = new Findings();
       const [first, ...others] = killsOf(await traceOf(name));
       for (const killed of [first!, ...prng.shuffle(others)].slice(0, recoveries))
-        await cutter.check("recovery", await cutter.record("recovery", killed), Math.ceil(perCut / 4), tally);
-      printCuts(`kill, then cut ${name}`, tally);
+        await cutter.check("recovery", await cutter.record("recovery", killed), Math.ceil(perCut / 4), findings);
+      print(`kill, then cut ${name}`, findings);
     }
     if (only.test(`cut twice ${name}`)) {
-      const tally = newTally();
+      const findings = new Findings();
       for (const state of prng
         .shuffle([...cutter.statesOf(await traceOf(name), 4).states])
         .slice(0, Math.ceil(recoveries / 2)))
-        await cutter.check("recovery", await cutter.recover(state), Math.ceil(perCut / 4), tally);
-      printCuts(`cut twice ${name}`, tally);
+        await cutter.check("recovery", await cutter.recover(state), Math.ceil(perCut / 4), findings);
+      print(`cut twice ${name}`, findings);
     }
   }
   for (const [name, { workload, skip, violation }] of Object.entries(SKIPPED_SYNCS)) {
     if (!only.test(`bug: no sync of ${name}`)) continue;
-    const { violations } = await cutter.check(workload, skip(await traceOf(workload)), 2, newTally(), 1);
+    const { violations } = await cutter.check(workload, skip(await traceOf(workload)), 2, new Findings(), 1);
     printBug(
       `bug: no sync of ${name}`,
       violations.find((each) => violation.test(each)),
@@ -81,7 +76,7 @@ function printBug(name: string, violation: string | undefined): void {
   console.log(
     `${name.padEnd(60)} ${violation === undefined ? "NOT FOUND" : `found: ${violation.split("\n")[0]!.trim()}`}`,
   );
-  if (violation === undefined) totals.violations += 1;
+  if (violation === undefined) totals.violations.push(`${name}: not found`);
 }
 
 async function flipBits(format: 1 | 2, encryption: boolean): Promise<void> {
@@ -93,10 +88,7 @@ async function flipBits(format: 1 | 2, encryption: boolean): Promise<void> {
     // A flip of the other kinds needs a start of the hub, and one of the statistics also two SQL processes.
     const share = isCheap(kind) ? 1 : kind === "Parquet time statistics" ? 50 : 10;
     const count = kind === "Parquet format number" ? Math.min(8, flips) : Math.ceil(flips / share);
-    const { harmless, reported, violations } = await flipper.flip(kind, count);
-    const made = harmless + reported + violations.length;
-    totals.flips += made;
-    print(nameOf(kind), `${made} flips: ${reported} reported, ${harmless} harmless`, violations);
+    print(nameOf(kind), await flipper.flip(kind, count));
   }
 }
 
@@ -114,6 +106,5 @@ if (only.test("bug: no checksum")) {
   printBug("bug: no checksum", /^ +(The (answer|backup|messages)|A merge|An error) .*/m.exec(output)?.[0]);
 }
 const { user, system } = process.cpuUsage();
-const seconds = Math.round((user + system) / 1e6);
-console.log(`${totals.states} states, ${totals.flips} flips, ${totals.violations} violations, ${seconds} s of CPU`);
-if (totals.violations > 0) process.exitCode = 1;
+totals.count("seconds of CPU", Math.round((user + system) / 1e6));
+report(totals);

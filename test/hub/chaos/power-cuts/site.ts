@@ -1,7 +1,6 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { ignore } from "../../../../common/concurrency.ts";
 import { BUILT_IN } from "../../../../hub/connectors/index.ts";
 import { Delivery } from "../../../../hub/delivery/delivery.ts";
@@ -17,7 +16,6 @@ import { MockService } from "../../channels/webhook-mock.ts";
 // The parts of a single hub, as the workloads and the checks open them.
 
 const SILENT = { debug: ignore, info: ignore, warn: ignore, error: ignore };
-const WAIT_MS = 30_000;
 export const PARTITIONS = 2;
 
 /** Reports a volume of 64 MiB to the store, which then uses log segments of 2 MiB instead of 16 MiB or more. */
@@ -61,14 +59,6 @@ export async function startServer(dataDir: string): Promise<RunningHub> {
 export async function restore(root: string, dataDir: string): Promise<void> {
   const encryptionKeyFile = join(root, "data/encryption.key");
   await restoreBackup({ backup: join(root, "backups/first"), prefix: "hub/", env: {}, encryptionKeyFile, dataDir });
-}
-
-export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + WAIT_MS;
-  while (!(await holds())) {
-    if (performance.now() > endMs) throw new Error(`Timed out waiting until ${what}`);
-    await sleep(2);
-  }
 }
 
 /** Returns the content of the attachment with this name, which ends with its size. */

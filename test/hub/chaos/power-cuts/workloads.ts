@@ -4,9 +4,10 @@ import { connect } from "../../../../hub/client/index.ts";
 import type { Message } from "../../../../hub/history/model/schema.ts";
 import { openEngine } from "../../../../hub/history/open.ts";
 import { useFormat1 } from "../../../support/hub/file-formats.ts";
+import { until } from "../../../support/wait.ts";
 import { Actor, note, noteStored, type Setting } from "./actor.ts";
 import { messagesOf } from "./ledger.ts";
-import { PARTITIONS, restore, startServer, until } from "./site.ts";
+import { PARTITIONS, restore, startServer } from "./site.ts";
 
 // Each workload runs in a process of its own under the recorder. Power cuts begin at the fact `started`.
 
@@ -37,7 +38,7 @@ export const WORKLOADS = {
       await hub.send("slow", 700);
       await hub.receive("ann");
       const { person, id } = await hub.send("ann");
-      await until("it is sent", async () => (await hub.engine.get(person, id))?.status === "sent");
+      await until(async () => (await hub.engine.get(person, id))?.status === "sent");
       // Listing the failed messages saves the queues.
       await hub.delivery!.failed("shop");
       if (flushes) await hub.engine.flush();

@@ -1,15 +1,6 @@
-import { mkdtempDisposableSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, test } from "vitest";
-import { checkCustomer, runBots } from "./bots.ts";
-
-test("every question gets one answer while the bots and the hub are killed", async () => {
-  using directory = mkdtempDisposableSync(join(tmpdir(), "concord-chaos-bots-"));
-  const { figures, violations } = await runBots({ seed: 1, seconds: 10, rate: 18, directory: directory.path });
-  expect(violations).toEqual([]);
-  expect(figures["1 questions"]).toBeGreaterThan(0);
-});
+import { Findings } from "../findings.ts";
+import { checkCustomer } from "./ledger.ts";
 
 const [ONE, TWO] = ["answer:q0 end", "answer:q1 end"];
 
@@ -30,5 +21,7 @@ test.each<[string, string[], string[], number[], number]>([
     ...answers.map((text) => ({ direction: "out", status: "sent", text }) as const),
   ];
   const seen = shown.map((text, at) => ({ text, atMs: 10 * at }));
-  expect(checkCustomer(questions, history, seen, killsMs).violations).toHaveLength(count);
+  const findings = new Findings();
+  checkCustomer({ person: "ann", questions, history, shown: seen }, killsMs, findings);
+  expect(findings.violations).toHaveLength(count);
 });
