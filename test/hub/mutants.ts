@@ -168,8 +168,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: "names that differ in case are one person",
     file: "hub/history/keys/keys.ts",
-    find: "this.#naming, name,",
-    replace: "this.#naming, name.toLowerCase(),",
+    find: ".update(name)",
+    replace: ".update(name.toLowerCase())",
     foundBy: rule("with a similar name"),
   },
   {
