@@ -5,14 +5,14 @@ import { variable } from "../common/text/file-text.ts";
 import type { Logger } from "../common/observability/log.ts";
 import { TlsSource } from "../node/security/tls.ts";
 import { openDataDirectory } from "../node/storage/data-directory.ts";
-import { Access } from "./api/access/access.ts";
+import { Access, type AccessOptions } from "./api/access/access.ts";
 import type { PersonIssuer } from "./api/access/person-tokens.ts";
 import { Observer } from "./api/observability/observer.ts";
 import { serveApi } from "./api/server.ts";
 import { Shares } from "./api/shares.ts";
 import { Space } from "./load/space.ts";
 import { loadConnectors } from "./connectors/load.ts";
-import { Delivery } from "./delivery/delivery.ts";
+import { Delivery, type DeliveryOptions } from "./delivery/delivery.ts";
 import { openEngine } from "./history/open.ts";
 import { type KafkaFlags, kafkaOpener } from "./journal/kafka-settings.ts";
 import { openStore, type StoreSettings } from "./store.ts";
@@ -68,12 +68,30 @@ export interface RunningHub {
   close(): Promise<void>;
 }
 
+/** The functions that open the parts of a hub. Tests wrap them to adjust a part, or to get hold of it. */
+export interface Openers {
+  readonly store: typeof openStore;
+  readonly engine: typeof openEngine;
+  readonly delivery: (options: DeliveryOptions) => Promise<Delivery>;
+  readonly access: (options: AccessOptions) => Access;
+  readonly api: typeof serveApi;
+}
+
+const OPENERS: Openers = {
+  store: openStore,
+  engine: openEngine,
+  delivery: (options) => Delivery.open(options),
+  access: (options) => new Access(options),
+  api: serveApi,
+};
+
 /** Opens the parts of a hub from the store upwards. They close in reverse order, also if one of them fails to open. */
 export async function startHub(
   settings: HubSettings,
   env: NodeJS.ProcessEnv,
   logger: Logger,
   config: HubConfig = {},
+  open: Openers = OPENERS,
 ): Promise<RunningHub> {
   const { dataDir, auth, prefix, personRate, userRate, totalRate, publicUrl, allowAddresses, proxy } = settings;
   const personIssuer = personIssuerOf(settings, env);
@@ -87,10 +105,10 @@ export async function startHub(
   await using parts = new AsyncDisposableStack();
   const tls = parts.adopt(openTls(settings, logger), (source) => source?.close());
 
-  const { store, address, rootTokenFile, failed, space } = await openStore(settings, logger, parts);
+  const { store, address, rootTokenFile, failed, space } = await open.store(settings, logger, parts);
   const engine = closedBy(
     parts,
-    await openEngine(
+    await open.engine(
       {
         dataDir,
         store,
@@ -113,12 +131,12 @@ export async function startHub(
   const network = { allowAddresses, isOnLoopback, proxy, noProxy: variable(env, "NO_PROXY", "no_proxy") };
   const delivery = closedBy(
     parts,
-    await Delivery.open({ engine, store, prefix, connectors, publicUrl, ...network, logger, space }),
+    await open.delivery({ engine, store, prefix, connectors, publicUrl, ...network, logger, space }),
   );
   const auditDir = settings.auditSink === "stdout" ? undefined : await auditDirOf(settings, parts);
   const access = closedBy(
     parts,
-    new Access({
+    open.access({
       auth,
       store: address,
       prefix,
@@ -158,7 +176,7 @@ export async function startHub(
   const allowOrigins = settings.allowOrigins ?? [];
   const { url, grpcAddress } = closedBy(
     parts,
-    await serveApi({
+    await open.api({
       engine,
       delivery,
       access,

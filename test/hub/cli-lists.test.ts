@@ -8,8 +8,7 @@ import { runCommand } from "../support/command.ts";
 import { sized } from "../support/depth.ts";
 import { startTestHub, type TestHub } from "../support/hub/hub.ts";
 import { mockTemplate, MockWhatsApp } from "./channels/whatsapp-mock.ts";
-import { HubCluster } from "./cluster/rig.ts";
-import { securedHub } from "./secured-hub.ts";
+import { HubCluster } from "../support/hub/cluster.ts";
 
 let hub: TestHub;
 let meta: MockWhatsApp;
@@ -197,8 +196,8 @@ test("a row that only the hub rejects is named, and the others are sent", async 
 });
 
 test("a token that may only send can list its account's templates and send a list", async () => {
-  await using secured = await securedHub();
-  await secured.call(secured.root, "PUT /v1/accounts/shop", account());
+  await using secured = await startTestHub();
+  await secured.call(secured.token, "PUT /v1/accounts/shop", account());
   const token = await secured.user("mailer", "write hub/account/shop");
   const flags = [`--url=${secured.url}`, `--token-file=${file("token", token)}`, list("Ida;+4915120000031"), ...SALE];
   expect((await call("send", "shop", ...flags)).err).toContain("--type whatsapp");

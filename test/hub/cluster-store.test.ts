@@ -12,7 +12,7 @@ import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { runCommand } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { securedHub } from "./secured-hub.ts";
+import { startTestHub } from "../support/hub/hub.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "hub-cluster-"));
 const rootFile = join(directory, "cluster", "root-token");
@@ -39,7 +39,7 @@ async function tokenFile(user: string, permissions: string) {
 
 test("a hub stores its keys in a cluster, with permissions on its prefix only", async () => {
   const token = await tokenFile("hub", "--write hub/data/");
-  await using hub = await securedHub({ endpoints: [closedUrl, ...cluster.clientUrls], tokenFile: token });
+  await using hub = await startTestHub({ endpoints: [closedUrl, ...cluster.clientUrls], tokenFile: token });
   expect((await hub.call(root, "POST /v1/people/ann/messages", { text: "hello" })).status).toBe(201);
   expect((await hub.call("cnc_wrong", "GET /v1/people/ann/messages")).code).toBe("CONCORD_TOKEN_INVALID");
   expect(await cluster.count({ prefix: "hub/data/people/" })).toBe(1);
@@ -48,7 +48,7 @@ test("a hub stores its keys in a cluster, with permissions on its prefix only", 
 
 test("an invalid setting is reported at startup", async () => {
   const endpoints = cluster.clientUrls;
-  const start = (settings: object) => securedHub({ dataDir: join(directory, "never"), endpoints, ...settings });
+  const start = (settings: object) => startTestHub({ dataDir: join(directory, "never"), endpoints, ...settings });
   writeFileSync(join(directory, "wrong"), "cnc_wrong");
   await expect(start({ endpoints: [closedUrl] })).rejects.toThrow(/ECONNREFUSED.*check --endpoints/);
   await expect(start({})).rejects.toThrow(/requires a user. Set --token-file/);
@@ -62,8 +62,8 @@ test("an invalid setting is reported at startup", async () => {
 test("a cluster without auth needs --auth=off, and a small quota causes a warning", async () => {
   await using open = await Concord.open({ memory: true, listenClientUrls, quotaBytes: 2 ** 26 });
   const endpoints = open.clientUrls;
-  await expect(securedHub({ endpoints, dataDir: join(directory, "never") })).rejects.toThrow(/--auth=off/);
-  await using hub = await securedHub({ endpoints, auth: "off" });
+  await expect(startTestHub({ endpoints, dataDir: join(directory, "never") })).rejects.toThrow(/--auth=off/);
+  await using hub = await startTestHub({ endpoints, auth: "off" });
   expect(JSON.stringify(hub.log)).toContain("Raise --quota-backend-bytes");
 });
 
@@ -103,8 +103,8 @@ test("a hub authenticates with a certificate, and follows a change of the CA wit
   const secure = await ServerCluster.start(SILENT_LOGGER, flags, ["a"]);
   onTestFinished(() => secure.stop());
   const settings = { endpoints: [url], storeCert: file("tls.crt"), storeKey: file("tls.key") };
-  await expect(securedHub({ ...settings, dataDir: file("never") })).rejects.toThrow(/certificate.*--store-cacert/);
-  await using hub = await securedHub({ ...settings, storeCacert: file("ca.crt") });
+  await expect(startTestHub({ ...settings, dataDir: file("never") })).rejects.toThrow(/certificate.*--store-cacert/);
+  await using hub = await startTestHub({ ...settings, storeCacert: file("ca.crt") });
   // The hub's own certificate must not stand in for a caller's token.
   expect((await hub.call("cnc_wrong", "GET /v1/people/ann/messages")).status).toBe(401);
 
@@ -118,7 +118,7 @@ test("a hub authenticates with a certificate, and follows a change of the CA wit
 });
 
 test("client commands do not take the server's token, and the server does not ignore a cluster flag", async () => {
-  await using hub = await securedHub();
+  await using hub = await startTestHub();
   const run = (argv: string[], env = {}) =>
     runCommand(["hub", ...argv], { env, program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor } });
   const list = ["account", "list", `--url=${hub.url}`, `--data-dir=${directory}`];

@@ -14,8 +14,8 @@ import { freePort } from "../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../support/kafka.ts";
 import { MockService } from "./channels/webhook-mock.ts";
 import { MockEndpoint } from "./delivery/endpoint-mock.ts";
-import { ALWAYS, started } from "./delivery/rig.ts";
-import { send } from "./secured-hub.ts";
+import { ALWAYS, started } from "../support/hub/delivery.ts";
+import { send } from "../support/hub/hub.ts";
 
 // Takes one hub's data directory to a cluster and a bucket, and then to Kafka, with real processes.
 

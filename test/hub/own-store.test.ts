@@ -4,7 +4,7 @@ import { join, relative } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { History } from "../../hub/history/index.ts";
 import { runCommand } from "../support/command.ts";
-import { securedHub } from "./secured-hub.ts";
+import { startTestHub } from "../support/hub/hub.ts";
 
 let folder = "";
 beforeEach(async () => void (folder = await mkdtemp(join(tmpdir(), "hub-"))));
@@ -18,7 +18,7 @@ test("the library and the hub open each other's data directory, and tokens survi
   }
   let token: string;
   {
-    await using hub = await securedHub({ dataDir });
+    await using hub = await startTestHub({ dataDir });
     expect(hub.storeUrl).toBe(`unix://${folder}/concord.sock`);
     expect((await stat(join(folder, "concord.sock"))).mode & 0o777).toBe(0o600);
     token = await hub.personToken("ann", { verbs: ["read", "write"] });
@@ -30,17 +30,17 @@ test("the library and the hub open each other's data directory, and tokens survi
     await using history = await History.open({ dataDir });
     expect((await history.list("ann")).items.map(({ text }) => text)).toEqual(["hub", "library"]);
   }
-  await using hub = await securedHub({ dataDir });
+  await using hub = await startTestHub({ dataDir });
   expect((await hub.call(token, "GET /v1/people/ann/messages")).json["items"]).toHaveLength(2);
 });
 
 test("a data directory whose path is too long for a socket works, also after a start with auth off", async () => {
   const dataDir = join(folder, "x".repeat(120));
   {
-    await using hub = await securedHub({ dataDir, auth: "off" });
+    await using hub = await startTestHub({ dataDir, auth: "off" });
     expect((await hub.call(undefined, "POST /v1/people/ann/messages", { text: "hi" })).status).toBe(201);
   }
-  await using hub = await securedHub({ dataDir });
+  await using hub = await startTestHub({ dataDir });
   expect((await hub.call(undefined, "GET /v1/people/ann/messages")).status).toBe(401);
   const token = await hub.user("app", "read hub/person/ann");
   expect((await hub.call(token, "GET /v1/people/ann/messages")).json["items"]).toHaveLength(1);

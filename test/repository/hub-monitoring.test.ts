@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { load } from "js-yaml";
 import { expect, test } from "vitest";
 import { ROUTES } from "../../hub/api/routes.ts";
-import { securedHub } from "../hub/secured-hub.ts";
+import { startTestHub } from "../support/hub/hub.ts";
 import { headings, textOf } from "./documents.ts";
 import { buildHubDashboard } from "../../tools/generate/hub-dashboard.ts";
 import { programPath } from "./programs.ts";
@@ -21,7 +21,7 @@ const QUERIES = [...RULES.map(({ expr }) => expr), ...PANEL_QUERIES].join("\n");
 const promtool = programPath("promtool");
 
 test("the alerts and the dashboard use only metrics and operations that a hub has", async () => {
-  await using hub = await securedHub();
+  await using hub = await startTestHub();
   const { text } = await hub.call(undefined, "GET /metrics");
   const used = QUERIES.match(/\b(concord|process)_\w+/g)!.map((name) => name.replace(/_bucket$/, ""));
   expect(used.filter((name) => !text.includes(`# TYPE ${name} `))).toEqual([]);

@@ -1,7 +1,7 @@
 import type { Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { MockWhatsApp, mockTemplate } from "../../hub/channels/whatsapp-mock.ts";
-import { securedHub } from "../../hub/secured-hub.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
 import { findings } from "../support/axe.ts";
 import { addShop, ANN, photo, voiceNote } from "../support/hub-shop.ts";
 import { button, field, hubWithService, signInToHub } from "../support/hub.ts";
@@ -166,8 +166,8 @@ test("hub: a campaign is paused, resumed, retried and cancelled, and the overvie
 });
 
 test("hub: a token that may only read one person gets an explanation on every page", async () => {
-  await using hub = await securedHub();
-  await hub.call(hub.root, "POST /v1/hooks/sandbox", { messages: [{ from: "ann", text: "Hello" }] });
+  await using hub = await startTestHub();
+  await hub.call(hub.token, "POST /v1/hooks/sandbox", { messages: [{ from: "ann", text: "Hello" }] });
   const token = await hub.user("reader", "read hub/person/sandbox:ann");
   const page = await signedIn({ url: hub.url, token }, "#/activity");
   await sees(main(page), "requires permission to read all people");

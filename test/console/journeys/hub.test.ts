@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import type { TurnPage } from "../../../hub/delivery/turn-schema.ts";
-import { securedHub } from "../../hub/secured-hub.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
 import { findings } from "../support/axe.ts";
 import { tourHub } from "../support/hub-tour.ts";
 import { button, failEvents, field, hubWithService, SECRET, signInToHub } from "../support/hub.ts";
@@ -28,7 +28,7 @@ async function signedIn({ url, token }: { url: string; token: string }, view: st
 test("hub: a new user signs in behind a path prefix, chats with the keyboard, and runs the command", async () => {
   const cwd = await mkdtemp(join(tmpdir(), "hub-"));
   onTestFinished(() => rm(cwd, { recursive: true }));
-  await using hub = await securedHub({ dataDir: join(cwd, ".concord/hub") });
+  await using hub = await startTestHub({ dataDir: join(cwd, ".concord/hub") });
   const run = async (page: Page) => promisify(exec)(await page.locator(".command code").innerText(), { cwd });
   const url = `http://127.0.0.1:${await listening(proxyBelow("/tools/hub", hub))}/tools/hub`;
   const profile = await openProfile();
@@ -61,11 +61,11 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   await button(second, "Preferences").click();
   await button(second, "Sign out").click();
   await field(page, "Token").waitFor();
-  expect(urls.filter((each) => each.includes(hub.root) || !each.startsWith(`${url}/`))).toEqual([]);
+  expect(urls.filter((each) => each.includes(hub.token) || !each.startsWith(`${url}/`))).toEqual([]);
 });
 
 test("hub: needs no sign-in without auth, and updates a conversation on every kind of change", async () => {
-  await using hub = await securedHub({ auth: "off" });
+  await using hub = await startTestHub({ auth: "off" });
   const messages = Array.from({ length: 60 }, (_, at) => ({ id: `m${at}`, text: `Number ${at}.` }));
   await hub.call(undefined, "POST /v1/people/ann/messages", { messages });
   const change = (method: string, id: string, body?: object) =>
@@ -129,7 +129,7 @@ test("hub: renders untrusted text as text, only downloads files, and loads nothi
 });
 
 test("hub: handles a lost connection, a lost response, missing permissions and a revoked token", async () => {
-  await using hub = await securedHub();
+  await using hub = await startTestHub();
   const token = await hub.user("agent", "read hub/person/sandbox:ann", "write hub/account/sandbox");
   const proxy = proxyBelow("", hub);
   const port = await listening(proxy);
@@ -140,7 +140,7 @@ test("hub: handles a lost connection, a lost response, missing permissions and a
 
   proxy.close().closeAllConnections();
   await sees(page.getByRole("status", { name: "Connection" }), "Reconnecting");
-  await hub.call(hub.root, "POST /v1/messages", { account: "sandbox", to: "ann", text: "Meanwhile" });
+  await hub.call(hub.token, "POST /v1/messages", { account: "sandbox", to: "ann", text: "Meanwhile" });
   proxy.listen(port, "127.0.0.1");
   await sees(log(page), "Meanwhile");
 
@@ -153,13 +153,13 @@ test("hub: handles a lost connection, a lost response, missing permissions and a
   await sees(main(page), "may or may not have been sent");
   network.losesResponses = false;
   await page.getByText("may or may not have been sent").waitFor({ state: "detached" });
-  expect((await hub.call(hub.root, "GET /v1/people/sandbox:ann/messages")).json["items"]).toHaveLength(2);
+  expect((await hub.call(hub.token, "GET /v1/people/sandbox:ann/messages")).json["items"]).toHaveLength(2);
 
   await field(page, "Message").fill("A draft");
   await hub.concord("user delete agent");
   // The hub caches a token for a few seconds, and each change of the customer makes a request.
   for (let at = 0; (await dialog(page).count()) === 0; at++) await goTo(page, `#/sandbox?customer=c${at}`);
-  await signInToHub(page, hub.root);
+  await signInToHub(page, hub.token);
   expect(await field(page, "Message").inputValue()).toBe("A draft");
 });
 
@@ -212,14 +212,14 @@ test("hub: an account is added, repaired and removed, and an endpoint's failed e
 });
 
 test("hub: a bot's failed turn is shown with its error, and an agent takes the person over", async () => {
-  await using hub = await securedHub();
-  const call = async (line: string, body?: object) => (await hub.call(hub.root, line, body)).json;
+  await using hub = await startTestHub();
+  const call = async (line: string, body?: object) => (await hub.call(hub.token, line, body)).json;
   await call("PUT /v1/endpoints/bot", { pull: true });
   await call("POST /v1/hooks/sandbox", { messages: [{ from: "ann", text: "Hello" }] });
   const { items } = (await call("POST /v1/endpoints/bot/next", { quietMs: 0, attempts: 1 })) as TurnPage;
   await call("POST /v1/endpoints/bot/fail", { lease: items[0]?.lease, problem: "The model is down" });
   await expect.poll(() => call("GET /v1/endpoints/bot")).toMatchObject({ failed: 1 });
-  const page = await signedIn({ url: hub.url, token: hub.root }, "#/endpoints?failed=bot");
+  const page = await signedIn({ url: hub.url, token: hub.token }, "#/endpoints?failed=bot");
   await sees(main(page), /Pulled by workers.*sandbox:ann.*The model is down/s);
 
   await page.getByRole("link", { name: "sandbox:ann" }).click();

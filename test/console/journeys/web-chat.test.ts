@@ -5,10 +5,9 @@ import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { packagePath } from "../../../common/package.ts";
 import { connect } from "../../../hub/client/index.ts";
-import { send } from "../../hub/secured-hub.ts";
+import { send, startTestHub } from "../../support/hub/hub.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
-import { startTestHub } from "../../support/hub/hub.ts";
 import { button, field } from "../support/hub.ts";
 import { sees, useBrowser } from "../support/journey.ts";
 

@@ -7,8 +7,8 @@ import type { Engine } from "../../../hub/history/engine.ts";
 import type { ExportPage } from "../../../hub/history/model/schema.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { Prng } from "../../support/prng.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { Rig } from "../model/rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 const duckdb = await DuckDBInstance.create(":memory:", { autoinstall_known_extensions: "false" });
 const connection = await duckdb.connect();
@@ -44,7 +44,7 @@ const filesIn = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) => statSync(join(folder, name)).isFile());
 
 test("each run reflects the additions, edits, deletions and erasures since the last one", async () => {
-  await using rig = await Rig.open({ partitions: 2 });
+  await using rig = await TestHistory.open({ partitions: 2 });
   const [{ engine }, folder, random] = [rig, temporaryFolder(), new Prng(58)];
   const names = ["ann", "bob", "cy", "__proto__", 'd"/..\\ee'];
   await engine.append("keeper", [on(1)]);
@@ -63,7 +63,7 @@ test("each run reflects the additions, edits, deletions and erasures since the l
 });
 
 test("a run reads only the people who have changed, and replaces only the days that differ or are missing", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const [{ engine }, folder] = [rig, temporaryFolder()];
   for (const name of ["ann", "bob"]) await engine.append(name, [on(1), on(2)]);
   const run = () => exportAll(sourceOf(engine), folder);
@@ -83,7 +83,7 @@ test("a run reads only the people who have changed, and replaces only the days t
 });
 
 test("a person who is erased after an interrupted run leaves no trace, even if the next download fails", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const [{ engine }, folder] = [rig, temporaryFolder()];
   await engine.append("ann", [on(1), on(2)]);
   await exportAll(sourceOf(engine), folder);
@@ -107,7 +107,7 @@ test("a person who is erased after an interrupted run leaves no trace, even if t
 });
 
 test("a history that is larger than a page and than the buffer is exported once", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const [{ engine }, folder] = [rig, temporaryFolder()];
   for (let batch = 0; batch < 3; batch++)
     await engine.append(
@@ -122,7 +122,7 @@ test("a history that is larger than a page and than the buffer is exported once"
 });
 
 test("a folder with other files is rejected, and so is one that another run is writing", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const [source, folder] = [sourceOf(rig.engine), temporaryFolder()];
   writeFileSync(join(folder, "notes.txt"), "");
   await expect(exportAll(source, folder)).rejects.toThrow(/has other files/);

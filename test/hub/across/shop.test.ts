@@ -82,7 +82,7 @@ test("the result can be Arrow", async () => {
   const response = await fetch(`${shop.hub.url}/v1/sql`, {
     method: "POST",
     headers: {
-      authorization: `Bearer ${shop.hub.root}`,
+      authorization: `Bearer ${shop.hub.token}`,
       accept: "application/vnd.apache.arrow.stream",
       "content-type": "application/json",
     },
@@ -100,7 +100,7 @@ test("linked SQL covers only the histories that the caller may read, and has no 
     hub.call(token, `POST ${of("shop:a")}/sql?linked=true`, { sql });
   const clerk = await hub.user("clerk", "read hub/person/shop: --prefix");
   for (const [token, names] of [
-    [hub.root, ["web:c", "shop:b", "shop:a"]],
+    [hub.token, ["web:c", "shop:b", "shop:a"]],
     [clerk, ["shop:b", "shop:a"]],
     [await hub.personToken("shop:a"), ["shop:a"]],
   ] as const)
@@ -110,7 +110,7 @@ test("linked SQL covers only the histories that the caller may read, and has no 
   expect((await hub.call(clerk, "POST /v1/sql", { sql: "select 1" })).status).toBe(403);
   expect((await hub.call(clerk, "POST /v1/export", { people: [{ name: "shop:a" }] })).status).toBe(403);
   await shop.root(`DELETE ${of("shop:a")}`);
-  expect((await linked(hub.root)).json["rows"]).toEqual([]);
+  expect((await linked(hub.token)).json["rows"]).toEqual([]);
 });
 
 test("the export is audited without names", async () => {

@@ -4,14 +4,14 @@ import { expect, test } from "vitest";
 import { ALL_LIMITS } from "../../../hub/history/sql/joint.ts";
 import { rowsIn, rowsOfAll } from "../../support/hub/reading.ts";
 import { Prng } from "../../support/prng.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { Rig } from "../model/rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 const TEXTS = "select person, text from messages order by all";
 const on = (day: number, text = `day ${day}`) => ({ text, time: new Date(Date.UTC(2026, 0, day, 12)).toISOString() });
 
 /** Records the files that the engine reads. The returned function takes the paths since its last call. */
-function watchReads(rig: Rig): () => string[] {
+function watchReads(rig: TestHistory): () => string[] {
   const paths: string[] = [];
   rig.intercept = (name, perform) => {
     if (name.startsWith("folder.read messages/")) paths.push(name);
@@ -23,7 +23,7 @@ function watchReads(rig: Rig): () => string[] {
 test.each([true, false])(
   "every query agrees with the lists after random changes, encryption: %s",
   async (encryption) => {
-    await using rig = await Rig.open({ partitions: 2, encryption });
+    await using rig = await TestHistory.open({ partitions: 2, encryption });
     const random = new Prng(58);
     const names = ["ann", "\uFEFFbob", `o'"x\\`, "__proto__"];
     for (let round = 0; round < 12; round++) {
@@ -51,7 +51,7 @@ test.each([true, false])(
 );
 
 test("a query reads only the people of its period, and a repeated one only those who have changed", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   await rig.engine.append("old", [on(1)]);
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [on(1), on(10), on(20)]);
   await rig.restart();
@@ -86,7 +86,7 @@ test("a query reads only the people of its period, and a repeated one only those
 });
 
 test("the table of people follows every change of the directory, also of a link between two others", async () => {
-  await using rig = await Rig.open({ partitions: 2 });
+  await using rig = await TestHistory.open({ partitions: 2 });
   const { engine } = rig;
   for (const name of ["ann", "bob", "cy"]) await engine.append(name, [on(1)]);
   const ann = async () => (await rowsOfAll(engine, "from people where name = 'ann'"))[0];
@@ -102,7 +102,7 @@ test("the table of people follows every change of the directory, also of a link 
 });
 
 test("a history of many pages is read once, with its edits, and a large file outside the period is skipped", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const random = new Prng(1);
   for (let day = 1; day <= 4; day++) {
     const text = () => Array.from({ length: 18_000 }, () => random.below(1e9).toString(36)).join("");
@@ -125,7 +125,7 @@ test("a history of many pages is read once, with its edits, and a large file out
 
 test("a damaged or missing file fails the query, which succeeds once the file is back", async () => {
   // Unlike the rig's folder, the real one lets the thread read the files.
-  await using rig = await Rig.open({ wrapFolder: (folder) => folder });
+  await using rig = await TestHistory.open({ wrapFolder: (folder) => folder });
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [on(1)]);
   await rig.restart();
   const path = globSync(join(rig.directory, "history/messages/*/*.parquet"))[0]!;
@@ -139,7 +139,7 @@ test("a damaged or missing file fails the query, which succeeds once the file is
 });
 
 test("a query is confined, and bad input is rejected with the cause", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   await rig.engine.append("ann", [on(1)]);
   for (const [sql, period, message] of [
     [TEXTS, { since: "2026-01-01T09:00" }, /query.since .* "2027-01-05T09:00:00Z"/],
@@ -154,7 +154,7 @@ test("a query is confined, and bad input is rejected with the cause", async () =
 });
 
 test("a query over too many messages is rejected with its size before any file is read", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   await rig.engine.append(
     "ann",
     Array.from({ length: 30 }, (_, at) => on(at + 1)),
@@ -173,7 +173,7 @@ test("a query over too many messages is rejected with its size before any file i
 });
 
 test("a greedy caller delays another by one query, and delays no person's query or write", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   await rig.engine.append("ann", [on(1)]);
   await rig.restart();
   const { engine } = rig;

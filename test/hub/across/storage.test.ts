@@ -4,8 +4,9 @@ import type { ExportPage } from "../../../hub/history/model/schema.ts";
 import { rowsOfAll } from "../../support/hub/reading.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { useFormat1 } from "../../support/hub/file-formats.ts";
-import { DeliveryRig } from "../delivery/rig.ts";
-import { ignore, Rig } from "../model/rig.ts";
+import { TestDelivery } from "../../support/hub/delivery.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 const TEXTS = "select person, text from messages order by all";
 
@@ -19,7 +20,11 @@ test.each([
   const bucket = await FakeBucket.open();
   onTestFinished(() => bucket.close());
   const place = options.inBucket && { history: "s3://bucket/chats", env: bucket.env };
-  await using rig = await Rig.open({ encryption: options.encryption, wrapFolder: (folder) => folder, ...place });
+  await using rig = await TestHistory.open({
+    encryption: options.encryption,
+    wrapFolder: (folder) => folder,
+    ...place,
+  });
   if (options.format === 1) await useFormat1(rig.store);
   await rig.restart();
   const odd = { "": null, "\0": [1e300, -0.5], deep: { a: { b: "\u2028\n" } } };
@@ -53,7 +58,7 @@ test.each([
 });
 
 test("after a restore, a query has the newer files and lacks whoever was erased", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [{ text: "old", time: "2026-01-01T00:00:00Z" }]);
   await rig.engine.flush();
   await rig.engine.directory.maintain(new AbortController().signal);
@@ -67,7 +72,7 @@ test("after a restore, a query has the newer files and lacks whoever was erased"
 });
 
 test("a full store answers queries, also after a flush, an erasure and a restart", async () => {
-  await using rig = await Rig.open({}, { quotaBytes: 2 ** 21 });
+  await using rig = await TestHistory.open({}, { quotaBytes: 2 ** 21 });
   for (const name of ["ann", "bob"]) await rig.engine.append(name, [{ text: "old", time: "2026-01-01T00:00:00Z" }]);
   await rig.engine.flush();
   await rig.engine.directory.maintain(new AbortController().signal);

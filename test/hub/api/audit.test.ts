@@ -3,24 +3,24 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { runCommand } from "../../support/command.ts";
 import { MockService } from "../channels/webhook-mock.ts";
-import { type Fields, securedHub } from "../secured-hub.ts";
+import { type Fields, startTestHub } from "../../support/hub/hub.ts";
 
 test("concord audit finds a person's tokens, exports, erasure and denials by pseudonym", async () => {
-  await using hub = await securedHub();
+  await using hub = await startTestHub();
   const directory = join(hub.dataDir, "audit");
   const query = async (...flags: string[]) => {
     const { out } = await runCommand(["audit", "query", directory, ...flags, "-o", "json"]);
     return (JSON.parse(out) as { lines: Fields[] }).lines;
   };
   const token = await hub.personToken("ann");
-  await hub.call(hub.root, "POST /v1/people/ann/messages", { text: "hi" });
+  await hub.call(hub.token, "POST /v1/people/ann/messages", { text: "hi" });
   await hub.call(token, "GET /v1/people/ann/export");
   await hub.call(token, "GET /v1/people/bob/export");
   for (let count = 0; count < 3; count++) await hub.call(undefined, "DELETE /v1/people/ann");
-  await hub.call(hub.root, "DELETE /v1/people/ann");
-  const pseudonym = (await hub.call(hub.root, "GET /v1/people/ann/pseudonym")).json["pseudonym"] as string;
+  await hub.call(hub.token, "DELETE /v1/people/ann");
+  const pseudonym = (await hub.call(hub.token, "GET /v1/people/ann/pseudonym")).json["pseudonym"] as string;
   const target = join(hub.dataDir, "backup");
-  await hub.call(hub.root, "POST /v1/backup", { target });
+  await hub.call(hub.token, "POST /v1/backup", { target });
   await hub.close();
 
   const lines = await query("--for-key", pseudonym);
@@ -46,14 +46,14 @@ test("concord audit finds a person's tokens, exports, erasure and denials by pse
 
 test("changes to accounts and endpoints are audited without secrets, and forged hooks share a line", async () => {
   await using service = await new MockService().start();
-  await using hub = await securedHub();
-  await hub.call(hub.root, "PUT /v1/accounts/sms", { ...service.account, url: `${service.url}/hidden` });
-  await hub.call(hub.root, "PUT /v1/accounts/sms", { type: "hidden" });
-  await hub.call(hub.root, "PUT /v1/endpoints/app", { url: `${service.url}/hidden?hidden`, secret: service.secret });
-  await hub.call(hub.root, "POST /v1/endpoints/app/retry");
+  await using hub = await startTestHub();
+  await hub.call(hub.token, "PUT /v1/accounts/sms", { ...service.account, url: `${service.url}/hidden` });
+  await hub.call(hub.token, "PUT /v1/accounts/sms", { type: "hidden" });
+  await hub.call(hub.token, "PUT /v1/endpoints/app", { url: `${service.url}/hidden?hidden`, secret: service.secret });
+  await hub.call(hub.token, "POST /v1/endpoints/app/retry");
   for (const account of ["sms", "sms", "sms", "hidden", "sandbox"])
     await hub.call(undefined, `POST /v1/hooks/${account}`, {});
-  for (const path of ["endpoints/app", "accounts/sms"]) await hub.call(hub.root, `DELETE /v1/${path}`);
+  for (const path of ["endpoints/app", "accounts/sms"]) await hub.call(hub.token, `DELETE /v1/${path}`);
   await hub.close();
 
   const { out } = await runCommand(["audit", "query", join(hub.dataDir, "audit"), "-o", "json"]);

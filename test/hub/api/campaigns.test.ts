@@ -3,14 +3,14 @@ import { expect, test } from "vitest";
 import { HUB_COMMANDS, hubAdviceFor } from "../../../hub/cli/hub.ts";
 import { runCommand } from "../../support/command.ts";
 import { MockService } from "../channels/webhook-mock.ts";
-import { type Fields, securedHub } from "../secured-hub.ts";
+import { type Fields, startTestHub } from "../../support/hub/hub.ts";
 
 const rejection = { respond: { status: 400, json: { reason: "template", detail: "No\u001b[2J template" } } };
 
 test("a campaign needs permission on all of its accounts, and its changes are audited", async () => {
   await using service = await new MockService().start();
-  await using hub = await securedHub();
-  for (const name of ["shop", "other"]) await hub.call(hub.root, `PUT /v1/accounts/${name}`, service.account);
+  await using hub = await startTestHub();
+  for (const name of ["shop", "other"]) await hub.call(hub.token, `PUT /v1/accounts/${name}`, service.account);
   const shop = await hub.user("shop", "write hub/account/shop");
   const other = await hub.user("other", "write hub/account/other");
   const viewer = await hub.user("viewer", "read hub/admin");
@@ -21,7 +21,7 @@ test("a campaign needs permission on all of its accounts, and its changes are au
   await hub.call(shop, "POST /v1/messages", offer);
   await expect.poll(async () => (await hub.call(shop, `GET ${path}`)).json["reasons"]).toEqual({ template: 1 });
   expect((await hub.call(shop, `GET ${path}/failed`)).text).not.toContain("Offer");
-  expect((await hub.call(hub.root, `GET ${path}/failed`)).json["items"]).toMatchObject([{ text: "Offer" }]);
+  expect((await hub.call(hub.token, `GET ${path}/failed`)).json["items"]).toMatchObject([{ text: "Offer" }]);
   expect((await hub.call(other, "POST /v1/messages", { ...offer, account: "other" })).status).toBe(403);
   for (const token of [shop, viewer, other])
     expect((await hub.call(token, "GET /v1/campaigns")).json["items"]).toHaveLength(token === other ? 0 : 1);
@@ -45,7 +45,7 @@ test("a campaign needs permission on all of its accounts, and its changes are au
 
 test("the commands control a campaign, and print its name and the channel's errors as text", async () => {
   await using service = await new MockService().start();
-  await using hub = await securedHub();
+  await using hub = await startTestHub();
   const name = "50% off/\u202e?#";
   const run = async (...argv: string[]) => {
     const env = { CONCORD_HUB_URL: hub.url, CONCORD_HUB_DATA_DIR: hub.dataDir };
@@ -54,8 +54,8 @@ test("the commands control a campaign, and print its name and the channel's erro
     return out + err;
   };
   const send = (campaign: string) =>
-    hub.call(hub.root, "POST /v1/messages", { account: "shop", to: "ann", text: "Offer", campaign });
-  await hub.call(hub.root, "PUT /v1/accounts/shop", service.account);
+    hub.call(hub.token, "POST /v1/messages", { account: "shop", to: "ann", text: "Offer", campaign });
+  await hub.call(hub.token, "PUT /v1/accounts/shop", service.account);
   service.fault(rejection);
   await send(name);
   expect((await send("..")).status).toBe(400);

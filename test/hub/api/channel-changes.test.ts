@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Fields, type SecuredHub, securedHub } from "../secured-hub.ts";
+import { type Fields, type TestHub, startTestHub } from "../../support/hub/hub.ts";
 import { grpcClient } from "./grpc-client.ts";
 
 const PATH = "/v1/people/sandbox:ann/messages";
-let hub: SecuredHub;
+let hub: TestHub;
 const tokens = { both: "", account: "", history: "", own: "" };
 
 beforeAll(async () => {
-  hub = await securedHub({ listenGrpc: { host: "127.0.0.1", port: 0 } });
-  await hub.call(hub.root, "PUT /v1/accounts/try", { type: "sandbox" });
+  hub = await startTestHub({ listenGrpc: { host: "127.0.0.1", port: 0 } });
+  await hub.call(hub.token, "PUT /v1/accounts/try", { type: "sandbox" });
   const [account, history] = ["write hub/account/try", "write,delete hub/person/sandbox:ann"];
   tokens.both = await hub.user("both", account, history);
   tokens.account = await hub.user("account", account);
@@ -17,7 +17,7 @@ beforeAll(async () => {
 });
 afterAll(() => hub[Symbol.asyncDispose]());
 
-const stored = async (id: string) => (await hub.call(hub.root, `GET ${PATH}/${id}`)).json;
+const stored = async (id: string) => (await hub.call(hub.token, `GET ${PATH}/${id}`)).json;
 const send = (fields: Fields) => hub.call(tokens.both, "POST /v1/messages", { account: "try", to: "ann", ...fields });
 
 async function sent(id: string): Promise<void> {
@@ -56,13 +56,13 @@ test("onChannel needs the permissions on the account and on the person", async (
 
 test("gRPC edits and deletes on the channel", async () => {
   await sent("grpc");
-  using client = grpcClient(hub.grpcAddress, hub.root);
+  using client = grpcClient(hub.grpcAddress, hub.token);
   const item = { person: "sandbox:ann", id: "grpc", onChannel: true };
   expect(await client.ok("Update", { ...item, text: "New" })).toMatchObject({
     channelChange: { status: "accepted" },
   });
   await client.ok("Delete", item);
-  expect((await hub.call(hub.root, `DELETE ${PATH}/grpc?onChannel=true`)).status).toBe(204);
+  expect((await hub.call(hub.token, `DELETE ${PATH}/grpc?onChannel=true`)).status).toBe(204);
 });
 
 test("a change that reaches only the history succeeds with a warning", async () => {

@@ -6,10 +6,9 @@ import { WebSocket } from "ws";
 import { Overload } from "../../../hub/load/overload.ts";
 import { Shares } from "../../../hub/api/shares.ts";
 import { runCommand } from "../../support/command.ts";
-import { startTestHub, type TestHub, type TestRequest } from "../../support/hub/hub.ts";
+import { type Fields, startTestHub, type TestHub, type TestRequest } from "../../support/hub/hub.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import type { Fields } from "../secured-hub.ts";
 
 let hub: TestHub;
 let whatsApp: MockWhatsApp;

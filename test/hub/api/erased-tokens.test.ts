@@ -1,7 +1,7 @@
 import { SignJWT } from "jose";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startTestHub } from "../../support/hub/hub.ts";
-import { openIdProvider, send } from "../secured-hub.ts";
+import { send, startTestHub } from "../../support/hub/hub.ts";
+import { openIdProvider } from "../../support/hub/openid-provider.ts";
 
 const P = "/v1/people/ann";
 const DAY_MS = 86_400_000;

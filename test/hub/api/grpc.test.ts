@@ -15,7 +15,6 @@ import { FaultProxy } from "../../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { type Fields, type GrpcClient, grpcClient, HUB_METHODS, struct, value } from "./grpc-client.ts";
-import { securedHub } from "../secured-hub.ts";
 
 const LOOPBACK = { host: "127.0.0.1", port: 0 };
 /** Only the hub knows of a deadline that is set this way, so it cannot pass before the call is sent. */
@@ -453,7 +452,7 @@ describe("the server", () => {
   test("an address that is taken or open to other machines stops the start", async () => {
     const taken = { host: "127.0.0.1", port: hub.port };
     await expect(hub.serve({ grpc: taken })).rejects.toThrow("Choose another address with --listen-grpc");
-    await expect(securedHub({ listenGrpc: { host: "0.0.0.0", port: 0 } })).rejects.toThrow("needs TLS");
+    await expect(startTestHub({ listenGrpc: { host: "0.0.0.0", port: 0 } })).rejects.toThrow("needs TLS");
   });
 
   test("the built program serves gRPC, and ends its streams on SIGTERM", async () => {
@@ -477,9 +476,9 @@ describe("the server", () => {
   });
 
   test("both transports share one rate limit", async () => {
-    await using limited = await securedHub({ listenGrpc: LOOPBACK, userRate: 2 });
-    using other = grpcClient(limited.grpcAddress, limited.root);
-    await limited.call(limited.root, "GET /v1/status");
+    await using limited = await startTestHub({ listenGrpc: LOOPBACK, userRate: 2 });
+    using other = grpcClient(limited.grpcAddress, limited.token);
+    await limited.call(limited.token, "GET /v1/status");
     await other.ok("Status");
     const expected = { status: status.RESOURCE_EXHAUSTED, code: "CONCORD_TOO_MANY_REQUESTS" };
     expect(await other.call("Status")).toMatchObject(expected);

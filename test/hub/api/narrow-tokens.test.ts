@@ -5,19 +5,20 @@ import { WebSocket } from "ws";
 import { ROUTES } from "../../../hub/api/routes.ts";
 import { OVERFLOW_TYPE } from "../../../hub/history/model/row.ts";
 import type { HistoryEvent, Message } from "../../../hub/history/model/schema.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { openIdProvider, type SecuredHub, securedHub } from "../secured-hub.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { openIdProvider } from "../../support/hub/openid-provider.ts";
+import { type TestHub, startTestHub } from "../../support/hub/hub.ts";
 import { grpcClient } from "./grpc-client.ts";
 
 const POST = { verbs: ["read", "post"] };
 const LIMITED = { verbs: ["read", "write", "delete"], conversations: ["support", "sales"] };
 
-let hub: SecuredHub;
+let hub: TestHub;
 let provider: Awaited<ReturnType<typeof openIdProvider>>;
 beforeAll(async () => {
   provider = await openIdProvider();
   const listenGrpc = { host: "127.0.0.1", port: 0 };
-  hub = await securedHub({ personIssuer: provider.url, personAudience: "people", listenGrpc });
+  hub = await startTestHub({ personIssuer: provider.url, personAudience: "people", listenGrpc });
 });
 afterAll(async () => {
   await hub[Symbol.asyncDispose]();
@@ -31,7 +32,7 @@ async function visitor(person: string, request: object, at = hub) {
     (bearer: string) =>
     (line: string, body?: unknown, headers = {}) =>
       at.call(bearer, line.replace(" ", ` /v1/people/${encodeURIComponent(person)}`), body, headers);
-  const root = as(at.root);
+  const root = as(at.token);
   const stored = async () => (await root("GET /messages")).json["items"] as Message[];
   return { token, own: as(token), root, stored };
 }
@@ -79,12 +80,12 @@ describe("the verb post", () => {
   test("changes only what the person has posted, also after a flush, and stays out of a channel", async () => {
     const { own, root, stored } = await visitor("sandbox:cy", POST);
     const writer = await visitor("sandbox:cy", { verbs: ["write"] });
-    await hub.call(hub.root, "POST /v1/messages", { account: "sandbox", to: "cy", id: "sent", text: "a" });
+    await hub.call(hub.token, "POST /v1/messages", { account: "sandbox", to: "cy", id: "sent", text: "a" });
     await root("POST /messages", { id: "answer", role: "assistant", text: "a" });
     await root("POST /messages", { id: "quoted", role: "user", text: "a" });
     await writer.own("POST /messages", { id: "written", role: "assistant", text: "a" });
     await own("POST /messages", { id: "mine", text: "a" });
-    await hub.call(hub.root, "POST /v1/flush");
+    await hub.call(hub.token, "POST /v1/flush");
     for (const { id } of await stored())
       expect([id, (await own(`PATCH /messages/${id}`, { text: "b" })).status]).toEqual([id, id === "mine" ? 200 : 403]);
     expect((await own("POST /messages", { conversation: "sandbox", text: "x" })).status).toBe(403);
@@ -111,7 +112,7 @@ describe("a token that is limited to conversations", () => {
     await root("POST /messages", { id: "group", conversation: "notes", text: "secret", copyTo: ["eve"] });
     await root("POST /messages", { conversation: "notes", text: "secret" }, { "Idempotency-Key": "k" });
     await root("POST /messages", { id: "b", conversation: "sales", text: "b" });
-    if (isFlushed) await hub.call(hub.root, "POST /v1/flush");
+    if (isFlushed) await hub.call(hub.token, "POST /v1/flush");
     const before = await stored();
 
     const first = (await own("GET /messages?limit=1")).json;
@@ -199,7 +200,7 @@ describe("a token that is limited to conversations", () => {
   test("is described by /v1/me, and is rejected by a verifier that does not know the limit", async () => {
     const token = await hub.personToken("ann", LIMITED);
     expect((await hub.call(token, "GET /v1/me")).json).toMatchObject({ person: "ann", ...LIMITED });
-    expect((await hub.call(hub.root, "GET /v1/me")).json).toEqual({ user: "root" });
+    expect((await hub.call(hub.token, "GET /v1/me")).json).toEqual({ user: "root" });
     // This is how a hub of 0.2.0 verifies. It checks the header before the signature.
     const verified = jwtVerify(token, createSecretKey(Buffer.alloc(32)), { algorithms: ["HS256"] });
     await expect(verified).rejects.toThrow('"limited" is not recognized');
@@ -220,7 +221,7 @@ test("a provider's token has the same claims", async () => {
 });
 
 test("with --auth=off, a post token counts as its person's, and other tokens are ignored", async () => {
-  await using open = await securedHub({ auth: "off" });
+  await using open = await startTestHub({ auth: "off" });
   const { token, own } = await visitor("ivy", POST, open);
   expect((await open.call(token, "GET /v1/me")).json).toMatchObject({ person: "ivy" });
   expect((await own("POST /messages", { text: "x" })).json).toMatchObject({ role: "user" });

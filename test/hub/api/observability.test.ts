@@ -10,7 +10,6 @@ import { SpanReceiver } from "../../support/span-receiver.ts";
 import { textOf } from "../../repository/documents.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { securedHub } from "../secured-hub.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 
@@ -25,12 +24,12 @@ test("a request has one log line, one event and one span, which continues the ca
   });
   vi.stubEnv("OTEL_EXPORTER_OTLP_ENDPOINT", receiver.url);
   vi.stubEnv("OTEL_BSP_SCHEDULE_DELAY", "10");
-  await using hub = await securedHub({ flushAfter: 20 });
+  await using hub = await startTestHub({ flushAfter: 20 });
   const [traceId, parentSpanId] = ["ab".repeat(16), "cd".repeat(8)];
   const headers = { "x-request-id": "order-17", traceparent: `00-${traceId}-${parentSpanId}-01` };
   const messages = [{ text: "a" }, { text: "b" }];
-  await hub.call(hub.root, "GET /v1/people", undefined, { traceparent: `00-${traceId}-${parentSpanId}-00` });
-  await hub.call(hub.root, "POST /v1/people/ann/messages", { messages }, headers);
+  await hub.call(hub.token, "GET /v1/people", undefined, { traceparent: `00-${traceId}-${parentSpanId}-00` });
+  await hub.call(hub.token, "POST /v1/people/ann/messages", { messages }, headers);
   await expect.poll(() => receiver.spans.map(({ name }) => name)).toContain("flush");
 
   const route = "/v1/people/{person}/messages";
@@ -44,8 +43,8 @@ test("a request has one log line, one event and one span, which continues the ca
     { name: `POST ${route}`, parentSpanId, service: "concord-hub", attributes: { "http.response.status_code": 201 } },
   ]);
   for (let count = 0; count < 17; count++) {
-    await hub.call(hub.root, "POST /v1/people/ann/messages", { text: "a" });
-    await hub.call(hub.root, "POST /v1/flush");
+    await hub.call(hub.token, "POST /v1/people/ann/messages", { text: "a" });
+    await hub.call(hub.token, "POST /v1/flush");
   }
   await expect.poll(() => receiver.spans.map(({ name }) => name)).toContain("merge");
   const flush = receiver.spans.find(({ name }) => name === "flush")!;
@@ -54,11 +53,11 @@ test("a request has one log line, one event and one span, which continues the ca
 });
 
 test("metrics count requests, background work and followers, with labels that callers cannot choose", async () => {
-  await using hub = await securedHub({ flushAfter: 20 });
+  await using hub = await startTestHub({ flushAfter: 20 });
   const metrics = async () => (await hub.call(undefined, "GET /metrics")).text;
   // fetch closes a response that is garbage collected, so this one must stay in use.
   const stream = await fetch(`${hub.url}/v1/people/ann/events?token=${await hub.personToken("ann")}`);
-  await hub.call(hub.root, "POST /v1/people/ann/messages", { text: "a" });
+  await hub.call(hub.token, "POST /v1/people/ann/messages", { text: "a" });
   for (const path of ["/a", "/b"]) await hub.call(undefined, `GET ${path}`);
   await expect.poll(metrics).toContain('concord_hub_background_operations_total{operation="flush",code="OK"} 1');
   expect((await metrics()).split("\n")).toEqual(

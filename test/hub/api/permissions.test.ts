@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ROUTES } from "../../../hub/api/routes.ts";
-import { type Fields, type SecuredHub, securedHub } from "../secured-hub.ts";
+import { type Fields, type TestHub, startTestHub } from "../../support/hub/hub.ts";
 
 /**
  * This is separate from the route table, so that a new or changed route fails until its permission is reviewed here.
@@ -50,7 +50,7 @@ const BODIES: Record<string, object> = { send: { account: "sandbox" }, link: { p
 const ALL = ["read", "write", "delete"];
 const DENIED = "CONCORD_PERMISSION_DENIED";
 
-let hub: SecuredHub;
+let hub: TestHub;
 /** Each token, with its permissions for the person `ann`. */
 const callers: Record<string, { token: string; has: string[] }> = {};
 
@@ -60,8 +60,8 @@ async function issueAnnsTokens(): Promise<void> {
 }
 
 beforeAll(async () => {
-  hub = await securedHub();
-  callers["root"] = { token: hub.root, has: [...ALL, "readAll", "writeAll", "send", "admin", "operate", "endpoint"] };
+  hub = await startTestHub();
+  callers["root"] = { token: hub.token, has: [...ALL, "readAll", "writeAll", "send", "admin", "operate", "endpoint"] };
   callers["bot"] = { token: await hub.user("bot", "write hub/endpoint/x"), has: ["endpoint"] };
   callers["other bot"] = { token: await hub.user("bot2", "write hub/endpoint/x2", "read hub/endpoint/x"), has: [] };
   callers["send"] = { token: await hub.user("send", "write hub/account/sandbox"), has: ["send"] };
@@ -79,7 +79,7 @@ beforeAll(async () => {
     callers[verb] = { token: await hub.user(verb, `${verb} hub/person/ann`), has: [verb] };
   }
   await issueAnnsTokens();
-  await hub.call(hub.root, "POST /v1/messages", { account: "sandbox", to: "x", id: "x", text: "x", campaign: "x" });
+  await hub.call(hub.token, "POST /v1/messages", { account: "sandbox", to: "x", id: "x", text: "x", campaign: "x" });
   for (const name of ["an", "anna", "ann/", "ann ", "Ann", "../admin", "../account/sandbox"])
     callers[`${name}'s all`] = { token: await hub.personToken(name, { verbs: ALL }), has: [] };
 });
@@ -135,7 +135,7 @@ describe("copyTo", () => {
   test("is denied to a person's token, and so is an edit that would reach the copies", async () => {
     const line = "POST /v1/people/ann/messages";
     expect((await hub.call(tokenOf("ann's write"), line, { text: "hi", copyTo: ["bob"] })).code).toBe(DENIED);
-    await hub.call(hub.root, line, { id: "shared", text: "hi", copyTo: ["bob"] });
+    await hub.call(hub.token, line, { id: "shared", text: "hi", copyTo: ["bob"] });
     const edit = (name: string) => hub.call(tokenOf(name), "PATCH /v1/people/ann/messages/shared", { text: "new" });
     expect((await edit("ann's write")).code).toBe(DENIED);
     expect((await edit("write")).code).toBe(DENIED);
@@ -145,8 +145,8 @@ describe("copyTo", () => {
 
 test("a caller who may only write cannot read through an edit or a replay", async () => {
   const message = { id: "m", text: "first" };
-  await hub.call(hub.root, "POST /v1/people/ann/messages", message);
-  await hub.call(hub.root, "PATCH /v1/people/ann/messages/m", { text: "confidential" });
+  await hub.call(hub.token, "POST /v1/people/ann/messages", message);
+  await hub.call(hub.token, "PATCH /v1/people/ann/messages/m", { text: "confidential" });
   for (const [name, isShown] of [["write", false] as const, ["prefix", true] as const]) {
     const edited = await hub.call(tokenOf(name), "PATCH /v1/people/ann/messages/m", { metadata: { by: name } });
     const replayed = await hub.call(tokenOf(name), "POST /v1/people/ann/messages?onConflict=skip", message);
@@ -159,7 +159,7 @@ describe("sending", () => {
   const message = { account: "sandbox", to: "ann", text: "first" };
 
   test("needs every account of a batch, and does not reveal which accounts exist", async () => {
-    await hub.call(hub.root, "PUT /v1/accounts/second", { type: "sandbox" });
+    await hub.call(hub.token, "PUT /v1/accounts/second", { type: "sandbox" });
     for (const account of ["second", "unknown"]) {
       const messages = [
         { ...message, to: "batch" },
@@ -167,7 +167,7 @@ describe("sending", () => {
       ];
       expect((await hub.call(tokenOf("send"), "POST /v1/messages", { messages })).code).toBe(DENIED);
     }
-    expect((await hub.call(hub.root, "GET /v1/people/sandbox:batch/messages")).json["items"]).toEqual([]);
+    expect((await hub.call(hub.token, "GET /v1/people/sandbox:batch/messages")).json["items"]).toEqual([]);
   });
 
   test("is denied to the token of the recipient", async () => {
@@ -178,26 +178,26 @@ describe("sending", () => {
   test("does not serve as a read when it is repeated", async () => {
     const send = (token: string) => hub.call(token, "POST /v1/messages", { ...message, id: "sent" });
     expect((await send(tokenOf("send"))).json["text"]).toBe("first");
-    await hub.call(hub.root, "PATCH /v1/people/sandbox:ann/messages/sent", { text: "confidential" });
+    await hub.call(hub.token, "PATCH /v1/people/sandbox:ann/messages/sent", { text: "confidential" });
     const { json, text } = await send(tokenOf("send"));
     expect([json["id"], json["account"], text.includes("confidential")]).toEqual(["sent", "sandbox", false]);
-    expect((await send(hub.root)).text).toContain("confidential");
+    expect((await send(hub.token)).text).toContain("confidential");
   });
 
   test("a hook changes no message of another account", async () => {
     const report = (account: string, fields: object) =>
-      hub.call(hub.root, `POST /v1/hooks/${account}`, { messages: [{ from: "shared", channelId: "1", ...fields }] });
-    await hub.call(hub.root, "PUT /v1/accounts/third", { type: "sandbox" });
+      hub.call(hub.token, `POST /v1/hooks/${account}`, { messages: [{ from: "shared", channelId: "1", ...fields }] });
+    await hub.call(hub.token, "PUT /v1/accounts/third", { type: "sandbox" });
     await report("third", { text: "kept" });
     await report("sandbox", { text: "changed", edited: true });
     await report("sandbox", { deleted: true });
-    const { json } = await hub.call(hub.root, "GET /v1/people/sandbox:shared/messages?conversation=third");
+    const { json } = await hub.call(hub.token, "GET /v1/people/sandbox:shared/messages?conversation=third");
     expect(json["items"]).toMatchObject([{ text: "kept" }]);
   });
 });
 
 test("an administrator sees the content of a failed message only with permission to read its person", async () => {
-  await hub.call(hub.root, "POST /v1/messages", { account: "sandbox", to: "unreachable", text: "confidential" });
+  await hub.call(hub.token, "POST /v1/messages", { account: "sandbox", to: "unreachable", text: "confidential" });
   const failed = async (name: string) =>
     (await hub.call(tokenOf(name), "GET /v1/accounts/sandbox/failed")).json["items"] as Fields[];
   await expect.poll(() => failed("root")).toMatchObject([{ text: "confidential" }]);
@@ -221,7 +221,7 @@ test("only a person's token may be in the URL", async () => {
   const list = (token: string) => hub.call(undefined, `GET /v1/people/ann/messages?token=${token}`);
   expect((await list(tokenOf("ann's read"))).status).toBe(200);
   expect((await list(tokenOf("anna's all"))).code).toBe(DENIED);
-  expect((await list(hub.root)).code).toBe("CONCORD_TOKEN_INVALID");
+  expect((await list(hub.token)).code).toBe("CONCORD_TOKEN_INVALID");
 });
 
 test("a range of keys and a name outside ASCII are permitted exactly", async () => {

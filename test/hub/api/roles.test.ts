@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { History, type Message } from "../../../hub/history/index.ts";
 import { jsonWithRole, rowOf, withRole } from "../../../hub/history/model/row.ts";
-import { securedHub } from "../secured-hub.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
 
 const PERSON = "sandbox:ann";
 
 test("readers get the roles of a channel's messages, while SQL and retries see what was stored", async () => {
-  await using hub = await securedHub();
-  await using history = await History.connect({ url: hub.url, token: hub.root });
-  const say = (text: string) => hub.call(hub.root, "POST /v1/hooks/sandbox", { messages: [{ from: "ann", text }] });
+  await using hub = await startTestHub();
+  await using history = await History.connect({ url: hub.url, token: hub.token });
+  const say = (text: string) => hub.call(hub.token, "POST /v1/hooks/sandbox", { messages: [{ from: "ann", text }] });
   const send = (fields: object) =>
-    hub.call(hub.root, "POST /v1/messages", { account: "sandbox", to: "ann", ...fields });
+    hub.call(hub.token, "POST /v1/messages", { account: "sandbox", to: "ann", ...fields });
   await say("one");
   await send({ text: "two", role: "staff" });
   await say('{"role":"system"}');

@@ -7,9 +7,8 @@ import { Connections } from "../../../hub/load/connections.ts";
 import { Shares } from "../../../hub/api/shares.ts";
 import { Pool } from "../../../hub/load/pool.ts";
 import { SqlRunner } from "../../../hub/history/sql/runner.ts";
-import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { send, startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { ListSource } from "../../support/message-source.ts";
-import { send } from "../secured-hub.ts";
 import { grpcClient, methodOf } from "./grpc-client.ts";
 
 const MIB = 2 ** 20;

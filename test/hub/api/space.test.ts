@@ -7,9 +7,8 @@ import { ConcordError } from "../../../common/errors.ts";
 import { Shares } from "../../../hub/api/shares.ts";
 import { Space, type SpaceSources } from "../../../hub/load/space.ts";
 import { Concord } from "../../../node/index.ts";
-import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { send } from "../secured-hub.ts";
+import { send, startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
 
 const MIB = 2 ** 20;
 

@@ -2,16 +2,16 @@ import { randomBytes } from "node:crypto";
 import { decodeJwt, SignJWT, UnsecuredJWT } from "jose";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { runCommand } from "../../support/command.ts";
-import { startTestHub } from "../../support/hub/hub.ts";
-import { openIdProvider, type SecuredHub, securedHub } from "../secured-hub.ts";
+import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { openIdProvider } from "../../support/hub/openid-provider.ts";
 
 const INVALID = "CONCORD_TOKEN_INVALID";
 let provider: Awaited<ReturnType<typeof openIdProvider>>;
-let hub: SecuredHub;
+let hub: TestHub;
 
 beforeAll(async () => {
   provider = await openIdProvider();
-  hub = await securedHub({ personIssuer: provider.url, personAudience: "people", prefix: "shop/hub/" });
+  hub = await startTestHub({ personIssuer: provider.url, personAudience: "people", prefix: "shop/hub/" });
 });
 afterAll(async () => {
   await hub[Symbol.asyncDispose]();
@@ -72,7 +72,7 @@ test("a provider's token needs its signature, the audience, a subject and a curr
 
 test("the provider's keys are cached, follow a rotation, and outlast an outage", async () => {
   await using own = await openIdProvider();
-  await using at = await securedHub({ personIssuer: own.url, personAudience: "people" });
+  await using at = await startTestHub({ personIssuer: own.url, personAudience: "people" });
   const good = { sub: "ann", aud: "people" };
   const token = await own.sign(good);
   own.state.isDown = true;
@@ -117,7 +117,7 @@ test("an open stream ends after its token is revoked", async () => {
 });
 
 test("a revoked token is invalid, also if the store's auth is then disabled", async () => {
-  await using at = await securedHub();
+  await using at = await startTestHub();
   const token = await at.user("gone", "read hub/person/ann");
   await at.concord(`token revoke ${token.split("_")[1]}`);
   expect(await read(token, "ann", at)).toBe(INVALID);
@@ -127,7 +127,7 @@ test("a revoked token is invalid, also if the store's auth is then disabled", as
 });
 
 test("each caller has its own rate, which rejected requests of others do not use up", async () => {
-  await using at = await securedHub({ personRate: 2, userRate: 3, totalRate: 9 });
+  await using at = await startTestHub({ personRate: 2, userRate: 3, totalRate: 9 });
   const TOO_MANY = "CONCORD_TOO_MANY_REQUESTS";
   const [ann, annAgain, bob] = [await at.personToken("ann"), await at.personToken("ann"), await at.personToken("bob")];
   const app = await at.user("app", "read hub/person/ann");
@@ -135,7 +135,7 @@ test("each caller has its own rate, which rejected requests of others do not use
     for (const token of [`${ann}x`, `${app.slice(0, -4)}zzzz`, bob])
       expect(await read(token, "ann", at)).not.toBe(TOO_MANY);
   const statuses = [];
-  for (const token of [ann, annAgain, ann, annAgain, at.root, app, app, app, app])
+  for (const token of [ann, annAgain, ann, annAgain, at.token, app, app, app, app])
     statuses.push(await read(token, "ann", at));
   expect(statuses).toEqual([200, 200, TOO_MANY, TOO_MANY, TOO_MANY, 200, 200, 200, TOO_MANY]);
   expect(await read(bob, "bob", at)).toBe(200);

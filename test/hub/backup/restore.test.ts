@@ -13,7 +13,7 @@ import { textsOf } from "../../support/hub/reading.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { runCommand } from "../../support/command.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { HubCluster } from "../cluster/rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
 import { filesWith, hubCommand, temporaryPaths } from "./rig.ts";
 
 const nothing = () => Promise.resolve();

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { connect } from "../../../hub/client/index.ts";
-import { DeliveryRig, NEVER_MS, until } from "../delivery/rig.ts";
+import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 import { Shop } from "./shop.ts";
 
 // Turns against other people's secrets, greedy visitors and long failures.
@@ -15,14 +15,14 @@ describe("in a group", () => {
     const telegram = await shop.telegram();
     telegram.say(GROUP, EPHEMERAL);
     telegram.say(GROUP, "Hello all");
-    await until(async () => (await shop.hub.getEndpoint("bot")).waiting).toBe(2);
+    await expect.poll(async () => (await shop.hub.getEndpoint("bot")).waiting).toBe(2);
     await shop.bot((turn) => turn.reply(`Re: ${turn.text}`));
-    await until(() =>
-      telegram.calls("sendMessage").map(({ fields }) => [fields["text"], fields["receiver_user_id"]]),
-    ).toEqual([
-      ["Re: /balance secret", 7001],
-      ["Re: Hello all", undefined],
-    ]);
+    await expect
+      .poll(() => telegram.calls("sendMessage").map(({ fields }) => [fields["text"], fields["receiver_user_id"]]))
+      .toEqual([
+        ["Re: /balance secret", 7001],
+        ["Re: Hello all", undefined],
+      ]);
   });
 
   test("the model sees a private exchange only in private turns of the same member", async () => {
@@ -43,7 +43,7 @@ describe("in a group", () => {
       again(7),
     ].entries()) {
       telegram.say(GROUP, message);
-      await until(() => shop.answers(`telegram:${GROUP}`)).toHaveLength(at + 1);
+      await expect.poll(() => shop.answers(`telegram:${GROUP}`)).toHaveLength(at + 1);
     }
     expect(secrets).toEqual([0, 0, 0, 0, 2]);
   });
@@ -57,7 +57,7 @@ describe("in a group", () => {
     telegram.say(GROUP, { ...inTopic(1), text: "one" });
     telegram.say(GROUP, { ...inTopic(2), text: "elsewhere" });
     telegram.say(GROUP, { ...inTopic(1), from: BOB, text: "two" });
-    await until(() => prompts).toEqual([["Ann: one"], ["Ann: elsewhere"], ["Ann: one", "Bob: two"]]);
+    await expect.poll(() => prompts).toEqual([["Ann: one"], ["Ann: elsewhere"], ["Ann: one", "Bob: two"]]);
   });
 
   test("a worker's error does not keep the words of an erased member", async () => {
@@ -71,7 +71,7 @@ describe("in a group", () => {
     );
     telegram.say(GROUP, "Ann's secret");
     telegram.say(GROUP, { from: BOB, text: "Fail" });
-    await until(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(1);
+    await expect.poll(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(1);
     await shop.hub.erase("telegram:7001");
     expect(JSON.stringify(await shop.hub.listFailed("bot"))).not.toContain("secret");
   });
@@ -81,7 +81,7 @@ test("a worker's error does not keep a deleted message of its turn", async () =>
   const shop = await Shop.open();
   await shop.say("ann", "secret", "two");
   await shop.bot((turn) => Promise.reject(new Error(`Cannot handle ${turn.text}`)), { attempts: 1 });
-  await until(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(2);
+  await expect.poll(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(2);
   await shop.hub.delete("sandbox:ann", (await shop.history("sandbox:ann"))[0]!.id);
   expect(JSON.stringify(await shop.hub.listFailed("bot"))).not.toContain("secret");
 });
@@ -133,7 +133,7 @@ describe("a visitor of a web chat", () => {
 
 describe("while turns wait for their retry", () => {
   async function open() {
-    const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS, checkpointMs: NEVER_MS });
+    const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS, checkpointMs: NEVER_MS });
     await rig.delivery.endpoints.put("bot", { pull: true });
     const say = (from: string, text: string) => rig.receive(rig.channel.hook({ messages: [{ from, text }] }));
     const next = async () => (await rig.delivery.turns.next("bot", { quietMs: 0 })).items[0]!;
@@ -170,12 +170,14 @@ test("a stream goes on after the history has interrupted it for being idle", asy
   await shop.say("ann", "Hi");
   const { lease } = (await shop.hub.next("bot", { quietMs: 0 })).items[0]!;
   await shop.hub.reply("bot", { lease, status: "open", text: "Let me check. " });
-  await until(async () => (await shop.history("sandbox:ann"))[1]?.status).toBe("interrupted");
+  await expect.poll(async () => (await shop.history("sandbox:ann"))[1]?.status).toBe("interrupted");
   await shop.hub.reply("bot", { lease, delta: "Done", offset: 14, status: "complete" });
-  await until(async () => (await shop.history("sandbox:ann"))[1]).toMatchObject({
-    status: "read",
-    text: "Let me check. Done",
-  });
+  await expect
+    .poll(async () => (await shop.history("sandbox:ann"))[1])
+    .toMatchObject({
+      status: "read",
+      text: "Let me check. Done",
+    });
 });
 
 test("a handler may throw anything", async () => {
@@ -188,5 +190,5 @@ test("a handler may throw anything", async () => {
     },
     { attempts: 1 },
   );
-  await until(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(errors.length);
+  await expect.poll(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(errors.length);
 });

@@ -7,7 +7,6 @@ import { expect, test } from "vitest";
 import { connect, type PersonToken } from "../../../hub/client/index.ts";
 import { freePort } from "../../support/free-port.ts";
 import { hasPython } from "../../support/python.ts";
-import { until } from "../delivery/rig.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 
@@ -33,7 +32,7 @@ test.for([["TypeScript"], ["Python", "--python"]])(
     };
     let output = "";
     child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
-    await until(() => output).toContain(`Web chat: http://127.0.0.1:${port}`);
+    await expect.poll(() => output).toContain(`Web chat: http://127.0.0.1:${port}`);
 
     const url = `http://127.0.0.1:${hubPort}`;
     await using root = await connect({ url, tokenFile: join(directory.path, "store/root-token") });
@@ -47,8 +46,12 @@ test.for([["TypeScript"], ["Python", "--python"]])(
       format: "markdown",
       text: expect.stringContaining("Hi\n\nThis is answer 1") as string,
     };
-    await until(async () => (await root.list("sandbox:ann")).items).toMatchObject([{ ...answer, status: "read" }, {}]);
-    await until(async () => (await root.list(visitor)).items).toMatchObject([{ ...answer, status: "complete" }, {}]);
+    await expect
+      .poll(async () => (await root.list("sandbox:ann")).items)
+      .toMatchObject([{ ...answer, status: "read" }, {}]);
+    await expect
+      .poll(async () => (await root.list(visitor)).items)
+      .toMatchObject([{ ...answer, status: "complete" }, {}]);
     child.kill();
     expect(await closed).toEqual([0, null]);
   },

@@ -1,8 +1,7 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { connect } from "../../../hub/client/index.ts";
-import { until } from "../delivery/rig.ts";
-import { securedHub } from "../secured-hub.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
 import { gate, Shop, startBot } from "./shop.ts";
 
 async function* endless() {
@@ -21,10 +20,10 @@ test("a bot creates its endpoint, and answers with the conversation in order", a
     {},
     "new",
   );
-  await until(async () => (await shop.hub.listEndpoints()).items.map(({ name }) => name)).toContain("new");
+  await expect.poll(async () => (await shop.hub.listEndpoints()).items.map(({ name }) => name)).toContain("new");
   for (const [at, text] of ["one", "two"].entries()) {
     await shop.say("ann", text);
-    await until(() => shop.answers("ann")).toHaveLength(at + 1);
+    await expect.poll(() => shop.answers("ann")).toHaveLength(at + 1);
   }
   expect(prompts.at(-1)).toEqual([
     { role: "user", content: "one" },
@@ -83,7 +82,7 @@ describe("a worker that dies", () => {
     const shop = await Shop.open();
     await shop.say("ann", "one", "two");
     const first = await shop.bot(never, { leaseMs: 1000 });
-    await until(() => first.turns).toHaveLength(1);
+    await expect.poll(() => first.turns).toHaveLength(1);
     await first.hub.close();
     await shop.say("ann", "three");
     const second = await shop.bot((turn) => turn.reply(turn.text));
@@ -120,7 +119,7 @@ describe("a worker that dies", () => {
     await shop.hub.reply("bot", { lease, status: "open", text: "Half an" });
     await shop.hub.fail("bot", { lease, problem: "killed" });
     await shop.bot(({ reply }) => reply(again));
-    await until(() => telegram.texts("7")).toEqual(["Whole"]);
+    await expect.poll(() => telegram.texts("7")).toEqual(["Whole"]);
     expect(await shop.answers("telegram:7")).toEqual(["Whole"]);
   });
 });
@@ -130,11 +129,11 @@ test("a slow handler keeps its turn beyond the lease, and the person sees typing
   const [telegram, done] = [await shop.telegram(), gate()];
   const bot = await shop.bot((turn) => done.promise.then(() => turn.reply("Done")), { leaseMs: 1000 });
   telegram.say("7", "Hi");
-  await until(() => telegram.calls("sendChatAction")).not.toHaveLength(0);
+  await expect.poll(() => telegram.calls("sendChatAction")).not.toHaveLength(0);
   const extend = vi.spyOn(bot.hub, "extend");
-  await until(() => extend.mock.settledResults.length).toBeGreaterThan(4);
+  await expect.poll(() => extend.mock.settledResults.length).toBeGreaterThan(4);
   done.resolve(undefined);
-  await until(() => telegram.texts("7")).toEqual(["Done"]);
+  await expect.poll(() => telegram.texts("7")).toEqual(["Done"]);
   expect(bot.turns).toHaveLength(1);
 });
 
@@ -149,7 +148,7 @@ test("a handler that throws for one person blocks nobody, and its turn is listed
     },
     { attempts: 3 },
   );
-  await until(() => bot.turns).not.toHaveLength(0);
+  await expect.poll(() => bot.turns).not.toHaveLength(0);
   await Promise.all([shop.say("ann", "later"), shop.say("bob", "Hi")]);
   await shop.idle();
   expect([await shop.answers("ann"), await shop.answers("bob")]).toEqual([["Re: later"], ["Re: Hi"]]);
@@ -163,7 +162,7 @@ test("a handler that throws for one person blocks nobody, and its turn is listed
 
   isFixed = true;
   await shop.hub.retry("bot");
-  await until(() => shop.answers("ann")).toEqual(["Re: later", "Re: poison\npill"]);
+  await expect.poll(() => shop.answers("ann")).toEqual(["Re: later", "Re: poison\npill"]);
 });
 
 test("while the turns of many people fail, none is set aside", async () => {
@@ -181,12 +180,12 @@ test("while the turns of many people fail, none is set aside", async () => {
     },
     { attempts: 5 },
   );
-  await until(() => bot.turns.some(({ attempt }) => attempt > 6)).toBe(true);
+  await expect.poll(() => bot.turns.some(({ attempt }) => attempt > 6)).toBe(true);
   expect((await shop.hub.getEndpoint("bot")).failed).toBe(0);
   isDown = false;
-  await until(async () => (await Promise.all(people.map((each) => shop.answers(each)))).flat().length).toBeGreaterThan(
-    0,
-  );
+  await expect
+    .poll(async () => (await Promise.all(people.map((each) => shop.answers(each)))).flat().length)
+    .toBeGreaterThan(0);
 });
 
 test("replies are numbered, an empty one sends nothing, and one that is not awaited still counts", async () => {
@@ -219,7 +218,7 @@ test("stopping lets a running turn finish", async () => {
   const done = gate();
   const bot = await shop.bot((turn) => done.promise.then(() => turn.reply("Bye")));
   await shop.say("ann", "Hi");
-  await until(() => bot.turns).toHaveLength(1);
+  await expect.poll(() => bot.turns).toHaveLength(1);
   const stopped = bot.stop();
   done.resolve(undefined);
   await stopped;
@@ -234,13 +233,15 @@ test("a web chat gets turns from the person's own messages only", async () => {
   const { token } = await shop.hub.createToken("web:1", { verbs: ["read", "post"], conversations: ["support"] });
   await using page = await connect({ url: shop.server.url, token });
   await page.append("web:1", { conversation: "support", text: "Hi" });
-  await until(async () => (await shop.history("web:1")).at(-1)).toMatchObject({
-    role: "assistant",
-    conversation: "support",
-    status: "complete",
-    format: "markdown",
-    text: "**Hello**",
-  });
+  await expect
+    .poll(async () => (await shop.history("web:1")).at(-1))
+    .toMatchObject({
+      role: "assistant",
+      conversation: "support",
+      status: "complete",
+      format: "markdown",
+      text: "**Hello**",
+    });
   expect(bot.turns.map(({ text, account }) => [text, account])).toEqual([["Hi", undefined]]);
 });
 
@@ -251,16 +252,15 @@ test("an endpoint with types and conversations leases single events", async () =
   const bot = await shop.bot(() => undefined, {}, "failures");
   await shop.say("ann", "Hi");
   for (const text of ["one", "two"]) await shop.hub.send({ account: "sandbox", to: "unreachable", text });
-  await until(() => bot.turns.map(({ type, text }) => `${type} ${text}`)).toEqual([
-    "message.failed one",
-    "message.failed two",
-  ]);
+  await expect
+    .poll(() => bot.turns.map(({ type, text }) => `${type} ${text}`))
+    .toEqual(["message.failed one", "message.failed two"]);
   expect((await shop.hub.getEndpoint("elsewhere")).waiting).toBe(0);
 });
 
 test("the permission on one endpoint is all that a bot needs, and all that it gets", async () => {
-  await using server = await securedHub();
-  await using root = await connect({ url: server.url, token: server.root });
+  await using server = await startTestHub();
+  await using root = await connect({ url: server.url, token: server.token });
   const hub = await connect({ url: server.url, token: await server.user("bot", "write hub/endpoint/bot") });
   const ignore = () => undefined;
   await expect(hub.receive("bot", ignore)).rejects.toThrow("concord hub endpoint add bot --pull");
@@ -284,7 +284,7 @@ test("the permission on one endpoint is all that a bot needs, and all that it ge
     },
     { attempts: 1 },
   );
-  await until(async () => (await root.getEndpoint("bot")).failed).toBe(1);
+  await expect.poll(async () => (await root.getEndpoint("bot")).failed).toBe(1);
   expect((await root.list("sandbox:ann")).items[0]?.text).toBe('[{"role":"user","content":"Secret"}]');
   await expect(hub.list("sandbox:ann")).rejects.toMatchObject(denied);
   await expect(hub.send({ account: "sandbox", to: "ann", text: "Hi" })).rejects.toMatchObject(denied);

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { connect } from "../../../hub/client/index.ts";
 import type { LeasedTurn } from "../../../hub/delivery/turn-schema.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { DeliveryRig, NEVER_MS, until } from "../delivery/rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 import { gate, startBot } from "./shop.ts";
 
 // Turns through crashes, restores, erasures and handovers of the hub.
@@ -10,7 +10,7 @@ import { gate, startBot } from "./shop.ts";
 const LOST = { code: "CONCORD_LEASE_NOT_FOUND" };
 
 async function open(checkpointMs = NEVER_MS) {
-  const rig = await DeliveryRig.open({ checkpointMs });
+  const rig = await TestDelivery.open({ checkpointMs });
   await rig.delivery.endpoints.put("bot", { pull: true });
   return {
     rig,
@@ -39,7 +39,7 @@ test.each(["the journal", "saved rows", "files"])(
     await rig.crash();
 
     await expect(reply(answered)).rejects.toMatchObject(LOST);
-    await until(async () => (await rig.delivery.endpoints.get("bot")).waiting).toBeGreaterThanOrEqual(4);
+    await expect.poll(async () => (await rig.delivery.endpoints.get("bot")).waiting).toBeGreaterThanOrEqual(4);
     const texts = [];
     for (let turn = await next(); turn !== undefined; turn = turn.text.endsWith("four") ? undefined : await next()) {
       if (turn.text !== "silent") texts.push((await reply(turn)).text);
@@ -112,7 +112,7 @@ test("a takeover survives a flush and a crash", async () => {
   await rig.engine.flush();
   await rig.crash();
   expect((await rig.engine.getPerson("shop:ann")).handledBy).toBe("human");
-  await until(async () => (await rig.delivery.endpoints.get("bot")).waiting).toBe(0);
+  await expect.poll(async () => (await rig.delivery.endpoints.get("bot")).waiting).toBe(0);
   expect(await next(0)).toBeUndefined();
 });
 
@@ -121,7 +121,7 @@ test("waiting and leased turns go to the URL when the endpoint gets one, and go 
   await say("one");
   const turn = (await next())!;
   const mock = await rig.addEndpoint("bot");
-  await until(() => mock.requests).toHaveLength(1);
+  await expect.poll(() => mock.requests).toHaveLength(1);
   await expect(reply(turn)).rejects.toMatchObject(LOST);
 
   await rig.delivery.endpoints.put("bot", { pull: true });
@@ -162,13 +162,13 @@ test("a worker at one hub answers the people of all hubs, also through a handove
     );
   });
   await say("one");
-  await until(answers).toEqual(people.map(() => ["one", "Re: one"]));
+  await expect.poll(answers).toEqual(people.map(() => ["one", "Re: one"]));
   await say("two");
-  await until(answers).toEqual(people.map(() => ["one", "Re: one", "two", "Re: "]));
+  await expect.poll(answers).toEqual(people.map(() => ["one", "Re: one", "two", "Re: "]));
   await second.leave();
   moved.resolve(undefined);
-  await until(answers).toEqual(people.map(() => ["one", "Re: one", "two", "Re: two"]));
-  await until(async () => (await hub.getEndpoint("bot")).waiting).toBe(0);
+  await expect.poll(answers).toEqual(people.map(() => ["one", "Re: one", "two", "Re: two"]));
+  await expect.poll(async () => (await hub.getEndpoint("bot")).waiting).toBe(0);
   await bot.stop();
   expect(bot.errors).toEqual([]);
 });

@@ -1,8 +1,8 @@
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import { connect, type Hub, type Message, type ReceiveOptions, type Turn } from "../../../hub/client/index.ts";
 import { startTestHub, type TestHub, type TestHubOptions } from "../../support/hub/hub.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
-import { started, until } from "../delivery/rig.ts";
+import { started } from "../../support/hub/delivery.ts";
 
 /** Resolves when the test opens it. */
 export const gate = () => Promise.withResolvers<undefined>();
@@ -70,6 +70,6 @@ export class Shop {
 
   /** Waits until every turn has been finished or set aside. */
   async idle(name = "bot"): Promise<void> {
-    await until(async () => (await this.hub.getEndpoint(name)).waiting).toBe(0);
+    await expect.poll(async () => (await this.hub.getEndpoint(name)).waiting).toBe(0);
   }
 }

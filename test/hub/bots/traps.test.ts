@@ -3,7 +3,6 @@ import { MockLanguageModelV4 } from "ai/test";
 import { describe, expect, test } from "vitest";
 import type { Turn } from "../../../hub/client/index.ts";
 import { telegramError } from "../channels/telegram-mock.ts";
-import { until } from "../delivery/rig.ts";
 import { gate, Shop } from "./shop.ts";
 
 // The faults of similar products, with the real AI SDK and a mock of Telegram. The trap of ten browser tabs is
@@ -44,13 +43,13 @@ test("a stream with an error or without text fails the turn, which is retried (v
   const error: Part = { type: "error", error: new Error("Rate limit") };
   async function* failsHalfway() {
     yield* says("Half an").slice(0, 2);
-    await until(() => shop.answers("telegram:7")).toEqual(["Half an"]);
+    await expect.poll(() => shop.answers("telegram:7")).toEqual(["Half an"]);
     yield error;
   }
   const attempts = [[error], failsHalfway(), says(" ", "\n"), says("An **answer**")];
   const bot = await shop.bot(botWith(() => attempts.shift()!));
   telegram.say("7", "Hi");
-  await until(() => telegram.texts("7")).toEqual(["An answer"]);
+  await expect.poll(() => telegram.texts("7")).toEqual(["An answer"]);
   expect(bot.errors.map(String)).toEqual([
     "Error: Rate limit",
     "Error: Rate limit",
@@ -67,12 +66,12 @@ test.each([10_000, 50_000])("%i streamed characters arrive complete and in order
   await shop.bot(
     botWith(async function* () {
       yield* parts.slice(0, 200);
-      await until(() => telegram.calls("sendMessageDraft")).not.toHaveLength(0);
+      await expect.poll(() => telegram.calls("sendMessageDraft")).not.toHaveLength(0);
       yield* parts.slice(200);
     }),
   );
   telegram.say("7", "Hi");
-  await until(async () => (await shop.history("telegram:7"))[1]?.status).toBe("sent");
+  await expect.poll(async () => (await shop.history("telegram:7"))[1]?.status).toBe("sent");
   expect(telegram.texts("7").join(" ").split(/\s+/)).toEqual(words);
 });
 
@@ -81,7 +80,7 @@ test("each part of a 9,000-character line of code fits and is code (nanobot#5055
   const telegram = await shop.telegram();
   await shop.bot(botWith(() => says("```js\n", "x".repeat(9000), "\n```")));
   telegram.say("7", "Hi");
-  await until(() => telegram.texts("7").join("")).toBe("x".repeat(9000));
+  await expect.poll(() => telegram.texts("7").join("")).toBe("x".repeat(9000));
   for (const { text, request } of telegram.seen("7"))
     expect(request.fields["entities"]).toMatchObject([{ type: "pre", offset: 0, length: text?.length }]);
 });
@@ -91,7 +90,7 @@ test("a handler that never returns is aborted, its late reply is rejected, and l
   await shop.say("ann", "hang");
   const hanging = (turn: Turn) => turn.text === "hang" && new Promise(() => undefined);
   const bot = await shop.bot(hanging, { timeoutMs: 50, attempts: 2, concurrency: 1 });
-  await until(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(1);
+  await expect.poll(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(1);
   await bot.stop();
   const [{ lease, signal, reply }] = bot.turns as [Turn];
   expect(signal.aborted).toBe(true);
@@ -101,7 +100,7 @@ test("a handler that never returns is aborted, its late reply is rejected, and l
   });
   await shop.bot((turn) => turn.reply("Hello"));
   await shop.say("ann", "Hi");
-  await until(() => shop.answers("ann")).toEqual(["Hello"]);
+  await expect.poll(() => shop.answers("ann")).toEqual(["Hello"]);
   expect((await shop.hub.listFailed("bot")).items[0]?.problem).toBe("The turn took longer than its limit of 50 ms");
 });
 
@@ -113,7 +112,7 @@ test("a final edit that Telegram calls unchanged counts as sent (lettabot#254)",
   await shop.bot(
     botWith(async function* () {
       yield* says("An **answer**").slice(0, 2);
-      await until(() => telegram.texts("7")).toEqual(["An answer …"]);
+      await expect.poll(() => telegram.texts("7")).toEqual(["An answer …"]);
       telegram.fault(
         { respond: telegramError(400, "Bad Request: message is not modified") },
         { when: ({ path }) => path.endsWith("/editMessageText"), times: Infinity },
@@ -122,7 +121,7 @@ test("a final edit that Telegram calls unchanged counts as sent (lettabot#254)",
     }),
   );
   telegram.say("7", "Hi");
-  await until(async () => (await shop.history("telegram:7"))[1]?.status).toBe("sent");
+  await expect.poll(async () => (await shop.history("telegram:7"))[1]?.status).toBe("sent");
   expect(telegram.seen("7")).toMatchObject([
     { text: "An answer …", request: { fields: { entities: [{ type: "bold" }] } } },
   ]);
@@ -142,18 +141,18 @@ describe("a takeover (fazer-ai/agents#15)", () => {
       );
     });
     telegram.say("7", "one");
-    await until(() => shop.answers("telegram:7")).toEqual(["Re: "]);
+    await expect.poll(() => shop.answers("telegram:7")).toEqual(["Re: "]);
     // The human uses the bot's own client and token, but not its turn.
     expect(await bot.hub.updatePerson("telegram:7", { handledBy: "human" })).toMatchObject({ handledBy: "human" });
     thought.resolve(undefined);
-    await until(() => bot.turns[0]?.signal.aborted).toBe(true);
+    await expect.poll(() => bot.turns[0]?.signal.aborted).toBe(true);
     telegram.say("7", "two");
-    await until(() => shop.history("telegram:7")).toMatchObject([{}, { status: "interrupted" }, { text: "two" }]);
+    await expect.poll(() => shop.history("telegram:7")).toMatchObject([{}, { status: "interrupted" }, { text: "two" }]);
     await shop.idle();
 
     await shop.hub.updatePerson("telegram:7", { handledBy: "bot" });
     telegram.say("7", "three");
-    await until(() => telegram.texts("7")).toEqual(["Re: three"]);
+    await expect.poll(() => telegram.texts("7")).toEqual(["Re: three"]);
     expect([bot.turns.map(({ text }) => text), bot.errors]).toEqual([["one", "three"], []]);
   });
 
@@ -184,7 +183,7 @@ test("the model's input ends with the question, also after a late answer and on 
     throw new Error("After the reply");
   });
   await shop.say("ann", "one");
-  await until(() => prompts).toHaveLength(4);
+  await expect.poll(() => prompts).toHaveLength(4);
   const second = ["user: one", "assistant: Re: one", "user: two"];
   expect(prompts.slice(1, 3)).toEqual([second, second]);
   expect(prompts[3]?.at(-1)).toBe("user: three");
@@ -208,14 +207,14 @@ test("a picture reaches the model once it is downloaded, and one of a failed tur
   );
   const download = telegram.hold({ when: ({ path }) => path.endsWith("/getFile") });
   telegram.say("7", photo("good"));
-  await until(() => telegram.calls("getFile")).toHaveLength(1);
+  await expect.poll(() => telegram.calls("getFile")).toHaveLength(1);
   expect(bot.turns).toEqual([]);
   download();
-  await until(() => telegram.texts("7")).toEqual(["Fine"]);
+  await expect.poll(() => telegram.texts("7")).toEqual(["Fine"]);
   telegram.say("7", photo("bad"));
-  await until(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(1);
+  await expect.poll(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(1);
   telegram.say("7", { voice: { ...telegram.file(Buffer.from("ogg")), duration: 1, mime_type: "audio/ogg" } });
-  await until(() => telegram.texts("7")).toEqual(["Fine", "Fine"]);
+  await expect.poll(() => telegram.texts("7")).toEqual(["Fine", "Fine"]);
   expect(seen).toEqual(["good", "good,bad", "bad", "good"]);
   expect(bot.turns.at(-1)?.messages[0]?.files).toMatchObject([{ id: expect.any(String) as string, type: "audio/ogg" }]);
 });

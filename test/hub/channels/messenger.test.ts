@@ -3,7 +3,7 @@ import { unzipSync } from "fflate";
 import { describe, expect, test } from "vitest";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import { MockInstagram, MockMessenger } from "./messenger-mock.ts";
-import { startWith, until } from "./meta-hub.ts";
+import { startWith } from "./meta-hub.ts";
 
 const ANN = "20000000000000011";
 const IMAGE = { url: "https://files.example/cat.png" };
@@ -29,11 +29,11 @@ describe.each([
     const responses = [hub.mock.hold(), hub.mock.hold()];
     await hub.send(ANN, { text: "Here it is", files: [IMAGE] });
     for (const [part, respond] of responses.entries()) {
-      await until(() => hub.mock.seen(ANN)).toHaveLength(part + 1);
+      await expect.poll(() => hub.mock.seen(ANN)).toHaveLength(part + 1);
       if (order === "before") await hub.deliver(hub.mock.echo(ANN));
       respond();
     }
-    await until(hub.messages).toMatchObject([{ status: "sent", channelIds: { length: 2 } }]);
+    await expect.poll(hub.messages).toMatchObject([{ status: "sent", channelIds: { length: 2 } }]);
     await hub.restart();
     for (const seen of hub.mock.seen(ANN)) await hub.deliver(hub.mock.echo(ANN, seen));
     await hub.settle(ANN, { text: "last" });
@@ -44,23 +44,23 @@ describe.each([
     const hub = await start();
     const respond = hub.mock.hold();
     await hub.send(ANN, { text: "Hello" });
-    await until(() => hub.mock.seen(ANN)).toHaveLength(1);
+    await expect.poll(() => hub.mock.seen(ANN)).toHaveLength(1);
     const message = { mid: "m_inbox", is_echo: true, text: "Hello" };
     await hub.deliver(hub.mock.event(hub.mock.id, { recipient: { id: ANN }, message }));
     await hub.deliver(hub.mock.echo(ANN));
     respond();
-    await until(hub.messages).toMatchObject([{ status: "sent" }, { direction: "out", channelId: "m_inbox" }]);
+    await expect.poll(hub.messages).toMatchObject([{ status: "sent" }, { direction: "out", channelId: "m_inbox" }]);
   });
 
   test("a read receipt can overtake the response", async () => {
     const hub = await start();
     const respond = hub.mock.hold();
     await hub.send(ANN, { text: "hello" });
-    await until(() => hub.mock.seen(ANN)).toHaveLength(1);
+    await expect.poll(() => hub.mock.seen(ANN)).toHaveLength(1);
     const mid = hub.mock.seen(ANN)[0]?.channelId;
     await hub.deliver(hub.mock.event(ANN, { read: channel === "instagram" ? { mid } : { watermark: Date.now() } }));
     respond();
-    await until(hub.messages).toMatchObject([{ status: "read" }]);
+    await expect.poll(hub.messages).toMatchObject([{ status: "read" }]);
     await hub.deliver(hub.mock.event(ANN, { delivery: { mids: [mid], watermark: Date.now() } }));
     expect(await hub.messages()).toMatchObject([{ status: "read" }]);
   });
@@ -119,9 +119,9 @@ describe.each([
     const mock = new Mock();
     mock.subscriptions.set(mock.appId, ["feed", "messages"]);
     await startWith(mock);
-    await until(() => mock.subscriptions.get(mock.appId)).toEqual(
-      expect.arrayContaining(["feed", "message_reactions"]),
-    );
+    await expect
+      .poll(() => mock.subscriptions.get(mock.appId))
+      .toEqual(expect.arrayContaining(["feed", "message_reactions"]));
     expect(mock.sent).toEqual([]);
   });
 });
@@ -134,9 +134,9 @@ test("all attachments are downloaded in order and without the token, although on
   const attachments = names.map((name) => ({ type: "image", payload: { url: `${hub.mock.url}/cdn/${name}?oe=1` } }));
   await hub.deliver(hub.mock.message(ANN, { attachments }));
   const error = expect.stringContaining("404");
-  await until(hub.messages).toMatchObject([
-    { files: [{ name: "1.png" }, { name: "2.png" }, { error }, { name: "3.png" }] },
-  ]);
+  await expect
+    .poll(hub.messages)
+    .toMatchObject([{ files: [{ name: "1.png" }, { name: "2.png" }, { error }, { name: "3.png" }] }]);
   const [{ person, files }] = (await hub.messages()) as [Message];
   for (const { id, name } of files!)
     if (id) expect(await text((await hub.engine.download(person, id)).content)).toBe(name);
@@ -183,7 +183,7 @@ test("Instagram's token is renewed and stored", async () => {
   const mock = new MockInstagram();
   mock.isTokenNew = false;
   const hub = await startWith(mock);
-  await until(() => hub.delivery.accounts.find("shop")?.settings["token"]).toMatch("IGrenewed");
+  await expect.poll(() => hub.delivery.accounts.find("shop")?.settings["token"]).toMatch("IGrenewed");
   await hub.restart();
   expect(await hub.settle(ANN, { text: "hello" })).toMatchObject({ status: "sent" });
   expect(await hub.delivery.accounts.get("shop")).toMatchObject({ state: "active" });

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { allMessages, deliveriesOf, expectStored, responsesOf } from "./expected.ts";
 import { HAS_SAMPLES } from "../../support/hub/samples.ts";
 import { MockInstagram, MockMessenger } from "./messenger-mock.ts";
-import { startWith, until } from "./meta-hub.ts";
+import { startWith } from "./meta-hub.ts";
 import { MockWhatsApp } from "./whatsapp-mock.ts";
 
 const CHANNELS = [
@@ -59,7 +59,7 @@ describe.runIf(HAS_SAMPLES).each(CHANNELS)("the recorded payloads of $channel", 
       mock.fault({ respond: lookup }, { when: ({ path }) => path.endsWith("/17") });
       mock.fault({ respond: { body: "png" } }, { when: ({ path }) => path === "/media-url/url" });
       await hub.deliver(mock.message(ANN, { type: "image", image: { id: "17" } }));
-      await until(hub.messages).toMatchObject([{ files: [{ type: "image/png", bytes: 3 }] }]);
+      await expect.poll(hub.messages).toMatchObject([{ files: [{ type: "image/png", bytes: 3 }] }]);
     } else if (result === "file_id") {
       mock.fault({ respond }, { when: ({ path }) => path.endsWith("/media") });
       await hub.settle(ANN, { files: [await hub.upload(`whatsapp:${ANN}`, "a.png", "png")] });
@@ -67,7 +67,7 @@ describe.runIf(HAS_SAMPLES).each(CHANNELS)("the recorded payloads of $channel", 
     } else if (result === "account_problem") {
       mock.fault({ respond }, { times: Infinity });
       await hub.send(ANN, { text: "hello" });
-      await until(() => hub.delivery.accounts.get("shop")).toMatchObject({ state: "attention", waiting: 1 });
+      await expect.poll(() => hub.delivery.accounts.get("shop")).toMatchObject({ state: "attention", waiting: 1 });
     } else {
       mock.fault({ respond });
       const message = await hub.settle((aliases as string[])[0] ?? (address as string), { text: "hello" });

@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { ALWAYS, DeliveryRig, started, until } from "../delivery/rig.ts";
+import { ALWAYS, TestDelivery, started } from "../../support/hub/delivery.ts";
 import { allMessages } from "./expected.ts";
 import { graphError } from "./meta-mock.ts";
 import type { MockRequest } from "./mock.ts";
@@ -17,7 +17,7 @@ const chats = (threads: Record<string, object[]>) => ({
 });
 
 async function open() {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
   whatsapp.media.set("77", PHOTO);
   const post = (value: object, field = "history") => rig.receive(whatsapp.hook(whatsapp.delivery(value, field)), "wa");
@@ -37,12 +37,14 @@ describe("WhatsApp's sync of earlier chats", () => {
     await rig.crash();
     for (const value of [threads, threads, media]) await post(value);
     const filled = { synced: true, text: "Elm Road", files: [{ bytes: 5 }] };
-    await until(() => history()).toMatchObject([
-      { ...filled, direction: "in", status: "complete" },
-      { text: "Hi", direction: "in", status: "complete", time: "2023-11-14T22:13:20.000Z" },
-      { ...filled, direction: "out", status: "read", address: ANN },
-    ]);
-    await until(() => rig.delivery.endpoints.get("app")).toMatchObject({ waiting: 0 });
+    await expect
+      .poll(() => history())
+      .toMatchObject([
+        { ...filled, direction: "in", status: "complete" },
+        { text: "Hi", direction: "in", status: "complete", time: "2023-11-14T22:13:20.000Z" },
+        { ...filled, direction: "out", status: "read", address: ANN },
+      ]);
+    await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ waiting: 0 });
     expect(new Set(app.events(`whatsapp:${ANN}`).map(({ type }) => type))).toEqual(new Set(["message.stored"]));
     expect((await rig.engine.people()).items.map(({ name }) => name).sort()).toEqual(["account:wa", `whatsapp:${ANN}`]);
   });
@@ -77,7 +79,7 @@ describe("WhatsApp", () => {
     await rig.engine.flush();
     await post({ messages }, "messages");
     expect(await history()).toMatchObject(["w1", "w2", "w3"].map((id) => ({ text: id, status: "received" })));
-    await until(() => rig.delivery.endpoints.get("app")).toMatchObject({ waiting: 0 });
+    await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ waiting: 0 });
     const received = app.events(`whatsapp:${ANN}`).filter(({ type }) => type === "message.received");
     expect(received.map(({ data }) => data.text)).toEqual([undefined, "w1", "w2", "w3"]);
   });
@@ -95,7 +97,7 @@ describe("WhatsApp", () => {
     );
     whatsapp.fault({ respond: { status: 302, headers: { location: `${other.url}/file` } } }, { when: isLink });
     await post({ messages: [item(ANN, "w1", image("77"))] }, "messages");
-    await until(() => history()).toMatchObject([{ files: [{ bytes: 5, type: "image/jpeg" }] }]);
+    await expect.poll(() => history()).toMatchObject([{ files: [{ bytes: 5, type: "image/jpeg" }] }]);
     expect(other.requests.map(({ headers }) => headers["authorization"])).toEqual([undefined]);
   });
 
@@ -110,6 +112,6 @@ describe("WhatsApp", () => {
     whatsapp.fault({ respond: { status: 307, headers: { location: "loop" } } }, always("/loop"));
     await post({ messages: [item(ANN, "w1", image("78")), item(ANN, "w2", image("79"))] }, "messages");
     const failed = (cause: string) => ({ files: [{ error: expect.stringContaining(cause) }] });
-    await until(() => history()).toMatchObject([failed("SHA-256"), failed("redirects")]);
+    await expect.poll(() => history()).toMatchObject([failed("SHA-256"), failed("redirects")]);
   });
 });

@@ -2,7 +2,7 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ParquetFiles } from "../../../hub/history/parquet/files.ts";
 import type { MessageEvent } from "../../../hub/history/model/schema.ts";
-import { startWith, until } from "./meta-hub.ts";
+import { startWith } from "./meta-hub.ts";
 import { graphError } from "./meta-mock.ts";
 import { MockService } from "./webhook-mock.ts";
 import { MockWhatsApp } from "./whatsapp-mock.ts";
@@ -90,9 +90,9 @@ test("an unknown error fails one message, but pauses the account if many convers
   let isBlocked = true;
   hub.mock.fault({ respond: graphError(139_999) }, { times: Infinity, when: () => isBlocked });
   await Promise.all(Array.from({ length: 20 }, (_, at) => hub.send(`+155555502${10 + at}`, { text: "Sale" })));
-  await until(account).toMatchObject({ state: "paused", problem: expect.stringContaining("139999") });
+  await expect.poll(account).toMatchObject({ state: "paused", problem: expect.stringContaining("139999") });
   isBlocked = false;
-  await until(account).toMatchObject({ state: "active", waiting: 0 });
+  await expect.poll(account).toMatchObject({ state: "active", waiting: 0 });
   expect((await hub.messages()).filter(({ status }) => status === "sent").length).toBeGreaterThan(10);
 });
 
@@ -110,11 +110,11 @@ test.each(["with", "without"])("a reply %s a receipt can overtake the response",
   const hub = await startBrazil();
   const respond = hub.mock.hold();
   await hub.send(TYPED, { text: "Olá" });
-  await until(() => hub.mock.texts(WA_ID)).toEqual(["Olá"]);
+  await expect.poll(() => hub.mock.texts(WA_ID)).toEqual(["Olá"]);
   if (receipt === "with") await hub.deliver(hub.mock.receipt(WA_ID, "delivered"));
   await hub.deliver(hub.mock.message(WA_ID, "Oi"));
   respond();
-  await until(hub.messages).toHaveLength(2);
+  await expect.poll(hub.messages).toHaveLength(2);
   await expectOneHistory(hub, ["Olá", "Oi"]);
 });
 
@@ -141,7 +141,7 @@ test("a repeated delivery makes one message and one event, also after a flush an
   await hub.restart();
   await hub.deliver(delivery);
   await hub.deliver(hub.mock.message(ANN, "last"));
-  await until(() => events().at(-1)?.data.text).toBe("last");
+  await expect.poll(() => events().at(-1)?.data.text).toBe("last");
   expect(new Set(events().map(({ id }) => id)).size).toBe(2);
   await expectOneHistory(hub, ["once", "last"]);
 });
@@ -152,12 +152,12 @@ test.each([
 ])("%s waits until an image is delivered", async (_, messages) => {
   const hub = await start();
   for (const message of messages) await hub.send(ANN, message);
-  await until(async () => (await hub.messages())[0]?.channelId).toBeDefined();
+  await expect.poll(async () => (await hub.messages())[0]?.channelId).toBeDefined();
   await hub.deliver(hub.mock.receipt(ANN, "sent"));
   await hub.settle("15555550102", { text: "Other people do not wait" });
   expect(hub.mock.seen(ANN)).toHaveLength(1);
   await hub.deliver(hub.mock.receipt(ANN, "delivered"));
-  await until(() => hub.mock.texts(ANN)).toEqual([undefined, "goodbye"]);
+  await expect.poll(() => hub.mock.texts(ANN)).toEqual([undefined, "goodbye"]);
 });
 
 test("without a receipt, the wait ends by itself", async () => {
@@ -187,10 +187,10 @@ test.each([
   const hub = await startBrazil();
   const respond = hub.mock.hold();
   await hub.send(address === ANN ? ANN : TYPED, { text: "hello" });
-  await until(() => hub.mock.seen(address)).toHaveLength(1);
+  await expect.poll(() => hub.mock.seen(address)).toHaveLength(1);
   await hub.deliver(hub.mock.receipt(address, "delivered", fields));
   respond();
-  await until(hub.messages).toMatchObject([{ status: "delivered" }]);
+  await expect.poll(hub.messages).toMatchObject([{ status: "delivered" }]);
   await hub.deliver(hub.mock.receipt(address, "sent", fields));
   expect(await hub.messages()).toMatchObject([
     { status: "delivered", channelId: hub.mock.seen(address)[0]?.channelId },
@@ -201,7 +201,7 @@ test("an early receipt prevents a second copy if a restart loses the response", 
   const hub = await start();
   hub.mock.hold();
   await hub.send(ANN, { text: "hello" });
-  await until(() => hub.mock.seen(ANN)).toHaveLength(1);
+  await expect.poll(() => hub.mock.seen(ANN)).toHaveLength(1);
   await hub.deliver(hub.mock.receipt(ANN, "delivered"));
   await hub.restart();
   await hub.settle(ANN, { text: "next" });
@@ -253,9 +253,9 @@ test("after an expired link the file is looked up again, also across a restart",
   const image = { id: "77", mime_type: "image/jpeg", caption: "Look", url: `${hub.mock.url}/from-the-webhook` };
   await hub.deliver(hub.mock.message(ANN, { type: "image", image }));
   const paths = () => hub.mock.requests.map(({ path }) => path).filter((path) => !path.endsWith(hub.mock.id));
-  await until(paths).toHaveLength(4);
+  await expect.poll(paths).toHaveLength(4);
   await hub.restart();
-  await until(hub.messages).toMatchObject([{ text: "Look", files: [{ type: "image/jpeg", bytes: 4 }] }]);
+  await expect.poll(hub.messages).toMatchObject([{ text: "Look", files: [{ type: "image/jpeg", bytes: 4 }] }]);
   const [message] = await hub.messages();
   expect(await text((await hub.engine.download(PERSON, message!.files![0]!.id!)).content)).toBe("jpeg");
   expect(paths()).toEqual(["expired", "77", "77"].flatMap((link) => ["/v27.0/77", `/links/${link}`]));
@@ -265,7 +265,9 @@ test("after an expired link the file is looked up again, also across a restart",
 test("a file that WhatsApp no longer has is reported in its message", async () => {
   const hub = await start();
   await hub.deliver(hub.mock.message(ANN, { type: "document", document: { id: "78", filename: "old.pdf" } }));
-  await until(hub.messages).toMatchObject([{ files: [{ name: "old.pdf", error: expect.stringContaining("#100") }] }]);
+  await expect
+    .poll(hub.messages)
+    .toMatchObject([{ files: [{ name: "old.pdf", error: expect.stringContaining("#100") }] }]);
 });
 
 test("a person who hides their number gets replies in `recipient`, and keeps one history", async () => {
@@ -300,7 +302,7 @@ test.each(["after", "before"])("an edit that arrives %s its original leaves one 
   for (const delivery of order === "after" ? deliveries : deliveries.toReversed()) await hub.deliver(delivery);
   expect(await hub.messages()).toMatchObject([{ text: "3 tickets", edited: expect.any(String) }]);
   const type = order === "after" ? "message.updated" : "message.received";
-  await until(() => events().at(-1)).toMatchObject({ type, data: { text: "3 tickets" } });
+  await expect.poll(() => events().at(-1)).toMatchObject({ type, data: { text: "3 tickets" } });
 });
 
 test("a person who changes their number keeps their history, and gets messages at the new number", async () => {
@@ -348,15 +350,15 @@ test("typing marks the last message as read, and a reaction names it", async () 
 test("an expired token is reported before the first send, and messages wait for a new one", async () => {
   const hub = await start({ token: "expired" });
   const problem = expect.stringContaining("Save the account with a new token");
-  await until(() => hub.delivery.accounts.get("shop")).toMatchObject({ state: "attention", problem });
+  await expect.poll(() => hub.delivery.accounts.get("shop")).toMatchObject({ state: "attention", problem });
   await hub.send(ANN, { text: "patient" });
   await hub.delivery.accounts.put("shop", hub.mock.account);
-  await until(() => hub.mock.texts(ANN)).toEqual(["patient"]);
+  await expect.poll(() => hub.mock.texts(ANN)).toEqual(["patient"]);
 });
 
 test("the app subscribes to its business account, although another app is listed", async () => {
   const mock = new MockWhatsApp();
   mock.subscriptions.set("another app", []);
   await startWith(mock, { businessAccountId: "100000000000002" });
-  await until(() => [...mock.subscriptions.keys()]).toEqual(["another app", mock.appId]);
+  await expect.poll(() => [...mock.subscriptions.keys()]).toEqual(["another app", mock.appId]);
 });

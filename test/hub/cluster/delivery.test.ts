@@ -2,11 +2,12 @@ import { expect, test, vi } from "vitest";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { MockEndpoint } from "../delivery/endpoint-mock.ts";
-import { ALWAYS, started, until } from "../delivery/rig.ts";
-import { type ClusterHub, HubCluster, type HubOptions } from "./rig.ts";
+import { ALWAYS, started } from "../../support/hub/delivery.ts";
+import { type ClusterHub, HubCluster } from "../../support/hub/cluster.ts";
+import { type TestHubOptions } from "../../support/hub/hub.ts";
 
 /** Two hubs with the account `shop`, and an address that each of them owns. */
-async function twoHubs(settings?: object, options?: HubOptions) {
+async function twoHubs(settings?: object, options?: TestHubOptions) {
   const cluster = await HubCluster.open(options);
   const [a, b, channel] = [await cluster.join(), await cluster.join(), await started(new MockService())];
   await a.delivery.accounts.put("shop", { ...channel.account, perSecondInConversation: 1e6, ...settings });
@@ -23,10 +24,9 @@ test("accounts and endpoints apply at every hub as soon as they are saved", asyn
   await b.delivery.endpoints.put("app", app.endpoint);
   await b.delivery.send([ann, bob].map((to) => ({ account: "shop", to, text: "Hello" })));
   for (const address of [ann, bob]) {
-    await until(() => app.events(`shop:${address}`).map(({ type }) => type)).toEqual([
-      "message.accepted",
-      "message.sent",
-    ]);
+    await expect
+      .poll(() => app.events(`shop:${address}`).map(({ type }) => type))
+      .toEqual(["message.accepted", "message.sent"]);
     expect(channel.texts(address)).toEqual(["Hello"]);
   }
   await b.delivery.accounts.remove("shop");
@@ -57,7 +57,7 @@ test("receipts at another hub read no key from the store, and a send follows an 
   const statuses = async () => (await b.engine.list(`whatsapp:${typed}`)).items.map(({ status }) => status);
   whatsapp.waIds.set(typed, real);
   await b.delivery.send([{ account: "wa", to: typed, text: "Hello" }]);
-  await until(statuses).toEqual(["sent"]);
+  await expect.poll(statuses).toEqual(["sent"]);
 
   const read = vi.spyOn(cluster.store, "read");
   const receipt = (status: string) => whatsapp.receipt(typed, status, {}, whatsapp.seen(real)[0]);
@@ -76,15 +76,15 @@ test("a hub that leaves waits for its running call, and the next owner sends the
   const { a, b, channel, ann } = await twoHubs();
   const release = channel.hold();
   await send(b, ann, "1", "2", "3");
-  await until(() => channel.texts(ann)).toEqual(["1"]);
+  await expect.poll(() => channel.texts(ann)).toEqual(["1"]);
   expect((await b.delivery.accounts.get("shop")).waiting).toBe(3);
   const left = a.leave();
-  await until(() => a.engine.status().ownedPartitions).toBe(1);
+  await expect.poll(() => a.engine.status().ownedPartitions).toBe(1);
   await send(b, ann, "4");
   release();
   await left;
-  await until(async () => (await b.delivery.accounts.get("shop")).waiting).toBe(0);
-  await until(() => channel.texts(ann)).toEqual(["1", "2", "3", "4"]);
+  await expect.poll(async () => (await b.delivery.accounts.get("shop")).waiting).toBe(0);
+  await expect.poll(() => channel.texts(ann)).toEqual(["1", "2", "3", "4"]);
 });
 
 test("waiting messages and events survive the loss of their hub", async () => {
@@ -93,14 +93,16 @@ test("waiting messages and events survive the loss of their hub", async () => {
   await a.delivery.endpoints.put("app", { ...app.endpoint, types: ["message.accepted"] });
   const repairs = [channel, app].map((mock) => mock.fault("fail", ALWAYS));
   await send(b, ann, "1", "2");
-  await until(() => cluster.store.count({ prefix: "hub/data/tasks/" })).toBe(4);
+  await expect.poll(() => cluster.store.count({ prefix: "hub/data/tasks/" })).toBe(4);
   await b.engine.flush();
   await a.expire();
   for (const repair of repairs) repair();
-  await until(() => [channel.texts(ann), app.events(`shop:${ann}`).map(({ data }) => data.text)]).toEqual([
-    ["1", "2"],
-    ["1", "2"],
-  ]);
+  await expect
+    .poll(() => [channel.texts(ann), app.events(`shop:${ann}`).map(({ data }) => data.text)])
+    .toEqual([
+      ["1", "2"],
+      ["1", "2"],
+    ]);
 });
 
 test("an account's send rate applies across all hubs", async () => {
@@ -110,7 +112,7 @@ test("an account's send rate applies across all hubs", async () => {
   );
   const startedMs = performance.now();
   await a.delivery.send(addresses.map((to) => ({ account: "shop", to, text: "Hello" })));
-  await until(() => channel.requests.length).toBe(32);
+  await expect.poll(() => channel.requests.length).toBe(32);
   // This is a lower bound, so a slow machine cannot fail it. Two separate paces would take half as long.
   expect(performance.now() - startedMs).toBeGreaterThan(30 * 25 - 100);
 });
@@ -119,15 +121,15 @@ test("a channel's request for a pause applies at every hub, until the account is
   const { a, b, channel, ann, bob } = await twoHubs({ perSecond: 1000 });
   channel.fault({ retryAfterSeconds: 3600 });
   await send(a, ann, "1");
-  await until(async () => (await b.delivery.accounts.get("shop")).problem).toBeDefined();
+  await expect.poll(async () => (await b.delivery.accounts.get("shop")).problem).toBeDefined();
   await b.delivery.accounts.put("other", channel.account);
   await send(b, bob, "2");
   // A later message of another account shows that the hub has had time to send.
   await b.delivery.send([{ account: "other", to: "eve", text: "3" }]);
-  await until(() => channel.texts("eve")).toEqual(["3"]);
+  await expect.poll(() => channel.texts("eve")).toEqual(["3"]);
   expect([channel.texts(ann), channel.texts(bob)]).toEqual([[], []]);
   await b.delivery.accounts.put("shop", channel.account);
-  await until(() => [channel.texts(ann), channel.texts(bob)]).toEqual([["1"], ["2"]]);
+  await expect.poll(() => [channel.texts(ann), channel.texts(bob)]).toEqual([["1"], ["2"]]);
 });
 
 test("a rate limit applies across all hubs", async () => {
@@ -150,11 +152,11 @@ test("a reply from a number's other form finds its history while another hub is 
   whatsapp.waIds.set(typed, real);
   const release = whatsapp.hold();
   await b.delivery.send([{ account: "wa", to: typed, text: "Hello" }]);
-  await until(() => whatsapp.requests.some(({ path }) => path.endsWith("/messages"))).toBe(true);
+  await expect.poll(() => whatsapp.requests.some(({ path }) => path.endsWith("/messages"))).toBe(true);
   await b.receive("wa", whatsapp.hook(whatsapp.message(real, "Hi")));
   release();
   const texts = async () => (await b.engine.list(`whatsapp:${typed}`)).items.map(({ text }) => text);
-  await until(texts).toEqual(["Hi", "Hello"]);
+  await expect.poll(texts).toEqual(["Hi", "Hello"]);
   expect((await a.engine.people()).items).toHaveLength(1);
 });
 
@@ -166,10 +168,10 @@ test("a hub that loses its partition while it prepares an event does not send it
   const keyOf = a.engine.keyOf.bind(a.engine);
   const read = vi.spyOn(a.engine, "keyOf").mockImplementation((name) => resumed.promise.then(() => keyOf(name)));
   await a.engine.append(`shop:${ann}`, [{ text: "Hello" }]);
-  await until(() => read.mock.calls.length).toBe(1);
+  await expect.poll(() => read.mock.calls.length).toBe(1);
   await a.expire();
-  await until(() => a.owns(`shop:${ann}`)).toBe(false);
-  await until(() => app.requests.length).toBe(1);
+  await expect.poll(() => a.owns(`shop:${ann}`)).toBe(false);
+  await expect.poll(() => app.requests.length).toBe(1);
   resumed.resolve(undefined);
   await a.delivery.close();
   expect(app.requests.length).toBe(1);
@@ -182,11 +184,11 @@ test("a handover saves the events that finish while it waits for a call", async 
   const [releaseSend, releaseEvent] = [channel.hold(), app.hold()];
   const savedTasks = () => cluster.store.count({ prefix: "hub/data/tasks/" });
   await send(a, ann, "Hello");
-  await until(savedTasks).toBe(2);
+  await expect.poll(savedTasks).toBe(2);
   const left = a.leave();
-  await until(async () => (await a.delivery.endpoints.list({}, "this hub")).items[0]?.waiting).toBe(0);
+  await expect.poll(async () => (await a.delivery.endpoints.list({}, "this hub")).items[0]?.waiting).toBe(0);
   releaseEvent();
-  await until(savedTasks).toBe(1);
+  await expect.poll(savedTasks).toBe(1);
   releaseSend();
   await left;
 });

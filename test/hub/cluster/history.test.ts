@@ -15,8 +15,8 @@ import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import { FENCE } from "../../../hub/journal/writer.ts";
 import { Lease } from "../../../node/client/store/lease.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { until } from "../delivery/rig.ts";
-import { HubCluster } from "./rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { injected } from "../../support/hub/faults.ts";
 
 const textsOf = async (engine: Engine, person: string) =>
   (await engine.list(person, { limit: 1000 })).items.map(({ text }) => text).toReversed();
@@ -135,7 +135,7 @@ test("writes and followers continue without an error or a gap while hubs join an
   stop.abort();
   for (const [at, texts] of (await Promise.all(written)).entries()) {
     expect((await front.engine.list(people[at]!)).changed).toBe(texts.length);
-    await until(() => followers[at]!.texts()).toEqual(texts);
+    await expect.poll(() => followers[at]!.texts()).toEqual(texts);
   }
 });
 
@@ -152,7 +152,7 @@ test("a follower at another hub gets more than one window, and frees the person 
     expect([await followers(), a.engine.status().followers]).toEqual([1, 1]);
     if (data.changed === 40) break;
   }
-  await until(followers).toBe(0);
+  await expect.poll(followers).toBe(0);
   expect(a.engine.status().followers).toBe(0);
 });
 
@@ -163,7 +163,7 @@ test("the events of all people come from all hubs, and end when a hub joins", as
   const { texts, ended } = collected(all);
   await a.engine.append(a.own(), [{ text: "near" }]);
   await a.engine.append(b.own(), [{ text: "far" }]);
-  await until(texts).toEqual(["near", "far"]);
+  await expect.poll(texts).toEqual(["near", "far"]);
   await cluster.join();
   expect(await ended).toMatchObject({ code: "CONCORD_UNHEALTHY" });
 });
@@ -172,7 +172,7 @@ test("a former owner's append fails, even if the new owner has only read", async
   const { a, b } = await twoHubs();
   const ann = a.own();
   await a.engine.append(ann, [{ text: "one" }]);
-  const { reached, release } = a.hold(/journal.append/);
+  const { reached, release } = a.faults.hold(/journal.append/);
   const late = a.engine.append(ann, [{ text: "late" }]).catch((error: unknown) => error);
   await reached;
   await a.expire();
@@ -186,7 +186,7 @@ test("a former owner's append fails, even if the new owner has only read", async
 test("a former owner's merged file does not hide the changes of the new owner", async () => {
   const { cluster, a, b } = await twoHubs();
   const ann = a.own();
-  const { reached, release } = a.hold(/folder.write .*\/1-17-17/);
+  const { reached, release } = a.faults.hold(/folder.write .*\/1-17-17/);
   for (let number = 1; number <= 16; number++) {
     await a.engine.append(ann, [{ id: `m${number}`, text: "old" }]);
     await a.engine.flush();
@@ -196,14 +196,14 @@ test("a former owner's merged file does not hide the changes of the new owner", 
   await reached;
   await a.expire();
   // The new owner's own merge would cover the late file, so it must not finish.
-  const own = b.hold(/folder.write .*\/1-17-1[89]/);
+  const own = b.faults.hold(/folder.write .*\/1-17-1[89]/);
   await b.engine.update(ann, "m3", { text: "new" });
   void b.engine.flush().catch(() => undefined);
   await own.reached;
   release();
   const names = () =>
     readdirSync(join(cluster.directory, "history/messages"), { recursive: true }).map((path) => basename(String(path)));
-  await until(names).toEqual(expect.arrayContaining(["1-17-17.parquet", "3-3-18.parquet"]));
+  await expect.poll(names).toEqual(expect.arrayContaining(["1-17-17.parquet", "3-3-18.parquet"]));
   // Without the journal, the next owner depends on the files alone.
   const { partition } = await b.engine.runner.use(b.engine.pseudonymOf(ann), (person) => Promise.resolve(person));
   await cluster.store.put(
@@ -223,10 +223,10 @@ test("a hub whose lease has expired registers again, and one whose keys were del
   const { ownership } = a.engine.hubs;
   const before = ownership.registration!;
   await cluster.store.leaseOf((await cluster.store.read(before))!.lease!, 8).revoke();
-  await until(() => ownership.registration ?? before).not.toBe(before);
+  await expect.poll(() => ownership.registration ?? before).not.toBe(before);
   await cluster.balanced();
   await cluster.store.delete({ prefix: "hub/data/cluster/" });
-  await until(() => cluster.store.count({ prefix: "hub/data/cluster/" })).toBe(2 + 4);
+  await expect.poll(() => cluster.store.count({ prefix: "hub/data/cluster/" })).toBe(2 + 4);
   await cluster.balanced();
   await b.engine.append(ann, [{ text: "two" }]);
   await b.engine.flush();
@@ -236,14 +236,15 @@ test("a hub whose lease has expired registers again, and one whose keys were del
 test("a hub that cannot reach the journal gives up its partitions until it can again", async () => {
   const { cluster, a, b } = await twoHubs();
   const ann = a.own();
-  a.cut.isJournalCut = true;
+  a.faults.intercept = (name, perform) =>
+    /journal.(append|end)/.test(name) ? Promise.reject(injected(name)) : perform();
   await expect(b.engine.append(ann, [{ text: "lost" }])).rejects.toMatchObject({ outcome: "unknown" });
   vi.useFakeTimers({ toFake: ["Date"] });
   onTestFinished(() => void vi.useRealTimers());
-  await until(() => (vi.setSystemTime(Date.now() + 1000), b.engine.status().ownedPartitions)).toBe(4);
+  await expect.poll(() => (vi.setSystemTime(Date.now() + 1000), b.engine.status().ownedPartitions)).toBe(4);
   await a.engine.append(ann, [{ text: "one" }]);
   expect([(await a.call("GET /readyz")).status, a.engine.status().hubs[0]?.state]).toEqual([503, "isolated"]);
-  a.cut.isJournalCut = false;
+  a.faults.intercept = (_, perform) => perform();
   await cluster.balanced();
   expect(await textsOf(a.engine, ann)).toEqual(["one"]);
 });
@@ -251,7 +252,7 @@ test("a hub that cannot reach the journal gives up its partitions until it can a
 test("a hub that starts leaves another hub's running upload alone", async () => {
   const cluster = await HubCluster.open();
   const a = await cluster.join();
-  const { reached, release } = a.hold(/folder.write .*\.info/);
+  const { reached, release } = a.faults.hold(/folder.write .*\.info/);
   const uploading = a.engine.upload("ann", ReadableStream.from([Buffer.from("hello")]), { name: "a.txt" });
   await reached;
   // Erasing an unknown person finishes all cleanups that are due.
@@ -295,7 +296,7 @@ test("a hub that registers again ends a lease that has outlived an outage of the
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(Lease.prototype, "renew").mockRejectedValueOnce(new ConcordError("CONCORD_LEASE_NOT_FOUND"));
   vi.spyOn(Lease.prototype, "revoke").mockRejectedValueOnce(new ConcordError("CONCORD_UNREACHABLE"));
-  await until(() => ownership.registration ?? before).not.toBe(before);
+  await expect.poll(() => ownership.registration ?? before).not.toBe(before);
   expect(await cluster.store.read(before)).toBeUndefined();
 });
 
@@ -305,10 +306,10 @@ test("an idle owner moves past a former owner's late entry before Kafka's retent
   const [{ store }, journalPrefix] = [cluster, "hub/data/"];
   const journal = new ConcordJournal(store, `${journalPrefix}journal/`);
   const start = () => startOf({ store, journal, journalPrefix }, 0);
-  await until(start).toBe(1);
+  await expect.poll(start).toBe(1);
   const late = await journal.append("history-0", FENCE);
   const { now } = Date;
   const clock = vi.spyOn(Date, "now").mockImplementation(() => now() + 12 * 3_600_000);
   onTestFinished(() => clock.mockRestore());
-  await until(start).toBeGreaterThan(late);
+  await expect.poll(start).toBeGreaterThan(late);
 });

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MockService } from "../channels/webhook-mock.ts";
-import { ALWAYS, started, until } from "../delivery/rig.ts";
-import { HubCluster } from "./rig.ts";
+import { ALWAYS, started } from "../../support/hub/delivery.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
 
 test.each(["leave", "expire"] as const)(
   "scheduled messages and uncertain attempts move on when a hub has to %s",
@@ -22,16 +22,16 @@ test.each(["leave", "expire"] as const)(
       { id: "late", sendAt },
     ];
     await b.delivery.send(requests.map((fields) => ({ account: "shop", to, text: fields.id, ...fields })));
-    await until(() => channel.requests.length).toBeGreaterThan(1);
+    await expect.poll(() => channel.requests.length).toBeGreaterThan(1);
     expect(await cancel("early")).toBe(200);
     await b.delivery.failed("shop");
     await a[end]();
     expect([await cancel("tried"), await cancel("waits"), await cancel("late")]).toEqual([412, 200, 200]);
     repair();
-    await until(() => channel.texts(to)).toEqual(["tried"]);
+    await expect.poll(() => channel.texts(to)).toEqual(["tried"]);
     vi.useFakeTimers({ toFake: ["Date"], now: Date.parse(sendAt), shouldAdvanceTime: true });
     onTestFinished(() => void vi.useRealTimers());
-    await until(() => cluster.store.count({ prefix: "hub/data/tasks" })).toBe(0);
+    await expect.poll(() => cluster.store.count({ prefix: "hub/data/tasks" })).toBe(0);
     expect(channel.texts(to)).toEqual(["tried", "kept"]);
   },
 );

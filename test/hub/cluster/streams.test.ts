@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MockTelegram } from "../channels/telegram-mock.ts";
-import { started, until } from "../delivery/rig.ts";
-import { HubCluster } from "./rig.ts";
+import { started } from "../../support/hub/delivery.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
 
 test("a stream and its edit keep one message through another hub and a handover", async () => {
   const cluster = await HubCluster.open();
@@ -13,18 +13,18 @@ test("a stream and its edit keep one message through another hub and a handover"
   const stored = async () => (await b.call(`GET ${path}`)).json;
 
   await b.call("POST /v1/messages", { account: "tg", to: chat, id: "answer", status: "open", text: "One" });
-  await until(stored).toHaveProperty("previewId");
+  await expect.poll(stored).toHaveProperty("previewId");
   await a.leave();
   await b.call(`PATCH ${path}`, { delta: " two", offset: 3, status: "complete" });
-  await until(stored).toMatchObject({ status: "sent" });
+  await expect.poll(stored).toMatchObject({ status: "sent" });
   expect(shown()).toEqual(["One two"]);
 
   const c = await cluster.join();
   const other = b.owns(`telegram:${chat}`) ? c : b;
   await other.call(`PATCH ${path}`, { text: "Three", onChannel: true });
-  await until(shown).toEqual(["Three"]);
+  await expect.poll(shown).toEqual(["Three"]);
   await other.call(`DELETE ${path}?onChannel=true`);
-  await until(shown).toEqual([]);
+  await expect.poll(shown).toEqual([]);
   expect(telegram.seen(chat)).toHaveLength(1);
 });
 

@@ -8,9 +8,9 @@ import { sized } from "../../support/depth.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { FAULTS } from "../model/rig.ts";
-import { ALWAYS, DeliveryRig, NEVER_MS, started, until } from "./rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { FAULTS } from "../../support/hub/faults.ts";
+import { ALWAYS, TestDelivery, NEVER_MS, started } from "../../support/hub/delivery.ts";
 
 const DAY_MS = 86_400_000;
 const SPRING = { campaign: "spring" };
@@ -18,25 +18,25 @@ const rejection = (reason: string) => ({ respond: { status: 400, json: { reason 
 const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `p${at}`);
 
 /** Returns the counts and the reasons in one object. */
-async function countsAt({ delivery }: Pick<DeliveryRig, "delivery">): Promise<Record<string, number>> {
+async function countsAt({ delivery }: Pick<TestDelivery, "delivery">): Promise<Record<string, number>> {
   const { counts, reasons } = await delivery.campaigns.get("spring");
   return { ...counts, ...reasons };
 }
 
-const settle = (at: Pick<DeliveryRig, "delivery">, counts: object) =>
-  until(() => countsAt(at)).toEqual({ accepted: 0, sent: 0, failed: 0, ...counts });
+const settle = (at: Pick<TestDelivery, "delivery">, counts: object) =>
+  expect.poll(() => countsAt(at)).toEqual({ accepted: 0, sent: 0, failed: 0, ...counts });
 
 /** Starts the campaign with one message, which is sent, and pauses it. */
-async function pausedRig(...options: Parameters<typeof DeliveryRig.open>): Promise<DeliveryRig> {
-  const rig = await DeliveryRig.open(...options);
+async function pausedRig(...options: Parameters<typeof TestDelivery.open>): Promise<TestDelivery> {
+  const rig = await TestDelivery.open(...options);
   await rig.reached("sent", await rig.send("first", "Offer", SPRING));
   await rig.delivery.campaigns.setState("spring", "paused");
   return rig;
 }
 
-const offer = (rig: DeliveryRig, count: number) => rig.sendMany(count, (at) => ({ to: `p${at}`, ...SPRING }));
+const offer = (rig: TestDelivery, count: number) => rig.sendMany(count, (at) => ({ to: `p${at}`, ...SPRING }));
 
-const receipt = (rig: DeliveryRig, { address, id }: Message, status: string, error?: object) =>
+const receipt = (rig: TestDelivery, { address, id }: Message, status: string, error?: object) =>
   rig.receive(rig.channel.hook({ receipts: [{ to: address, id, status, error }] }));
 
 function skip(ms: number): void {
@@ -44,10 +44,10 @@ function skip(ms: number): void {
   onTestFinished(() => void vi.useRealTimers());
 }
 
-const campaignRows = async (rig: DeliveryRig) => rig.storage.store.list({ prefix: "hub/data/campaign" });
+const campaignRows = async (rig: TestDelivery) => rig.storage.store.list({ prefix: "hub/data/campaign" });
 
 test("a campaign begins with its first message, and its counts reflect every acknowledged write", async () => {
-  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
   await expect(countsAt(rig)).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
   const release = rig.channel.hold();
   const message = await rig.send("ann", "Offer", SPRING, "key");
@@ -71,7 +71,7 @@ test("a campaign begins with its first message, and its counts reflect every ack
 });
 
 test.each([1, 2])("a rejected batch to %i people creates no campaign", async (people) => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const batch = rig.sendMany(2, (at) => ({
     to: `p${at % people}`,
     ...SPRING,
@@ -95,7 +95,7 @@ test("a campaign that was paused for a week, across a restart, still reaches eve
 });
 
 test("a campaign leaves the first page of the conversations unchanged", async () => {
-  const rig = await DeliveryRig.open({}, { perSecond: 1e6 });
+  const rig = await TestDelivery.open({}, { perSecond: 1e6 });
   for (const from of names(3)) await rig.receive(rig.channel.hook({ messages: [{ from, text: "Hello" }] }));
   const firstPage = async () =>
     (await rig.engine.people({ sort: "active", limit: 3 })).items.map(({ name, lastActive }) => [name, lastActive]);
@@ -108,12 +108,12 @@ test("a campaign leaves the first page of the conversations unchanged", async ()
 });
 
 test("a pause returns only when the running calls have ended", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const release = rig.channel.hold();
   await rig.send("ann", "Offer", SPRING);
-  await until(() => rig.channel.requests.length).toBe(1);
+  await expect.poll(() => rig.channel.requests.length).toBe(1);
   const paused = rig.delivery.campaigns.setState("spring", "paused");
-  await until(async () => (await rig.delivery.campaigns.get("spring")).state).toBe("paused");
+  await expect.poll(async () => (await rig.delivery.campaigns.get("spring")).state).toBe("paused");
   release();
   expect((await paused).counts).toEqual({ accepted: 0, sent: 1, failed: 0 });
 });
@@ -141,7 +141,7 @@ test("a cancellation is final, and only a repeated request is still accepted", a
 });
 
 test("failed recipients can be listed and retried, and nobody else gets a second message", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const { campaigns } = rig.delivery;
   for (const address of ["p1", "p2"]) rig.channel.fault(rejection("template"), { address });
   rig.channel.fault(rejection("opted_out"), { address: "p3" });
@@ -165,7 +165,7 @@ test("failed recipients can be listed and retried, and nobody else gets a second
 });
 
 test("repeated receipts of an earlier attempt neither end nor fail a retried message", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const { campaigns } = rig.delivery;
   const [meta, to] = [await rig.addAccount("wa", new MockWhatsApp()), "4915123456789"];
   const report = (status: string, attempt: number) =>
@@ -188,7 +188,7 @@ test("repeated receipts of an earlier attempt neither end nor fail a retried mes
 });
 
 test("a retry gets a new webhook-id, which its own attempts share", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   rig.channel.fault(rejection("template"));
   await rig.reached("failed", await rig.send("ann", "Offer", SPRING));
   rig.channel.fault("fail");
@@ -214,7 +214,7 @@ test("a retried message whose call a crash has interrupted cannot be cancelled",
   await receipt(rig, message, "failed", { reason: "held_back" });
   rig.channel.fault("hang");
   await rig.delivery.campaigns.retry("spring");
-  await until(() => rig.channel.requests.length).toBe(3);
+  await expect.poll(() => rig.channel.requests.length).toBe(3);
   // Another hub pauses the campaign while this one is down.
   await rig.crash(() => store.put(paused!.key, paused!.value));
   const cancelled = rig.delivery.cancels.cancel(message.person, { id: message.id, account: "shop" });
@@ -222,19 +222,19 @@ test("a retried message whose call a crash has interrupted cannot be cancelled",
 });
 
 test("a retry leaves out a split message of which the person has a part", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const telegram = await rig.addAccount("bot", new MockTelegram());
   let calls = 0;
   const blocked = { status: 403, json: { ok: false, error_code: 403, description: "bot was blocked by the user" } };
   telegram.chooseFault = () => (++calls === 2 ? { respond: blocked } : undefined);
   await rig.send("1017", "word ".repeat(1000), { ...SPRING, account: "bot", split: true });
-  await until(() => countsAt(rig)).toMatchObject({ failed: 1 });
+  await expect.poll(() => countsAt(rig)).toMatchObject({ failed: 1 });
   expect(await rig.delivery.campaigns.retry("spring")).toEqual({ retried: 0 });
 });
 
 test.each(FAULTS)("an interrupted retry sends nothing twice, with a %s any step", async (fault) => {
   for (let steps = sized(3, 0); steps < 12; steps += sized(6, 1)) {
-    const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+    const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
     rig.channel.fault(rejection("template"), { times: 4 });
     await offer(rig, 4);
     await settle(rig, { failed: 4, template: 4 });
@@ -252,7 +252,7 @@ test.each(FAULTS)("an interrupted retry sends nothing twice, with a %s any step"
 });
 
 test("changes that are counted, and replayed after a crash, count once", async () => {
-  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
   rig.channel.fault(rejection("content"), { address: "p1" });
   const count = sized(10, 300);
   const messages = await offer(rig, count);
@@ -265,7 +265,7 @@ test("changes that are counted, and replayed after a crash, count once", async (
 });
 
 test("a message that expired while its hub was down for weeks is counted", async () => {
-  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
   rig.channel.fault("hang");
   const message = await rig.send("ann", "Offer", SPRING);
   await rig.crash(() => skip(14 * DAY_MS));
@@ -274,7 +274,7 @@ test("a message that expired while its hub was down for weeks is counted", async
 });
 
 test("a deletion or an erasure cancels a waiting message, and no row is left of an erased person", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   rig.channel.fault(rejection("content"), { ...ALWAYS, address: "p0" });
   await rig.send("p0", "Offer", SPRING);
   await rig.send("p0", "Offer", { campaign: "Offer for Ann Example" });
@@ -307,27 +307,27 @@ test("after a restore, the counts follow the histories", async () => {
   await rig.engine.flush();
   await restore();
   // The store has lost the key of the person who came after the backup.
-  await until(() => countsAt(rig)).toMatchObject({ sent: 3 });
+  await expect.poll(() => countsAt(rig)).toMatchObject({ sent: 3 });
   await rig.restart();
   await settle(rig, { sent: 3, failed: 2, cancelled: 2 });
   expect(await rig.delivery.campaigns.get("summer")).toMatchObject({ counts: { sent: 1 } });
 });
 
 test("a restore pauses the campaigns that have waiting messages, and no others", async () => {
-  const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+  const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
   const stateOf = async (name: string) => (await rig.delivery.campaigns.get(name)).state;
   await rig.reached("sent", await rig.send("ann", "Offer", { campaign: "winter" }));
   const repair = rig.channel.fault({ respond: { status: 429 } }, ALWAYS);
   await offer(rig, 2);
-  await until(() => rig.channel.requests.length).toBe(3);
+  await expect.poll(() => rig.channel.requests.length).toBe(3);
   await rig.restart();
-  await until(() => rig.channel.requests.length).toBe(5);
+  await expect.poll(() => rig.channel.requests.length).toBe(5);
   const restore = await rig.backUpStore();
   await rig.delivery.campaigns.setState("spring", "cancelled");
   repair();
   await restore();
   expect(await stateOf("spring")).toBe("paused");
-  await until(() => stateOf("winter")).toBe("active");
+  await expect.poll(() => stateOf("winter")).toBe("active");
   await rig.reached("sent", await rig.send("bob", "Offer", { campaign: "winter" }));
   await rig.reached("sent", await rig.send("eve", "Offer", { campaign: "summer" }));
   await rig.restart();
@@ -357,16 +357,16 @@ test("an account has a limit of parked messages, which stops no reply and ends w
   const rig = await pausedRig();
   const later = { sendAt: new Date(Date.now() + DAY_MS).toISOString() };
   const remind = () => rig.send("ann", "Reminder", later).catch((error: unknown) => error);
-  await until(() => rig.storage.store.count({ prefix: "hub/data/tasks-parked/" })).toBe(0);
-  await until(() => offer(rig, 4).catch(() => [])).toHaveLength(4);
-  await until(() => offer(rig, 1).catch(String)).toContain("at most 4");
+  await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/tasks-parked/" })).toBe(0);
+  await expect.poll(() => offer(rig, 4).catch(() => [])).toHaveLength(4);
+  await expect.poll(() => offer(rig, 1).catch(String)).toContain("at most 4");
   await rig.reached("sent", await rig.send("ann", "Reply"));
   await rig.delivery.campaigns.setState("spring", "cancelled");
-  await until(remind).toMatchObject({ status: "accepted" });
+  await expect.poll(remind).toMatchObject({ status: "accepted" });
 });
 
 test("with a full store, the counts can be read and a recipient can be erased", async () => {
-  const rig = await DeliveryRig.open({}, {}, {}, { quotaBytes: 1 << 20 });
+  const rig = await TestDelivery.open({}, {}, {}, { quotaBytes: 1 << 20 });
   await offer(rig, 2);
   await settle(rig, { sent: 2 });
   await rig.checkpoint();
@@ -381,7 +381,7 @@ test("with a full store, the counts can be read and a recipient can be erased", 
 });
 
 test("a finished campaign goes away after 30 days, and its name starts anew", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   rig.channel.fault(rejection("content"), { address: "p0" });
   const [, old] = await offer(rig, 2);
   await settle(rig, { sent: 1, failed: 1, content: 1 });
@@ -410,7 +410,7 @@ test("a campaign with a waiting message stays, and the rows of its finished mess
 });
 
 test("an account has a limit of campaigns, which does not affect another account", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   await rig.addAccount("other", new MockService());
   rig.channel.fault("hang", ALWAYS);
   for (let first = 0; first < CAMPAIGNS_FOR_ACCOUNT; first += 500)
@@ -438,7 +438,7 @@ test("a pause at one hub holds the messages of all, and the counts survive hando
   expect(await b.delivery.campaigns.retry("spring")).toEqual({ retried: 5 });
   const c = await cluster.join();
   await send(names(20));
-  await until(() => channel.requests.length).toBe(40);
+  await expect.poll(() => channel.requests.length).toBe(40);
   await a.leave();
   expect(await countsAt(c)).toEqual({ accepted: 25, sent: 15, failed: 0 });
   await c.delivery.campaigns.setState("spring", "active");

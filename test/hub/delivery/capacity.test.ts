@@ -1,18 +1,18 @@
 import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
+import { ALWAYS, TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 
 const MIB = 1024 * 1024;
 /** A dead channel or endpoint is not tried again, which would only cost time. */
 const NO_RETRIES = { retryMs: NEVER_MS, retryMaxMs: NEVER_MS };
 
-async function write(rig: DeliveryRig, mebibytes: number): Promise<void> {
+async function write(rig: TestDelivery, mebibytes: number): Promise<void> {
   const messages = Array.from({ length: 8 * mebibytes }, () => ({ text: "x".repeat(MIB / 8) }));
   await rig.engine.append("ann", messages);
 }
 
-const statesOf = async (rig: DeliveryRig) => (await rig.delivery.endpoints.list()).items.map(({ state }) => state);
+const statesOf = async (rig: TestDelivery) => (await rig.delivery.endpoints.list()).items.map(({ state }) => state);
 
 describe("the queues stay within the store", () => {
   test.each([
@@ -20,63 +20,65 @@ describe("the queues stay within the store", () => {
     ["what other data leaves free", { quotaBytes: 64 * MIB, usedBytes: 64 * MIB }],
     ["its disk", { quotaBytes: 8192 * MIB, usedBytes: 0, freeDiskBytes: 24 * MIB }],
   ])("of several dead endpoints, only as many are given up as %s requires", async (_, space) => {
-    const rig = await DeliveryRig.open(NO_RETRIES);
+    const rig = await TestDelivery.open(NO_RETRIES);
     for (const name of ["a", "b"]) (await rig.addEndpoint(name)).fault("fail", ALWAYS);
     await rig.addEndpoint("c", { types: ["message.received"] });
     await write(rig, 2);
     await rig.checkpoint();
     expect(await statesOf(rig)).not.toContain("disabled");
     rig.space = space;
-    await until(() => statesOf(rig)).toEqual(["disabled", "active", "active"]);
-    await until(() => rig.storage.store.count({ prefix: "hub/data/tasks/" })).toBe(16);
+    await expect.poll(() => statesOf(rig)).toEqual(["disabled", "active", "active"]);
+    await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/tasks/" })).toBe(16);
     expect(rig.errors).toEqual([expect.stringContaining("endpoint was disabled")]);
   });
 
   test("an endpoint is given up even if the store has become too full to record that", async () => {
-    const rig = await DeliveryRig.open(NO_RETRIES, {}, {}, { quotaBytes: 8 * MIB });
+    const rig = await TestDelivery.open(NO_RETRIES, {}, {}, { quotaBytes: 8 * MIB });
     const { store } = rig.storage;
     (await rig.addEndpoint()).fault("fail", ALWAYS);
     await write(rig, 2);
     await rig.checkpoint();
     const fill = () => store.put(crypto.randomUUID(), randomBytes(MIB / 4)).catch((error: unknown) => error);
-    await until(fill).toMatchObject({ code: "CONCORD_NO_SPACE" });
+    await expect.poll(fill).toMatchObject({ code: "CONCORD_NO_SPACE" });
     rig.space = { quotaBytes: 8 * MIB, usedBytes: 8 * MIB };
-    await until(() => store.count({ prefix: "hub/data/tasks/" })).toBe(0);
+    await expect.poll(() => store.count({ prefix: "hub/data/tasks/" })).toBe(0);
     await store.compact(store.status().revision);
-    await until(() => statesOf(rig)).toEqual(["disabled"]);
+    await expect.poll(() => statesOf(rig)).toEqual(["disabled"]);
     await write(rig, 1 / 8);
   });
 
   test("a hub starts with a full store, and delivers again when there is space", async () => {
-    const rig = await DeliveryRig.open({}, {}, {}, { quotaBytes: 2 * MIB });
+    const rig = await TestDelivery.open({}, {}, {}, { quotaBytes: 2 * MIB });
     const { store } = rig.storage;
     await rig.reached("sent", await rig.send("1", "Before"));
     await rig.restart(async () => {
       const fill = () =>
         store.put(`other/${crypto.randomUUID()}`, randomBytes(MIB / 4)).catch((error: unknown) => error);
-      await until(fill).toMatchObject({ code: "CONCORD_NO_SPACE" });
+      await expect.poll(fill).toMatchObject({ code: "CONCORD_NO_SPACE" });
     });
     expect(await rig.history("shop:1")).toMatchObject([{ text: "Before" }]);
     await store.delete({ prefix: "other/" });
     await store.compact(store.status().revision);
-    await until(() => store.status().alarms).toEqual([]);
+    await expect.poll(() => store.status().alarms).toEqual([]);
     await rig.reached("sent", await rig.send("1", "After"));
   });
 
   test("sends to a dead channel are rejected, and other accounts still send", async () => {
-    const rig = await DeliveryRig.open(NO_RETRIES);
+    const rig = await TestDelivery.open(NO_RETRIES);
     rig.space = { quotaBytes: MIB, usedBytes: 0 };
     rig.channel.fault("fail", ALWAYS);
     for (const to of ["1", "2", "3"]) await rig.sendMany(400, () => ({ to }));
-    await until(() => rig.send("4", "More").catch((error: unknown) => error)).toMatchObject({
-      code: "CONCORD_TOO_MANY_REQUESTS",
-      message: expect.stringContaining('for the account "shop", and the hub has no space') as string,
-    });
+    await expect
+      .poll(() => rig.send("4", "More").catch((error: unknown) => error))
+      .toMatchObject({
+        code: "CONCORD_TOO_MANY_REQUESTS",
+        message: expect.stringContaining('for the account "shop", and the hub has no space') as string,
+      });
     await rig.reached("read", await rig.send("1", "Elsewhere", { account: "sandbox" }));
   });
 
   test("downloads beyond the capacity end with an error, and the others keep waiting", async () => {
-    const rig = await DeliveryRig.open({ retryMs: 50, retryMaxMs: 50 });
+    const rig = await TestDelivery.open({ retryMs: 50, retryMaxMs: 50 });
     rig.space = { quotaBytes: MIB, usedBytes: 0 };
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
     const app = await rig.addEndpoint("app", { types: ["message.updated"] });
@@ -84,16 +86,16 @@ describe("the queues stay within the store", () => {
     const image = { from: "4915123456789", type: "image", image: { id: "77" } };
     const messages = Array.from({ length: 1060 }, (_, at) => ({ ...image, id: `wamid.${at}` }));
     await rig.receive(whatsapp.hook(whatsapp.delivery({ messages })), "wa");
-    await until(() => app.events("whatsapp:4915123456789")[0]?.data.files).toMatchObject([
-      { channelId: "77", error: expect.stringContaining("too many downloads") as string },
-    ]);
+    await expect
+      .poll(() => app.events("whatsapp:4915123456789")[0]?.data.files)
+      .toMatchObject([{ channelId: "77", error: expect.stringContaining("too many downloads") as string }]);
     await rig.checkpoint();
     expect(await rig.storage.store.count({ prefix: "hub/data/tasks/" })).toBeGreaterThan(1000);
   });
 });
 
 test("a large hook is applied in slices, and keeps its order", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const messages = Array.from({ length: 1500 }, (_, at) => ({ from: "ann", text: String(at) }));
   const journal = rig.storage.hold(/journal.append/);
   const receiving = rig.receive(rig.channel.hook({ messages }));

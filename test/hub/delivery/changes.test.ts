@@ -7,14 +7,14 @@ import type { MockRequest } from "../channels/mock.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { departuresOf } from "../channels/telegram-spec.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { ALWAYS, DeliveryRig, until } from "./rig.ts";
+import { ALWAYS, TestDelivery } from "../../support/hub/delivery.ts";
 
 const ANN = "4711";
 const LONG = ["a", "b", "c"].map((letter) => `${letter} `.repeat(1500).trim()).join("\n\n");
 const isChange = ({ path }: MockRequest) => /\/(edit|delete)Message/.test(path);
 
 async function setUp(settings?: object) {
-  const rig = await DeliveryRig.open(undefined, settings);
+  const rig = await TestDelivery.open(undefined, settings);
   const telegram = await rig.addAccount("tg", new MockTelegram());
   onTestFinished(() => expect(telegram.requests.flatMap(departuresOf)).toEqual([]));
   const accept = (text: string, fields?: object) => rig.send(ANN, text, { account: "tg", ...fields });
@@ -28,7 +28,7 @@ async function setUp(settings?: object) {
     remove: ({ person, id, account }: Message) => rig.delivery.changes.delete(person, { id, account }),
     shown: () => telegram.screen(ANN).map(({ text, caption }) => text ?? caption),
     ended: async ({ person, id }: Message, status = "sent") => {
-      await until(async () => (await rig.engine.get(person, id))?.channelChange?.status).toBe(status);
+      await expect.poll(async () => (await rig.engine.get(person, id))?.channelChange?.status).toBe(status);
       return (await rig.engine.get(person, id))!;
     },
   };
@@ -78,12 +78,12 @@ describe("an edit on the channel", () => {
     const { rig, telegram, accept, edit, ended, shown } = await setUp();
     const release = telegram.hold();
     const message = await accept("0");
-    await until(shown).toEqual(["0"]);
+    await expect.poll(shown).toEqual(["0"]);
     for (let number = 1; number <= 20; number++) await edit(message, String(number));
     expect((await rig.delivery.accounts.get("tg")).waiting).toBe(3);
     const releaseEdit = telegram.hold({ when: isChange });
     release();
-    await until(shown).toEqual(["20"]);
+    await expect.poll(shown).toEqual(["20"]);
     await edit(message, "Last");
     releaseEdit();
     await ended(message);
@@ -109,7 +109,7 @@ describe("a deletion on the channel", () => {
     await remove(message);
     expect(await rig.engine.get(message.person, message.id)).toBeUndefined();
     const events = () => app.events(message.person).map(({ data }) => [data.channelChange?.status, data.address]);
-    await until(events).toEqual([
+    await expect.poll(events).toEqual([
       ["accepted", ANN],
       ["sent", undefined],
     ]);
@@ -123,7 +123,7 @@ describe("a deletion on the channel", () => {
     for (const fields of [{}, { status: "open" }]) {
       const release = telegram.hold();
       const message = await accept("Oops", fields);
-      await until(() => telegram.screen(ANN)).toHaveLength(1);
+      await expect.poll(() => telegram.screen(ANN)).toHaveLength(1);
       await remove(message);
       release();
       await rig.drained("tg");
@@ -140,13 +140,13 @@ test.for(["crash", "restore"])("waiting changes are retried in order, also after
   await edit(first, "Edited");
   await remove(second);
   const third = await accept("Three");
-  await until(() => telegram.requests.filter(isChange).length).toBeGreaterThan(1);
+  await expect.poll(() => telegram.requests.filter(isChange).length).toBeGreaterThan(1);
   await rig.engine.flush();
   await (event === "crash" ? rig.crash() : restore());
   expect(shown()).toEqual(["One", "Two"]);
   repair();
   await rig.reached("sent", third);
-  await until(shown).toEqual(["Edited", "Three"]);
+  await expect.poll(shown).toEqual(["Edited", "Three"]);
 });
 
 test("an erasure drops the changes that wait", async () => {
@@ -188,11 +188,13 @@ test("a webhook account with `changes` gets edits and deletions, and the sandbox
   await edit(message, "New");
   await ended(message);
   await remove(message);
-  await until(() => rig.channel.requests.map((request) => request.fields)).toMatchObject([
-    { text: "**Old**", ...fields },
-    { change: "edit", channelId: "out-1", address: "1", text: "New" },
-    { change: "delete", channelId: "out-1", address: "1" },
-  ]);
+  await expect
+    .poll(() => rig.channel.requests.map((request) => request.fields))
+    .toMatchObject([
+      { text: "**Old**", ...fields },
+      { change: "edit", channelId: "out-1", address: "1", text: "New" },
+      { change: "delete", channelId: "out-1", address: "1" },
+    ]);
   expect(new Set(rig.channel.requests.map(({ headers }) => headers["webhook-id"])).size).toBe(3);
 
   await rig.delivery.accounts.put("try", { type: "sandbox" });

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { DeliveryRig, NEVER_MS, until } from "./rig.ts";
+import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -11,7 +11,7 @@ function setClock(offsetMs: number): void {
 }
 
 test("an endpoint gets exactly the events after it was added, also when the clock is set back and the hub crashes", async () => {
-  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
   setClock(HOUR_MS);
   await rig.engine.append("ann", [{ text: "Before" }]);
   const app = await rig.addEndpoint();
@@ -19,11 +19,11 @@ test("an endpoint gets exactly the events after it was added, also when the cloc
   await rig.engine.append("ann", [{ text: "After" }]);
   await rig.crash();
   await rig.engine.append("ann", [{ text: "Last" }]);
-  await until(() => [...new Set(app.events("ann").map(({ data }) => data.text))]).toEqual(["After", "Last"]);
+  await expect.poll(() => [...new Set(app.events("ann").map(({ data }) => data.text))]).toEqual(["After", "Last"]);
 });
 
 test("an edit is applied after one that got its time from a clock that was ahead", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const post = async (text: string, fields: object) => {
     const body = JSON.stringify({ messages: [{ from: "ann", channelId: "1", text, ...fields }] });
     await rig.receive({ headers: {}, body }, "sandbox");

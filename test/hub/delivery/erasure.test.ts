@@ -4,13 +4,13 @@ import { decodeTask } from "../../../hub/delivery/queue/backlog.ts";
 import { changeIn } from "../../../hub/history/internal.ts";
 import { MockInstagram } from "../channels/messenger-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { ALWAYS, DeliveryRig, until } from "./rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { ALWAYS, TestDelivery } from "../../support/hub/delivery.ts";
 
 const [ANN, BOB] = ["4915123456789", "4917000000000"];
 
 /** Returns the delivery's rows in the store as text, with each event that a remaining key can decrypt. */
-async function stored({ storage, engine }: DeliveryRig): Promise<string> {
+async function stored({ storage, engine }: TestDelivery): Promise<string> {
   const texts: string[] = [];
   for (const folder of ["tasks/", "failed-", "shared/", "aliases/"])
     for (const row of await storage.store.list({ prefix: `hub/data/${folder}` })) {
@@ -21,12 +21,12 @@ async function stored({ storage, engine }: DeliveryRig): Promise<string> {
   return texts.join("\n");
 }
 
-const post = (rig: DeliveryRig, json: object) => rig.receive(rig.channel.hook(json));
-const textsIn = async (rig: DeliveryRig, name: string) => (await rig.history(name)).map(({ text }) => text);
+const post = (rig: TestDelivery, json: object) => rig.receive(rig.channel.hook(json));
+const textsIn = async (rig: TestDelivery, name: string) => (await rig.history(name)).map(({ text }) => text);
 
 describe("an erasure", () => {
   test("removes the person's waiting and failed events, sends, downloads and aliases, and no one else's", async () => {
-    const rig = await DeliveryRig.open({ setAsideMs: 0 });
+    const rig = await TestDelivery.open({ setAsideMs: 0 });
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
     const [dead, picky] = [await rig.addEndpoint("dead"), await rig.addEndpoint("picky")];
     const person = `whatsapp:${ANN}`;
@@ -39,10 +39,12 @@ describe("an erasure", () => {
     whatsapp.fault("fail", { ...ALWAYS, when: () => true });
     await rig.receive(whatsapp.hook(whatsapp.message(ANN, { type: "image", image: { id: "77" } })), "wa");
     for (const to of [ANN, BOB]) await rig.send(to, "Waiting", { account: "wa" });
-    await until(async () => {
-      await rig.engine.append("other", [{ text: "Gets through" }]);
-      return (await rig.delivery.endpoints.get("picky")).failed;
-    }).toBeGreaterThan(0);
+    await expect
+      .poll(async () => {
+        await rig.engine.append("other", [{ text: "Gets through" }]);
+        return (await rig.delivery.endpoints.get("picky")).failed;
+      })
+      .toBeGreaterThan(0);
     await rig.checkpoint();
     const pseudonym = rig.engine.pseudonymOf(person);
     const { id } = (await rig.engine.keyOf(pseudonym))!;
@@ -59,11 +61,11 @@ describe("an erasure", () => {
   });
 
   test("drops an echo that waits for a send, so that it does not bring the person back", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const instagram = await rig.addAccount("ig", new MockInstagram());
     const respond = instagram.hold();
     await rig.send(ANN, "By the hub", { account: "ig" });
-    await until(() => instagram.sent.length).toBe(1);
+    await expect.poll(() => instagram.sent.length).toBe(1);
     const message = { mid: "m_inbox", is_echo: true, text: "By a colleague" };
     await rig.receive(instagram.hook(instagram.event(instagram.id, { recipient: { id: ANN }, message })), "ig");
     expect(await stored(rig)).toContain("early/ig");
@@ -76,7 +78,7 @@ describe("an erasure", () => {
   });
 
   test("reaches group chats, the account's notices and their waiting events, which keep their ids", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const app = await rig.addEndpoint();
     const repair = app.fault("fail", ALWAYS);
     const messages = [
@@ -88,7 +90,7 @@ describe("an erasure", () => {
     await post(rig, { comment: { text: "Call +49 151 234-56789 in Elm Road" }, unrelated: { user: BOB } });
     await post(rig, { large: [{ user: Number(ANN), text: "Elm Road ".repeat(40_000) }] });
     await rig.engine.flush();
-    await until(() => app.requests.some(({ fields }) => JSON.stringify(fields).includes("I agree"))).toBe(true);
+    await expect.poll(() => app.requests.some(({ fields }) => JSON.stringify(fields).includes("I agree"))).toBe(true);
     const first = app.requests.find(({ fields }) => JSON.stringify(fields).includes("I agree"))!;
 
     await rig.engine.erase(`shop:${ANN}`);
@@ -97,7 +99,7 @@ describe("an erasure", () => {
     expect(JSON.stringify(histories) + (await stored(rig))).not.toMatch(/Elm Road|56789/);
     expect(await rig.storage.firstJournalEntry()).toBeUndefined();
     repair();
-    await until(() => rig.delivery.endpoints.get("app")).toMatchObject({ waiting: 0 });
+    await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ waiting: 0 });
     expect(JSON.stringify([app.events("shop:team"), app.events("account:shop")])).not.toMatch(/Elm Road|56789/);
     expect(app.seen("shop:team")[0]?.request.headers["webhook-id"]).toBe(first.headers["webhook-id"]);
     // The channel repeats its delivery.
@@ -106,7 +108,7 @@ describe("an erasure", () => {
   });
 
   test("removes the quotes of the person from other chats, and a later reply does not bring one back", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const quote = { sender: ANN, senderName: "Ann", text: "Elm Road" };
     const messages = [
       { from: "team", sender: ANN, channelId: "1", text: "Elm Road" },
@@ -127,7 +129,7 @@ describe("an erasure", () => {
   });
 
   test("finds a group chat that 0.2.0 stored, and a member by their alias", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
     whatsapp.waIds.set(ANN, "4915100000001");
     await rig.reached("sent", await rig.send(ANN, "Hello", { account: "wa" }));
@@ -143,7 +145,7 @@ describe("an erasure", () => {
   });
 
   test("removes the name from the waiting events of a group and its members", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const app = await rig.addEndpoint();
     const repair = app.fault("fail", ALWAYS);
     await rig.engine.append("team", [{ text: "Hello", sender: "annabel", copyTo: ["annabel", "bob"] }]);
@@ -152,7 +154,7 @@ describe("an erasure", () => {
     await rig.engine.erase("annabel");
     expect(await stored(rig)).not.toContain("annabel");
     repair();
-    await until(() => app.events("bob")[0]).toMatchObject({ type: "message.stored", data: { text: "Hello" } });
+    await expect.poll(() => app.events("bob")[0]).toMatchObject({ type: "message.stored", data: { text: "Hello" } });
   });
 
   test("reaches a group chat at another hub", async () => {
@@ -167,19 +169,19 @@ describe("an erasure", () => {
 });
 
 test("retention keeps a message until it is sent, and a person until their events arrive", async () => {
-  const rig = await DeliveryRig.open({}, {}, { keepHistoryMs: 100 });
+  const rig = await TestDelivery.open({}, {}, { keepHistoryMs: 100 });
   const app = await rig.addEndpoint();
   const [repairChannel, repairApp] = [rig.channel.fault("fail", ALWAYS), app.fault("fail", ALWAYS)];
   await rig.send("1", "Waiting");
   await rig.engine.append("ann", [{ text: "Expires" }]);
-  await until(() => rig.history("ann")).toEqual([]);
+  await expect.poll(() => rig.history("ann")).toEqual([]);
   repairChannel();
-  await until(() => rig.channel.texts("1")).toEqual(["Waiting"]);
-  await until(() => rig.history("shop:1")).toEqual([]);
+  await expect.poll(() => rig.channel.texts("1")).toEqual(["Waiting"]);
+  await expect.poll(() => rig.history("shop:1")).toEqual([]);
   repairApp();
-  await until(() => rig.engine.people()).toEqual({ items: [] });
+  await expect.poll(() => rig.engine.people()).toEqual({ items: [] });
   expect(app.events("ann").map(({ type }) => type)).toEqual(["message.stored", "message.deleted"]);
-  await until(() => stored(rig)).toBe("");
+  await expect.poll(() => stored(rig)).toBe("");
 });
 
 test.each([

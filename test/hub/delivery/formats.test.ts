@@ -7,7 +7,7 @@ import { Concord } from "../../../node/index.ts";
 import { runCommand } from "../../support/command.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { MockEndpoint } from "./endpoint-mock.ts";
-import { openDelivery, started, until } from "./rig.ts";
+import { openDelivery, started } from "../../support/hub/delivery.ts";
 
 /** Restores a backup from `../formats`, and opens it as a hub does. */
 async function restored(parts: AsyncDisposableStack, name: string) {
@@ -33,8 +33,8 @@ test("a history from before there were channels keeps its messages, and can send
   await delivery.endpoints.put("app", app.endpoint);
   await engine.append("ann", [{ text: "New" }]);
   await delivery.send([{ account: "sandbox", to: "ann", text: "Hello" }]);
-  await until(() => app.events("sandbox:ann").at(-1)?.type).toBe("message.read");
-  await until(() => app.events("ann").map(({ data }) => data.changed)).toEqual([before.changed + 1]);
+  await expect.poll(() => app.events("sandbox:ann").at(-1)?.type).toBe("message.read");
+  await expect.poll(() => app.events("ann").map(({ data }) => data.changed)).toEqual([before.changed + 1]);
   expect((await engine.list("ann")).items.slice(1)).toEqual(before.items);
 });
 
@@ -62,21 +62,22 @@ test("a hub's accounts, endpoints, aliases and waiting work open whole", async (
   whatsapp.media.set("77", { name: "a.png", type: "image/png", content: Buffer.from("pixels") });
   await delivery.endpoints.put("app", { ...app.endpoint, types: ["message.stored"] });
   await delivery.accounts.put("shop", { ...whatsapp.account, perSecondInConversation: 1000 });
-  await until(() => whatsapp.texts(actual)).toContain("Second part");
+  await expect.poll(() => whatsapp.texts(actual)).toContain("Second part");
   await delivery.receive("shop", whatsapp.hook(whatsapp.receipt(actual, "delivered")), () => Promise.resolve());
-  await until(() => whatsapp.texts(actual)).toEqual(["Second part", "Saved", "Only in the journal", "Bulk"]);
-  await until(async () => (await engine.list(person)).items.toReversed()).toMatchObject([
-    { text: "Sent", status: "read" },
-    { text: "Rejected", status: "failed" },
-    { text: "Second part", status: "delivered" },
-    { text: "Bulk", status: "sent" },
-    { text: "Saved", status: "sent" },
-    { text: "Received", files: [{ bytes: 6 }] },
-    { text: "Only in the journal", status: "sent" },
-  ]);
+  await expect.poll(() => whatsapp.texts(actual)).toEqual(["Second part", "Saved", "Only in the journal", "Bulk"]);
+  await expect
+    .poll(async () => (await engine.list(person)).items.toReversed())
+    .toMatchObject([
+      { text: "Sent", status: "read" },
+      { text: "Rejected", status: "failed" },
+      { text: "Second part", status: "delivered" },
+      { text: "Bulk", status: "sent" },
+      { text: "Saved", status: "sent" },
+      { text: "Received", files: [{ bytes: 6 }] },
+      { text: "Only in the journal", status: "sent" },
+    ]);
   expect(await delivery.webhooks.retry("app", {})).toEqual({ retried: 1 });
-  await until(() => [...app.events(person), ...app.events("ann")].map(({ data }) => data.text)).toEqual([
-    "Received",
-    "Set aside",
-  ]);
+  await expect
+    .poll(() => [...app.events(person), ...app.events("ann")].map(({ data }) => data.text))
+    .toEqual(["Received", "Set aside"]);
 });

@@ -3,8 +3,9 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { ParquetFiles } from "../../../hub/history/parquet/files.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
-import { FAULTS, ignore } from "../model/rig.ts";
-import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
+import { FAULTS } from "../../support/hub/faults.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { ALWAYS, TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 
 /** Nothing is saved unless the test says so. */
 const MANUAL = { checkpointMs: NEVER_MS };
@@ -16,7 +17,7 @@ const partsAt = (telegram: MockTelegram) =>
   telegram.seen("7").map(({ request }) => /(\w)\.pdf/.exec(request.body.toString())?.[1]);
 
 test("after a crash, a message that was recorded as sent is not sent again", async () => {
-  const rig = await DeliveryRig.open(MANUAL);
+  const rig = await TestDelivery.open(MANUAL);
   const release = rig.channel.hold();
   const first = await rig.send("ann", "first");
   // The saved task outlives the message's turn.
@@ -29,7 +30,7 @@ test("after a crash, a message that was recorded as sent is not sent again", asy
 });
 
 test("a conversation's next message waits until the result is durable", async () => {
-  const rig = await DeliveryRig.open(MANUAL);
+  const rig = await TestDelivery.open(MANUAL);
   const release = rig.channel.hold();
   await rig.sendMany(2, () => ({ to: "ann" }));
   const { reached, release: fail } = rig.storage.hold(/journal.append/);
@@ -43,10 +44,10 @@ test("a conversation's next message waits until the result is durable", async ()
 });
 
 test("a stop waits for a running call, so that nothing is sent twice", async () => {
-  const rig = await DeliveryRig.open({ graceMs: NEVER_MS });
+  const rig = await TestDelivery.open({ graceMs: NEVER_MS });
   const release = rig.channel.hold();
   await rig.sendMany(2, () => ({ to: "ann" }));
-  await until(() => rig.channel.texts("ann")).toEqual(["0"]);
+  await expect.poll(() => rig.channel.texts("ann")).toEqual(["0"]);
   const restarted = rig.restart(() => expect(rig.channel.texts("ann")).toEqual(["0"]));
   for (let turn = 0; turn < 20; turn++) await nextIteration();
   release();
@@ -56,7 +57,7 @@ test("a stop waits for a running call, so that nothing is sent twice", async () 
 });
 
 test("a request that races with a stop is rejected, or else sent after the restart", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const closed = rig.delivery.close();
   const racing = rig.send("ann", "racing").catch(ignore);
   await closed;
@@ -67,36 +68,38 @@ test("a request that races with a stop is rejected, or else sent after the resta
 });
 
 test.each(["restart", "crash"] as const)("a backlog survives a flush and a %s, in order", async (end) => {
-  const rig = await DeliveryRig.open(MANUAL);
+  const rig = await TestDelivery.open(MANUAL);
   const app = await rig.addEndpoint();
   const repairs = [rig.channel.fault("hang", ALWAYS), app.fault("hang", ALWAYS)];
   await rig.sendMany(12, () => ({ to: "ann" }));
   await rig.checkpoint();
   await rig.send("ann", "12");
   await rig.engine.flush();
-  await until(() => rig.channel.requests.length + app.requests.length).toBe(2);
+  await expect.poll(() => rig.channel.requests.length + app.requests.length).toBe(2);
   await rig[end](() => repairs.forEach((repair) => repair()));
-  await until(() => app.events("shop:ann").length).toBe(26);
+  await expect.poll(() => app.events("shop:ann").length).toBe(26);
   const numbers = Array.from({ length: 26 }, (_, at) => at);
   expect(rig.channel.texts("ann")).toEqual(numbers.slice(0, 13).map(String));
   expect(app.events("shop:ann").map(({ data }) => data.changed - 1)).toEqual(numbers);
-  await until(async () => (await rig.checkpoint(), rig.storage.store.count({ prefix: "hub/data/tasks/" }))).toBe(0);
+  await expect
+    .poll(async () => (await rig.checkpoint(), rig.storage.store.count({ prefix: "hub/data/tasks/" })))
+    .toBe(0);
 });
 
 describe("a backlog in a file", () => {
   /** Resolves when the first of five messages is at the channel, and the others have been read ahead. */
   async function draining() {
-    const rig = await DeliveryRig.open(MANUAL);
+    const rig = await TestDelivery.open(MANUAL);
     const repair = rig.channel.fault("hang", ALWAYS);
     const messages = await rig.sendMany(5, () => ({ to: "ann" }));
-    await until(() => rig.channel.requests.length).toBe(1);
+    await expect.poll(() => rig.channel.requests.length).toBe(1);
     await rig.engine.flush();
     const reads = vi.spyOn(ParquetFiles.prototype, "content");
     onTestFinished(() => reads.mockRestore());
     repair();
     const release = rig.channel.hold();
     await rig.restart();
-    await until(() => rig.channel.requests.length).toBe(2);
+    await expect.poll(() => rig.channel.requests.length).toBe(2);
     return { rig, ids: messages.map(({ id }) => id), reads, release };
   }
 
@@ -122,11 +125,11 @@ describe("a backlog in a file", () => {
 });
 
 test("the journal keeps a flushed message until its task is saved", async () => {
-  const rig = await DeliveryRig.open(MANUAL);
+  const rig = await TestDelivery.open(MANUAL);
   rig.channel.fault("hang");
   await rig.send("ann", "only in the journal");
   await rig.engine.flush();
-  await until(() => rig.channel.requests.length).toBe(1);
+  await expect.poll(() => rig.channel.requests.length).toBe(1);
   await rig.crash();
   await rig.drained();
   expect(rig.channel.texts("ann")).toEqual(["only in the journal"]);
@@ -136,11 +139,11 @@ test("the journal keeps a flushed message until its task is saved", async () => 
 });
 
 test("the hub after a checkpoint that was cut short sends an event once, even if the journal is slow", async () => {
-  const rig = await DeliveryRig.open(MANUAL);
+  const rig = await TestDelivery.open(MANUAL);
   const app = await rig.addEndpoint();
   const repair = app.fault("hang", ALWAYS);
   await rig.engine.append("ann", [{ text: "a" }, { text: "b" }]);
-  await until(() => app.requests.length).toBe(1);
+  await expect.poll(() => app.requests.length).toBe(1);
   rig.storage.arm("crash after", 0, /store.txn/);
   await expect(rig.checkpoint()).rejects.toThrow("Injected fault");
   repair();
@@ -155,11 +158,11 @@ test("the hub after a checkpoint that was cut short sends an event once, even if
     });
   });
   const texts = () => app.events("ann").map(({ data }) => data.text);
-  await until(texts).toEqual(["a", "b"]);
+  await expect.poll(texts).toEqual(["a", "b"]);
   release(undefined);
   await restarted;
   await rig.engine.append("ann", [{ text: "c" }]);
-  await until(texts).toContain("c");
+  await expect.poll(texts).toContain("c");
   expect(texts()).toEqual(["a", "b", "c"]);
 });
 
@@ -167,7 +170,7 @@ describe.each(FAULTS)("with the fault '%s'", (fault) => {
   test("a checkpoint that is cut short at any write loses no task", async () => {
     let step = 0;
     for (let wasHit = true; wasHit; step += 1) {
-      const rig = await DeliveryRig.open(MANUAL);
+      const rig = await TestDelivery.open(MANUAL);
       const release = rig.channel.hold();
       const first = await rig.send("ann", "first");
       await rig.checkpoint();
@@ -175,7 +178,7 @@ describe.each(FAULTS)("with the fault '%s'", (fault) => {
       await rig.reached("sent", first);
       rig.channel.fault("hang");
       await rig.sendMany(2, () => ({ to: "ann" }));
-      await until(() => rig.channel.requests.length).toBe(2);
+      await expect.poll(() => rig.channel.requests.length).toBe(2);
       // The checkpoint removes a row, marks an attempt, and then adds two rows and moves the position.
       rig.storage.arm(fault, step, /store.txn/);
       await rig.checkpoint().catch((error: unknown) => expect(String(error)).toContain("Injected fault"));
@@ -190,34 +193,33 @@ describe.each(FAULTS)("with the fault '%s'", (fault) => {
   });
 
   test("while a part is recorded, every part arrives, and only a crash repeats that part", async () => {
-    const rig = await DeliveryRig.open(MANUAL);
+    const rig = await TestDelivery.open(MANUAL);
     const telegram = await rig.addAccount("bot", new MockTelegram());
     // The first append accepts the message, and the second records its first part.
     rig.storage.arm(fault, 2, /journal.append/);
     const message = await rig.send("7", "caption", THREE_PARTS);
-    await until(() => rig.storage.faults).toHaveLength(1);
+    await expect.poll(() => rig.storage.faults).toHaveLength(1);
     if (rig.storage.isCrashed) await rig.restart();
     expect((await rig.reached("sent", message)).channelIds).toHaveLength(3);
     expect(partsAt(telegram)).toEqual(fault === "crash before" ? ["a", "b", "b", "c"] : ["a", "b", "c"]);
   });
 
   test("while a request is accepted, its repetition makes one message", async () => {
-    const rig = await DeliveryRig.open(MANUAL);
+    const rig = await TestDelivery.open(MANUAL);
     const app = await rig.addEndpoint();
     rig.storage.arm(fault, 0, /journal.append/);
     await expect(rig.send("ann", "once", {}, "key")).rejects.toMatchObject({ outcome: "unknown" });
     if (rig.storage.isCrashed) await rig.restart();
     await rig.reached("sent", await rig.send("ann", "once", {}, "key"));
     expect(rig.channel.texts("ann")).toEqual(["once"]);
-    await until(() => [...new Set(app.events("shop:ann").map(({ type }) => type))]).toEqual([
-      "message.accepted",
-      "message.sent",
-    ]);
+    await expect
+      .poll(() => [...new Set(app.events("shop:ann").map(({ type }) => type))])
+      .toEqual(["message.accepted", "message.sent"]);
   });
 });
 
 test("a part that fails is retried without the parts before it", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const telegram = await rig.addAccount("bot", new MockTelegram());
   telegram.fault("fail", { times: 2, when: ({ body }) => body.includes("b.pdf") });
   const message = await rig.reached("sent", await rig.send("7", "caption", THREE_PARTS));
@@ -226,24 +228,24 @@ test("a part that fails is retried without the parts before it", async () => {
 });
 
 test("while the store fails, the delivery reports the problem and recovers by itself", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   rig.channel.fault("hang");
   await rig.reached("accepted", await rig.send("ann", "first"));
   const { intercept } = rig.storage;
   rig.storage.intercept = (name, perform) =>
     name === "store.txn" ? Promise.reject(new Error("Disk full")) : perform();
   await rig.send("ann", "second");
-  await until(() => rig.delivery.problem).toBe("Disk full");
+  await expect.poll(() => rig.delivery.problem).toBe("Disk full");
   rig.storage.intercept = intercept;
-  await until(() => rig.delivery.problem).toBeUndefined();
-  await until(() => rig.channel.requests.length).toBe(1);
+  await expect.poll(() => rig.delivery.problem).toBeUndefined();
+  await expect.poll(() => rig.channel.requests.length).toBe(1);
   await rig.crash();
   await rig.drained();
   expect(rig.channel.texts("ann")).toEqual(["first", "second"]);
 });
 
 test("a file that cannot be read delays its conversation, and is not a problem of the account", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const repair = rig.channel.fault("fail", ALWAYS);
   const message = await rig.send("ann", "flushed");
   await rig.engine.flush();
@@ -251,17 +253,17 @@ test("a file that cannot be read delays its conversation, and is not a problem o
     repair();
     rig.storage.arm("fail before", 0, /folder.read .*parquet/);
   });
-  await until(() => rig.channel.texts("ann")).toEqual(["flushed"]);
+  await expect.poll(() => rig.channel.texts("ann")).toEqual(["flushed"]);
   await rig.reached("sent", message);
   expect(rig.errors).toEqual(["A task failed and will be retried"]);
 });
 
 test.each(["restart", "crash"] as const)("the library can use the data between a %s and the next hub", async (end) => {
-  const rig = await DeliveryRig.open(MANUAL);
+  const rig = await TestDelivery.open(MANUAL);
   const app = await rig.addEndpoint("app", { types: ["message.sent"] });
   rig.channel.fault("hang");
   const [, deleted] = await rig.sendMany(3, () => ({ to: "ann" }));
-  await until(() => rig.channel.requests.length).toBe(1);
+  await expect.poll(() => rig.channel.requests.length).toBe(1);
   await rig[end](async () => {
     await rig.engine.delete("shop:ann", deleted!.id);
     await rig.engine.append("shop:ann", [{ text: "A note" }]);
@@ -271,6 +273,6 @@ test.each(["restart", "crash"] as const)("the library can use the data between a
     await rig.storage.restart();
   });
   await rig.send("ann", "3");
-  await until(() => app.events("shop:ann").map(({ data }) => data.text)).toEqual(["0", "2", "3"]);
+  await expect.poll(() => app.events("shop:ann").map(({ data }) => data.text)).toEqual(["0", "2", "3"]);
   expect(rig.channel.texts("ann")).toEqual(["0", "2", "3"]);
 });

@@ -1,6 +1,6 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
+import { ALWAYS, TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 
 const [HOUR_MS, DAY_MS, MIB] = [3_600_000, 86_400_000, 1024 * 1024];
 const inMs = (ms: number): string => new Date(Date.now() + ms).toISOString();
@@ -13,13 +13,13 @@ function skip(ms: number): void {
   onTestFinished(() => void vi.useRealTimers());
 }
 
-async function rowsOf(rig: DeliveryRig): Promise<number> {
+async function rowsOf(rig: TestDelivery): Promise<number> {
   await rig.checkpoint();
   return rig.storage.store.count({ prefix: "hub/data/tasks" });
 }
 
 /** Resolves when the scheduler has run at the present time, which it shows by sending a message that is due next. */
-async function schedulerHasRun(rig: DeliveryRig): Promise<void> {
+async function schedulerHasRun(rig: TestDelivery): Promise<void> {
   const probe = await rig.send("probe", "Probe", { sendAt: inMs(5000) });
   await rig.checkpoint();
   skip(5000);
@@ -27,7 +27,7 @@ async function schedulerHasRun(rig: DeliveryRig): Promise<void> {
 }
 
 test("a message 60 days ahead neither fires early nor expires, and holds up no other", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const sendAt = inMs(60 * DAY_MS);
   const reminder = await rig.send("ann", "Reminder", { sendAt, ttlSeconds: 7200 });
   expect(reminder).toMatchObject({ status: "accepted", sendAt });
@@ -40,12 +40,12 @@ test("a message 60 days ahead neither fires early nor expires, and holds up no o
   skip(2 * HOUR_MS);
   await rig.reached("sent", reminder);
   expect(rig.channel.texts("ann")).toEqual(["Reply", "Reminder"]);
-  await until(() => rowsOf(rig)).toBe(0);
+  await expect.poll(() => rowsOf(rig)).toBe(0);
   expect(rig.errors).toEqual([]);
 });
 
 test("sendAt needs a time zone and a time within a year, and a past time means now", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   for (const sendAt of ["2027-01-05T09:00:00", "2027-01-05", "tomorrow", "2027-02-30T09:00:00Z", ""])
     await expect(rig.send("ann", "Hi", { sendAt })).rejects.toThrow(/sendAt.*time zone.*"2027-01-05T09:00:00Z"/);
   await expect(rig.send("ann", "Hi", { sendAt: inMs(367 * DAY_MS) })).rejects.toThrow("more than a year ahead");
@@ -55,7 +55,7 @@ test("sendAt needs a time zone and a time within a year, and a past time means n
 });
 
 test("a repeat returns the same message, also after its time has passed", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const fields = { sendAt: inMs(DAY_MS) };
   const first = await rig.send("ann", "Once", fields, "key");
   skip(DAY_MS);
@@ -65,20 +65,20 @@ test("a repeat returns the same message, also after its time has passed", async 
 });
 
 test("due messages go out in the order of their times, behind those that wait in the conversation", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   await rig.sendMany(3, (at) => ({ to: "ann", sendAt: inMs((3 - at) * HOUR_MS) }));
   const release = rig.channel.hold();
   await rig.sendMany(2, (at) => ({ to: "ann", text: `Reply ${at}` }));
   skip(4 * HOUR_MS);
-  await until(async () => (await rig.delivery.accounts.get("shop")).waiting).toBe(5);
+  await expect.poll(async () => (await rig.delivery.accounts.get("shop")).waiting).toBe(5);
   release();
-  await until(() => rig.channel.texts("ann")).toEqual(["Reply 0", "Reply 1", "2", "1", "0"]);
+  await expect.poll(() => rig.channel.texts("ann")).toEqual(["Reply 0", "Reply 1", "2", "1", "0"]);
 });
 
 test.each(["restart", "crash", "restore"] as const)(
   "a %s keeps a message, and one whose ttl has passed expires",
   async (kind) => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     await rig.reached("sent", await rig.send("ann", "Welcome"));
     const restore = await rig.backUpStore();
     const [kept, late] = await rig.sendMany(2, (at) => ({
@@ -88,7 +88,7 @@ test.each(["restart", "crash", "restore"] as const)(
     }));
     await rig.engine.flush();
     await (kind === "restore" ? restore() : rig[kind]());
-    await until(() => rig.storage.store.count({ prefix: "hub/data/tasks-parked/" })).toBe(2);
+    await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/tasks-parked/" })).toBe(2);
     await rig.restart(() => skip(9 * DAY_MS + HOUR_MS));
     await rig.reached("sent", kept!);
     expect(await rig.reached("failed", late!)).toMatchObject({ error: { reason: "expired" } });
@@ -97,13 +97,13 @@ test.each(["restart", "crash", "restore"] as const)(
 );
 
 test("parked rows and marks that were saved with another number of partitions move to their partition", async () => {
-  const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+  const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
   const { store } = rig.storage;
   const keys = async () => (await store.list({ prefix: "hub/data/tasks-" })).map(({ key }) => key);
   rig.channel.fault("fail", { address: "bob", ...ALWAYS });
   const reminder = await rig.send("ann", "Reminder", { sendAt: inMs(HOUR_MS) });
   await rig.send("bob", "Uncertain");
-  await until(keys).toHaveLength(2);
+  await expect.poll(keys).toHaveLength(2);
   const before = await keys();
   await rig.restart(async () => {
     for (const { key, value } of await store.list({ prefix: "hub/data/tasks-" }))
@@ -115,7 +115,7 @@ test("parked rows and marks that were saved with another number of partitions mo
 });
 
 test("deleting, cancelling, erasing and removing the account each remove the parked rows", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const people = ["ann", "ann", "bob", "bob", "eve"];
   const messages = await rig.sendMany(5, (at) => ({ to: people[at], id: `m${at}`, sendAt: inMs(DAY_MS) }));
   await rig.restart();
@@ -128,20 +128,20 @@ test("deleting, cancelling, erasing and removing the account each remove the par
   expect(await rig.storage.store.count({ prefix: "hub/data/tasks" })).toBe(1);
   await rig.delivery.accounts.remove("shop");
   expect(await rig.reached("failed", messages[4]!)).toMatchObject({ error: { reason: "account_removed" } });
-  await until(() => rig.storage.store.count({ prefix: "hub/data/tasks" })).toBe(0);
+  await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/tasks" })).toBe(0);
   expect(rig.channel.requests).toEqual([]);
 });
 
 describe("with many messages or much time", () => {
   test("a full store delays a message that is due, which is sent once when there is space", async () => {
-    const rig = await DeliveryRig.open({}, {}, {}, { quotaBytes: 2 * MIB });
+    const rig = await TestDelivery.open({}, {}, {}, { quotaBytes: 2 * MIB });
     const { store } = rig.storage;
     const reminder = await rig.send("ann", "Reminder", { sendAt: inMs(HOUR_MS) });
     await rig.checkpoint();
     for (const bytes of [MIB / 4, 1024, 1])
       while (await store.put(`other/${randomUUID()}`, randomBytes(bytes)).catch(() => false));
     skip(HOUR_MS);
-    await until(() => rig.errors).toContain("A task failed and will be retried");
+    await expect.poll(() => rig.errors).toContain("A task failed and will be retried");
     expect(rig.channel.requests).toEqual([]);
     await store.delete({ prefix: "other/" });
     await store.compact(store.status().revision);
@@ -150,30 +150,30 @@ describe("with many messages or much time", () => {
   });
 
   test("the retention counts from sendAt", async () => {
-    const rig = await DeliveryRig.open({}, {}, { keepHistoryMs: 10 * DAY_MS });
+    const rig = await TestDelivery.open({}, {}, { keepHistoryMs: 10 * DAY_MS });
     await rig.reached("sent", await rig.send("ann", "Old"));
     const reminder = await rig.send("ann", "Reminder", { sendAt: inMs(30 * DAY_MS) });
     skip(30 * DAY_MS);
     await rig.reached("sent", reminder);
     await rig.restart();
-    await until(() => rig.history("shop:ann")).toMatchObject([{ text: "Reminder" }]);
+    await expect.poll(() => rig.history("shop:ann")).toMatchObject([{ text: "Reminder" }]);
     await rig.restart(() => skip(11 * DAY_MS));
-    await until(() => rig.history("shop:ann")).toEqual([]);
+    await expect.poll(() => rig.history("shop:ann")).toEqual([]);
   });
 
   test("scheduled messages stop at their share of the store, and leave room for replies even when all are due", async () => {
-    const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+    const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
     rig.space = { quotaBytes: 2 * MIB, usedBytes: MIB };
     const fill = () =>
       rig.sendMany(500, (at) => ({ to: `p${at % 50}`, sendAt: inMs(HOUR_MS) })).catch((error: unknown) => error);
-    await until(fill).toMatchObject({
+    await expect.poll(fill).toMatchObject({
       code: "CONCORD_TOO_MANY_REQUESTS",
       message: expect.stringContaining("no space"),
     });
     await rig.reached("sent", await rig.send("ann", "Before"));
     const repair = rig.channel.fault("fail", ALWAYS);
     await rig.restart(() => skip(2 * HOUR_MS));
-    await until(async () => (await rig.delivery.accounts.get("shop")).state).toBe("paused");
+    await expect.poll(async () => (await rig.delivery.accounts.get("shop")).state).toBe("paused");
     await rig.send("ann", "Meanwhile");
     const total = await rig.storage.store.count({ prefix: "hub/data/tasks-parked/" });
     expect((await rig.delivery.accounts.get("shop")).waiting).toBeLessThan(total);

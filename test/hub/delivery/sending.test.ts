@@ -3,7 +3,7 @@ import { rowFor } from "../../../hub/delivery/context.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { ALWAYS, DeliveryRig, NEVER_MS, until } from "./rig.ts";
+import { ALWAYS, TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 
 const UNAUTHORIZED = { respond: { status: 401 } };
 const code = (name: string) => ({ code: `CONCORD_${name}` });
@@ -15,7 +15,7 @@ function moveClock(ms: number): void {
 }
 
 test("a conversation keeps its order through failures, and only a lost response repeats a message", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const faults = [undefined, "fail", "fail", undefined, "drop"] as const;
   rig.channel.chooseFault = () => faults[rig.channel.requests.length - 1];
   await rig.sendMany(4, () => ({ to: "ann" }));
@@ -25,34 +25,34 @@ test("a conversation keeps its order through failures, and only a lost response 
 });
 
 test("a rejected message fails with its cause, is listed, and does not block the next", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const app = await rig.addEndpoint("app", { types: ["message.failed"] });
   rig.channel.fault({ respond: { status: 422, json: { reason: "opted_out", detail: "STOP" } } }, { times: 2 });
   await rig.sendMany(3, () => ({ to: "ann" }));
   await rig.drained();
   expect(rig.channel.texts("ann")).toEqual(["2"]);
   const error = { reason: "opted_out", code: "422", detail: "STOP" };
-  await until(() => app.events("shop:ann").map(({ data }) => data.error)).toEqual([error, error]);
+  await expect.poll(() => app.events("shop:ann").map(({ data }) => data.error)).toEqual([error, error]);
   const first = await rig.delivery.failed("shop", { limit: 1 });
   const second = await rig.delivery.failed("shop", { cursor: first.cursor });
   expect([first, second].map(({ items }) => items.map(({ text }) => text))).toEqual([["1"], ["0"]]);
 });
 
 test("an account, an endpoint and a conversation that hang delay no other", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const other = await rig.addAccount("other", new MockService());
   const [app, stuck] = [await rig.addEndpoint("app"), await rig.addEndpoint("stuck")];
   for (const mock of [other, stuck]) mock.fault("hang", ALWAYS);
   rig.channel.fault("hang", { ...ALWAYS, address: "bob" });
   await rig.sendMany(4, (at) => ({ account: at % 2 ? "other" : "shop", to: "bob" }));
   await rig.sendMany(2, () => ({ to: "ann" }));
-  await until(() => app.events("shop:ann").length).toBe(4);
+  await expect.poll(() => app.events("shop:ann").length).toBe(4);
   expect(rig.channel.texts("ann")).toEqual(["0", "1"]);
   expect([other.requests.length, rig.channel.requests.length]).toEqual([1, 3]);
 });
 
 test("an account's own send rate and a message's bulk flag reach the queue", async () => {
-  const rig = await DeliveryRig.open({}, { perSecond: 1e-3 });
+  const rig = await TestDelivery.open({}, { perSecond: 1e-3 });
   await rig.reached("sent", await rig.send("ann", "first"));
   await rig.send("ann", "offer", { bulk: true });
   await rig.send("ann", "reply");
@@ -63,23 +63,23 @@ test("an account's own send rate and a message's bulk flag reach the queue", asy
 });
 
 test("an account whose token has expired keeps its messages until it gets a new one", async () => {
-  const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+  const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
   const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
   const old = whatsapp.token;
   whatsapp.token = "EAAanother-token";
   await rig.sendMany(3, () => ({ account: "wa", to: "4915112345678" }));
-  await until(() => rig.delivery.accounts.get("wa")).toMatchObject({ state: "attention", waiting: 3 });
+  await expect.poll(() => rig.delivery.accounts.get("wa")).toMatchObject({ state: "attention", waiting: 3 });
   expect(JSON.stringify(await rig.delivery.accounts.get("wa"))).not.toContain(old);
-  await until(() => whatsapp.sent.length).toBe(1);
+  await expect.poll(() => whatsapp.sent.length).toBe(1);
   await rig.delivery.accounts.put("wa", whatsapp.account);
   await rig.drained("wa");
   expect(whatsapp.texts("4915112345678")).toEqual(["0", "1", "2"]);
-  await until(async () => (await rig.delivery.accounts.get("wa")).state).toBe("active");
+  await expect.poll(async () => (await rig.delivery.accounts.get("wa")).state).toBe("active");
 });
 
 describe("a message expires", () => {
   test("behind one that hangs", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const release = rig.channel.hold();
     const [, late] = await rig.sendMany(3, (at) => ({ to: "ann", ttlSeconds: at === 1 ? 600 : 6000 }));
     moveClock(601_000);
@@ -91,10 +91,10 @@ describe("a message expires", () => {
   });
 
   test("on a paused account after a day, and names the problem", async () => {
-    const rig = await DeliveryRig.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+    const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
     rig.channel.fault(UNAUTHORIZED, ALWAYS);
     const first = await rig.send("ann", "first");
-    await until(async () => (await rig.delivery.accounts.get("shop")).state).toBe("attention");
+    await expect.poll(async () => (await rig.delivery.accounts.get("shop")).state).toBe("attention");
     const second = await rig.send("bob", "second");
     moveClock(86_401_000);
     for (const message of [first, second])
@@ -106,7 +106,7 @@ describe("a message expires", () => {
   });
 
   test("while the hub is down, and is not sent afterwards", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const end = rig.channel.fault("fail", ALWAYS);
     const message = await rig.send("ann", "late", { ttlSeconds: 60 });
     await rig.restart(() => {
@@ -119,10 +119,10 @@ describe("a message expires", () => {
 });
 
 test("removing an account fails its waiting messages, and a running call is still recorded", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const release = rig.channel.hold();
   const [running, waiting] = await rig.sendMany(2, () => ({ to: "ann" }));
-  await until(() => rig.channel.texts("ann")).toEqual(["0"]);
+  await expect.poll(() => rig.channel.texts("ann")).toEqual(["0"]);
   await rig.delivery.accounts.remove("shop");
   release();
   await rig.reached("sent", running!);
@@ -131,15 +131,15 @@ test("removing an account fails its waiting messages, and a running call is stil
 });
 
 test.each([
-  ["deleting a message", (rig: DeliveryRig) => rig.engine.delete("shop:ann", "secret")],
-  ["deleting a conversation", (rig: DeliveryRig) => rig.engine.deleteConversation("shop:ann", "shop")],
-  ["erasing a person", (rig: DeliveryRig) => rig.engine.erase("shop:ann")],
+  ["deleting a message", (rig: TestDelivery) => rig.engine.delete("shop:ann", "secret")],
+  ["deleting a conversation", (rig: TestDelivery) => rig.engine.deleteConversation("shop:ann", "shop")],
+  ["erasing a person", (rig: TestDelivery) => rig.engine.erase("shop:ann")],
 ])("%s cancels what waits, and a new message in its place is sent once", async (_, remove) => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const release = rig.channel.hold();
   await rig.send("ann", "running");
   await rig.send("ann", "secret", { id: "secret" });
-  await until(() => rig.channel.texts("ann")).toEqual(["running"]);
+  await expect.poll(() => rig.channel.texts("ann")).toEqual(["running"]);
   await remove(rig);
   await rig.sendMany(2, () => ({ to: "ann" }));
   release();
@@ -149,7 +149,7 @@ test.each([
 
 // Release 0.2.0 used an erased history's positions again, and its tasks can outlive an upgrade.
 test("a task finds no message in another history of the same name", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const { person, position, id } = await rig.send("ann", "new");
   await rig.engine.runner.read(rig.engine.pseudonymOf(person), async (ann) => {
     expect(await rowFor(ann, { personId: ann.existingKey.id, position })).toMatchObject({ id });
@@ -158,7 +158,7 @@ test("a task finds no message in another history of the same name", async () => 
 });
 
 test("a message whose attachment was deleted fails, and an edit before its turn is sent", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const telegram = await rig.addAccount("bot", new MockTelegram());
   const release = telegram.hold();
   const file = await rig.engine.upload("telegram:7", ReadableStream.from([Buffer.from("x")]), { name: "a.txt" });
@@ -173,7 +173,7 @@ test("a message whose attachment was deleted fails, and an edit before its turn 
 });
 
 test("a waiting message that is edited beyond the channel's limit fails, and does not block the next", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
   const release = whatsapp.hold();
   const [, edited] = await rig.sendMany(3, () => ({ account: "wa", to: "4915112345678" }));
@@ -186,7 +186,7 @@ test("a waiting message that is edited beyond the channel's limit fails, and doe
 
 describe("a repeated request", () => {
   test("makes one message and returns its present state, also when the requests are concurrent", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const [first, second] = await Promise.all([1, 2].map(() => rig.send("ann", "once", {}, "key")));
     expect(second!.id).toBe(first!.id);
     await rig.reached("sent", first!);
@@ -198,7 +198,7 @@ describe("a repeated request", () => {
   });
 
   test.each([{ text: "other" }, { bulk: true }, { metadata: { order: 1 } }])("with %j is a conflict", async (other) => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     await rig.send("ann", "by key", {}, "key");
     await rig.send("ann", "by id", { id: "id" });
     await expect(rig.send("ann", "by key", other, "key")).rejects.toMatchObject(code("IDEMPOTENCY_CONFLICT"));
@@ -207,7 +207,7 @@ describe("a repeated request", () => {
   });
 
   test("makes one message when the channel has revealed another address in between", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
     const [typed, actual] = ["5511987654321", "551187654321"];
     whatsapp.waIds.set(typed, actual);
@@ -235,14 +235,14 @@ describe("a batch", () => {
     [{ files: [{ id: "fi_unknown" }] }, "NOT_FOUND"],
     [{ metadata: { note: "x".repeat(1024) } }, "REQUEST_TOO_LARGE"],
   ])("is rejected completely if its last message has bad field %#", async (fields, name) => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const sending = rig.sendMany(3, (at) => ({ to: `person${at}`, ...(at === 2 && fields) }));
     await expect(sending).rejects.toMatchObject(code(name));
     expect((await rig.engine.people()).items).toEqual([]);
   });
 
   test("that is cut short has an unknown outcome, and its repetition completes it", async () => {
-    const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+    const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
     await rig.reached("sent", await rig.send("ann", "earlier"));
     const batch = ["ann", "bob", "ann"].map((to, at) => ({ account: "shop", to, text: String(at) }));
     // Only the new person needs a key.
@@ -255,7 +255,7 @@ describe("a batch", () => {
   });
 
   test("has at most 500 messages, and at most 1,000 wait in a conversation", async () => {
-    const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+    const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
     rig.channel.fault("hang", { address: "ann" });
     const toAnn = (count: number) => rig.sendMany(count, () => ({ to: "ann" }));
     await expect(toAnn(501)).rejects.toMatchObject(code("INVALID_ARGUMENT"));

@@ -5,14 +5,14 @@ import { MockTelegram } from "../channels/telegram-mock.ts";
 import type { MockRequest } from "../channels/mock.ts";
 import { departuresOf } from "../channels/telegram-spec.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { ALWAYS, DeliveryRig, until } from "./rig.ts";
+import { ALWAYS, TestDelivery } from "../../support/hub/delivery.ts";
 
 const [ANN, GROUP] = ["4711", "-100500"];
 const TIMES = { retryMs: 200, retryMaxMs: 200, streamIdleMs: 1000 };
 const isCall = (method: string) => (request: MockRequest) => request.path.endsWith(`/${method}`);
 
 async function setUp(settings?: object) {
-  const rig = await DeliveryRig.open(TIMES);
+  const rig = await TestDelivery.open(TIMES);
   const telegram = await rig.addAccount("tg", new MockTelegram(), settings);
   onTestFinished(() => expect(telegram.requests.flatMap(departuresOf)).toEqual([]));
   const patch = ({ person, id }: Message, change: MessagePatch) => rig.engine.update(person, id, change);
@@ -21,8 +21,8 @@ async function setUp(settings?: object) {
   /** Adds text, and waits until the chat has it and the hub knows the message that shows it. */
   const grow = async (message: Message, delta: string) => {
     const { text } = await patch(message, { delta });
-    await until(() => shown(message.address!)).toEqual([`${text} …`]);
-    await until(async () => (await rig.engine.get(message.person, message.id))?.previewId).toBeDefined();
+    await expect.poll(() => shown(message.address!)).toEqual([`${text} …`]);
+    await expect.poll(async () => (await rig.engine.get(message.person, message.id))?.previewId).toBeDefined();
   };
   const finish = async (message: Message, delta = "") => {
     await patch(message, { delta, status: "complete" });
@@ -37,18 +37,18 @@ describe("a stream on Telegram", () => {
     const app = await rig.addEndpoint();
     const message = await open(ANN, { choices: [{ id: "ok", text: "Thanks" }] });
     expect(message).toMatchObject({ status: "open", direction: "out", split: true });
-    await until(() => telegram.calls("sendChatAction").length).toBe(1);
+    await expect.poll(() => telegram.calls("sendChatAction").length).toBe(1);
     const drafts = () => telegram.calls("sendMessageDraft").map(({ fields }) => fields);
     for (const delta of ["In", " Norway"]) {
       const { text } = await patch(message, { delta });
-      await until(() => drafts().at(-1)?.["text"]).toBe(text);
+      await expect.poll(() => drafts().at(-1)?.["text"]).toBe(text);
     }
     expect(new Set(drafts().map(({ draft_id }) => draft_id)).size).toBe(1);
     expect(telegram.seen(ANN)).toEqual([]);
     await finish(message, ".");
     expect(telegram.screen(ANN)).toMatchObject([{ text: "In Norway.", reply_markup: {} }]);
     const types = () => app.events(message.person).map(({ type }) => type);
-    await until(types).toEqual(["message.stored", "message.accepted", "message.sent"]);
+    await expect.poll(types).toEqual(["message.stored", "message.accepted", "message.sent"]);
     expect(await patch(message, { status: "complete" })).toMatchObject({ status: "sent" });
     await expect(patch(message, { status: "open" })).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
     await rig.drained("tg");
@@ -77,7 +77,7 @@ describe("a stream on Telegram", () => {
     const { telegram, patch, open, shown, finish } = await setUp();
     const message = await open(GROUP, { format: "markdown" });
     await patch(message, { delta: "It is **bold**" });
-    await until(() => shown(GROUP)).toHaveLength(1);
+    await expect.poll(() => shown(GROUP)).toHaveLength(1);
     const entities = [{ type: "bold", offset: 6, length: 4 }];
     expect(telegram.screen(GROUP)).toEqual([{ text: "It is bold …", entities }]);
     await finish(message);
@@ -94,7 +94,7 @@ describe("a stream on Telegram", () => {
     for (const slice of [words.slice(0, 300), words.slice(300, 900)]) {
       const before = previews();
       await patch(message, { delta: slice.join("") });
-      await until(previews).toBeGreaterThan(before);
+      await expect.poll(previews).toBeGreaterThan(before);
     }
     const { channelIds } = await finish(message, words.slice(900).join(""));
     expect(shown(chat).join(" ").split(/\s+/).filter(Boolean)).toEqual(words.map((word) => word.trim()));
@@ -123,9 +123,9 @@ describe("a stream on Telegram", () => {
     const { rig, telegram, open, shown, finish } = await setUp();
     telegram.hold();
     const message = await open(GROUP, { text: "Half" });
-    await until(() => shown(GROUP)).toEqual(["Half …"]);
+    await expect.poll(() => shown(GROUP)).toEqual(["Half …"]);
     await rig.crash();
-    await until(() => rig.engine.get(message.person, message.id)).toHaveProperty("previewId");
+    await expect.poll(() => rig.engine.get(message.person, message.id)).toHaveProperty("previewId");
     await rig.crash();
     await finish(message, " and the rest");
     expect(shown(GROUP)).toEqual(["Half …", "Half and the rest"]);
@@ -135,7 +135,7 @@ describe("a stream on Telegram", () => {
     const { rig, telegram, patch, open, shown } = await setUp();
     const release = telegram.hold();
     const message = await open(GROUP, { text: "Half" });
-    await until(() => shown(GROUP)).toEqual(["Half …"]);
+    await expect.poll(() => shown(GROUP)).toEqual(["Half …"]);
     await patch(message, { delta: " and the rest", status: "complete" });
     release();
     await rig.reached("sent", message);
@@ -157,14 +157,14 @@ describe("a stream on Telegram", () => {
     const { rig, telegram, patch, open, finish } = await setUp();
     telegram.fault("fail", { ...ALWAYS, when: isCall("sendMessageDraft") });
     const message = await open(ANN, { text: "One" });
-    await until(() => telegram.calls("sendMessageDraft")).toHaveLength(1);
+    await expect.poll(() => telegram.calls("sendMessageDraft")).toHaveLength(1);
     await finish(message);
     expect(await rig.delivery.accounts.get("tg")).toMatchObject({ state: "active" });
 
     telegram.fault("rate-limit", { address: GROUP });
     const startMs = performance.now();
     const limited = await open(GROUP, { text: "Two" });
-    await until(() => telegram.calls("sendMessage")).toHaveLength(2);
+    await expect.poll(() => telegram.calls("sendMessage")).toHaveLength(2);
     await patch(limited, { status: "complete" });
     await rig.reached("sent", limited);
     expect(performance.now() - startMs).toBeGreaterThan(990);
@@ -175,7 +175,7 @@ describe("a stream on Telegram", () => {
     const startMs = performance.now();
     const all = await rig.sendMany(60, (at) => ({ account: "tg", to: String(at + 1), status: "open" }));
     await Promise.all(all.map((message) => patch(message, { delta: "more" })));
-    await until(() => telegram.calls("sendMessageDraft").length).toBeGreaterThan(20);
+    await expect.poll(() => telegram.calls("sendMessageDraft").length).toBeGreaterThan(20);
     const calls = telegram.calls("sendMessageDraft").length + telegram.calls("sendChatAction").length;
     expect(calls).toBeLessThanOrEqual(11 + (performance.now() - startMs) / 100);
   });
@@ -183,7 +183,7 @@ describe("a stream on Telegram", () => {
   test("an erasure ends the previews, and nothing is sent", async () => {
     const { rig, telegram, patch, open } = await setUp();
     const message = await open(ANN, { text: "Private" });
-    await until(() => telegram.calls("sendMessageDraft")).toHaveLength(1);
+    await expect.poll(() => telegram.calls("sendMessageDraft")).toHaveLength(1);
     await rig.engine.erase(message.person);
     await rig.drained("tg");
     await expect(patch(message, { status: "complete" })).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
@@ -212,13 +212,13 @@ describe("a stream on any channel", () => {
     const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
     await rig.receive(whatsapp.hook(whatsapp.message("4915123456789", "Hello")), "wa");
     const message = await rig.send("4915123456789", "One", { account: "wa", status: "open" });
-    await until(() => whatsapp.requests.some(({ fields }) => "typing_indicator" in fields)).toBe(true);
+    await expect.poll(() => whatsapp.requests.some(({ fields }) => "typing_indicator" in fields)).toBe(true);
     await finish(message, " two");
     expect(whatsapp.texts("4915123456789")).toEqual(["One two"]);
   });
 
   test("leaves the queue when its writer has gone, and is still sent if it is completed", async () => {
-    const rig = await DeliveryRig.open({ streamAbandonedMs: 100 });
+    const rig = await TestDelivery.open({ streamAbandonedMs: 100 });
     const telegram = await rig.addAccount("tg", new MockTelegram());
     const message = await rig.send(ANN, "", { account: "tg", status: "open" });
     await rig.drained("tg");
@@ -237,7 +237,7 @@ describe("a stream on any channel", () => {
   });
 
   test("keeps its place while it grows, and lets later messages pass when it is idle", async () => {
-    const rig = await DeliveryRig.open({ streamIdleMs: 60_000 });
+    const rig = await TestDelivery.open({ streamIdleMs: 60_000 });
     const first = await rig.send("1", "First", { status: "open" });
     const second = await rig.send("1", "Second");
     await rig.reached("sent", await rig.send("2", "Elsewhere"));
@@ -245,7 +245,7 @@ describe("a stream on any channel", () => {
     await rig.reached("sent", second);
     expect(rig.channel.texts("1")).toEqual(["First", "Second"]);
 
-    const quick = await DeliveryRig.open({ streamIdleMs: 10 });
+    const quick = await TestDelivery.open({ streamIdleMs: 10 });
     const abandoned = await quick.send("1", "Late", { status: "open" });
     await quick.reached("sent", await quick.send("1", "Next"));
     await quick.engine.update(abandoned.person, abandoned.id, { status: "complete" });
@@ -277,7 +277,7 @@ describe("a stream on any channel", () => {
 
 describe("history.stream with the id of an abandoned message", () => {
   test.for(["open", "interrupted"] as const)("takes it over if it is %s, and followers see that", async (status) => {
-    const { engine } = await DeliveryRig.open();
+    const { engine } = await TestDelivery.open();
     const start = { id: "re-1", role: "assistant" };
     await engine.append("ann", [{ ...start, status: "open" }]);
     await engine.update("ann", "re-1", { delta: "Half an ans", status });
@@ -296,7 +296,7 @@ describe("history.stream with the id of an abandoned message", () => {
   });
 
   test("is not interrupted by the writer from which it took the message", async () => {
-    const { engine } = await DeliveryRig.open();
+    const { engine } = await TestDelivery.open();
     const resumed = Promise.withResolvers<undefined>();
     const former = streamMessage(
       engine,
@@ -307,7 +307,7 @@ describe("history.stream with the id of an abandoned message", () => {
         yield await resumed.promise.then(() => " goes on");
       })(),
     );
-    await until(async () => (await engine.get("ann", "re-1"))?.text).toBe("A slow answer");
+    await expect.poll(async () => (await engine.get("ann", "re-1"))?.text).toBe("A slow answer");
     const latter = async function* () {
       resumed.resolve(undefined);
       await expect(former).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });

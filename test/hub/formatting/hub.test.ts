@@ -1,7 +1,7 @@
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { MockInstagram } from "../channels/messenger-mock.ts";
-import { startWith, until } from "../channels/meta-hub.ts";
+import { startWith } from "../channels/meta-hub.ts";
 import { restOf } from "../channels/rest.ts";
 import { MockTelegram, telegramError } from "../channels/telegram-mock.ts";
 import { departuresOf } from "../channels/telegram-spec.ts";
@@ -88,10 +88,10 @@ test("a long text resumes at its next part after a restart", async () => {
   const words = Array.from({ length: 1500 }, (_, at) => `wörd${at}`);
   const resume = hub.mock.fault("fail", { times: Infinity, when: () => hub.mock.seen(ANN).length === 3 });
   const { person, id } = await hub.send(ANN, { text: words.join(" "), split: true, choices: [TRACK] });
-  await until(async () => (await hub.engine.get(person, id))?.channelIds).toHaveLength(3);
+  await expect.poll(async () => (await hub.engine.get(person, id))?.channelIds).toHaveLength(3);
   await hub.restart();
   resume();
-  await until(async () => (await hub.engine.get(person, id))?.status).toBe("sent");
+  await expect.poll(async () => (await hub.engine.get(person, id))?.status).toBe("sent");
   expect(hub.mock.texts(ANN).join(" ")).toBe(words.join(" "));
   expect(hub.mock.sent.at(-1)).toHaveProperty("message.attachment.payload.buttons.0.url", TRACK.url);
 });

@@ -4,14 +4,15 @@ import { expect, test } from "vitest";
 import { openBackup } from "../../../hub/history/backup/open.ts";
 import { verifyBackup } from "../../../hub/history/backup/verify.ts";
 import { formatsIn, parquetPathsIn, useFormat1 } from "../../support/hub/file-formats.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { FAULTS, isInjected, Rig } from "../model/rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { FAULTS, isInjected } from "../../support/hub/faults.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 const PEOPLE = ["ann", "bob"];
 
 /** Opens a history of format 1, in which each person has two files and a message that is only in the journal. */
 async function openOld() {
-  const rig = await Rig.open();
+  const rig = await TestHistory.open();
   await useFormat1(rig.store);
   await rig.restart();
   for (const id of ["a", "b", "c"]) {

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { History } from "../../../hub/history/index.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
-import { startTestHub } from "../../support/hub/hub.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { type Fields, send, startTestHub } from "../../support/hub/hub.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { type Fields, send } from "../secured-hub.ts";
 import { Decrypter, type Piece, piecesOfFile, piecesOfFolder, tracesOf } from "./traces.ts";
 
 // A person uses every feature and is then removed. Nothing on the disk, in the bucket or in a new backup may have their
@@ -45,8 +45,8 @@ async function startShop(keepHistoryMs?: number) {
   const [whatsApp, app] = [await new MockWhatsApp().start(), await new MockService().start()];
   onTestFinished(() => bucket.close());
   for (const mock of [whatsApp, app]) onTestFinished(() => mock[Symbol.asyncDispose]());
-  const engine = { history: "s3://bucket/history", env: bucket.env, partitions: 2 };
-  const hub = await startTestHub({ engine: { ...engine, ...(keepHistoryMs !== undefined && { keepHistoryMs }) } });
+  const place = { dataDir: temporaryFolder(), history: "s3://bucket/history", env: bucket.env };
+  const hub = await startTestHub({ ...place, engine: { keepHistoryMs } });
   const watching = new AbortController();
   onTestFinished(async () => {
     watching.abort();

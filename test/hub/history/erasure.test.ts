@@ -5,14 +5,14 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import { Concord } from "../../../node/index.ts";
-import { Rig } from "../model/rig.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 import { piecesOfFolder } from "./traces.ts";
 import { messagesOf } from "../../support/hub/reading.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 
 const servicesOf = (engine: Engine) =>
   engine.runner.use(engine.pseudonymOf("nobody"), ({ partition }) => Promise.resolve(partition.services));
-const keysBelow = async ({ store }: Rig, table: string) => store.count({ prefix: `hub/data/${table}/` });
+const keysBelow = async ({ store }: TestHistory, table: string) => store.count({ prefix: `hub/data/${table}/` });
 const bytesOf = (text: string) => ReadableStream.from([Buffer.from(text)]);
 
 async function chat(engine: Engine): Promise<void> {
@@ -26,7 +26,7 @@ async function expectAnnGone(engine: Engine): Promise<void> {
 }
 
 test("an erasure reports what it has removed", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const { engine } = rig;
   await engine.append("ann", [
     { id: "a", text: "A" },
@@ -42,7 +42,7 @@ test("an erasure reports what it has removed", async () => {
 });
 
 test("a member leaves groups whose files have no index, also after deleting their copy", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   await chat(rig.engine);
   await rig.engine.delete("ann", "a");
   await rig.engine.flush();
@@ -58,7 +58,7 @@ test("a member leaves groups whose files have no index, also after deleting thei
 });
 
 test("an erased group leaves its members' copies and their descriptions of its attachments", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const { engine } = rig;
   const { id } = await engine.upload("group", bytesOf("content"), { name: "map" });
   await engine.append("group", [{ sender: "ann", files: [{ id }], copyTo: ["bob"] }]);
@@ -72,7 +72,7 @@ test("an erased group leaves its members' copies and their descriptions of its a
 
 test("a full store deletes the key, and the rest follows after a restart with space", async () => {
   const quotaBytes = 2 * 1024 * 1024;
-  await using rig = await Rig.open({}, { quotaBytes });
+  await using rig = await TestHistory.open({}, { quotaBytes });
   await chat(rig.engine);
   await rig.engine.flush();
   await expect(async () => {
@@ -126,7 +126,7 @@ test("a store that belongs to the caller is never compacted", async () => {
 });
 
 test("the retention removes people without messages, but not while they have an attachment", async () => {
-  await using rig = await Rig.open({ keepHistoryMs: 86_400_000 });
+  await using rig = await TestHistory.open({ keepHistoryMs: 86_400_000 });
   const old = { text: "Old", time: "2001-01-01T00:00:00Z" };
   for (const name of ["ann", "bob", "eve"]) await rig.engine.append(name, [old]);
   await rig.engine.upload("bob", bytesOf("content"), { name: "a" });
@@ -138,7 +138,7 @@ test("the retention removes people without messages, but not while they have an 
 });
 
 test("a large batch reaches every member in order, while the journal stays small", async () => {
-  await using rig = await Rig.open({ partitions: 16 });
+  await using rig = await TestHistory.open({ partitions: 16 });
   const { engine } = rig;
   const copyTo = Array.from({ length: 40 }, (_, at) => `member-${at}`);
   const batch = Array.from({ length: 10 }, (_, at) => ({ id: `m${at}`, text: "a".repeat(240_000), copyTo }));

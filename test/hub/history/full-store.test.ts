@@ -1,22 +1,22 @@
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
-import { DeliveryRig, NEVER_MS } from "../delivery/rig.ts";
-import { Rig } from "../model/rig.ts";
+import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 const QUOTA_BYTES = 2 * 1024 * 1024;
 const NO_SPACE = { code: "CONCORD_NO_SPACE", outcome: "failed" };
-const texts = async ({ engine }: Rig) => (await engine.list("ann")).items.map(({ text }) => text);
+const texts = async ({ engine }: TestHistory) => (await engine.list("ann")).items.map(({ text }) => text);
 
 /** Lets this many journal entries pass, and rejects the next one. */
-function rejectEntry(rig: Rig, passing: number, code: ErrorCode): void {
+function rejectEntry(rig: TestHistory, passing: number, code: ErrorCode): void {
   let count = 0;
   rig.intercept = (name, perform) =>
     name === "journal.append" && count++ === passing ? Promise.reject(new ConcordError(code)) : perform();
 }
 
 test("a full store rejects every kind of write as failed, and accepts writes again once it has space", async () => {
-  await using rig = await Rig.open({}, { quotaBytes: QUOTA_BYTES });
+  await using rig = await TestHistory.open({}, { quotaBytes: QUOTA_BYTES });
   const { engine, store } = rig;
   await engine.append("ann", [{ id: "a", conversation: "trip", text: "Kept" }]);
   await expect(async () => {
@@ -39,13 +39,13 @@ test("a full store rejects every kind of write as failed, and accepts writes aga
 });
 
 test("a full tenant rejects a write as failed", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   rejectEntry(rig, 0, "CONCORD_TENANT_FULL");
   await expect(rig.engine.append("ann", [{ text: "a" }])).rejects.toMatchObject({ code: "CONCORD_TENANT_FULL" });
 });
 
 test("a batch whose first journal entry still had space has an unknown outcome", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const batch = Array.from({ length: 8 }, (_, at) => ({ id: `m${at}`, text: "a".repeat(200_000) }));
   rejectEntry(rig, 1, "CONCORD_NO_SPACE");
   await expect(rig.engine.append("ann", batch)).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
@@ -55,7 +55,7 @@ test("a batch whose first journal entry still had space has an unknown outcome",
 });
 
 test("a batch to several addresses has failed if no part of it had space", async () => {
-  const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS });
+  const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
   rig.storage.intercept = (name, perform) =>
     /journal.append|store.(txn|put)/.test(name) ? Promise.reject(new ConcordError("CONCORD_NO_SPACE")) : perform();
   await expect(rig.sendMany(2, (at) => ({ to: `person${at}` }))).rejects.toMatchObject(NO_SPACE);

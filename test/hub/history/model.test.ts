@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { sized } from "../../support/depth.ts";
-import { FAULTS } from "../model/rig.ts";
+import { FAULTS } from "../../support/hub/faults.ts";
 import { GROUP, type Profile, Run } from "../model/run.ts";
 
 // Compares the history with a model. The seed fixes the operations; their interleaving with flushes varies.

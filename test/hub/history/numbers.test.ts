@@ -7,7 +7,7 @@ import { openEngine } from "../../../hub/history/open.ts";
 import { textsOf } from "../../support/hub/reading.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { runCommand } from "../../support/command.ts";
-import { Rig } from "../model/rig.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 const root = temporaryFolder();
 
@@ -41,7 +41,7 @@ describe("after an erasure", () => {
   test.each(["in memory", "in the journal", "in a file"])(
     "an old cursor learns of it, with the jump %s",
     async (at) => {
-      await using rig = await Rig.open();
+      await using rig = await TestHistory.open();
       const old = await add(rig.engine, "old 1", "old 2");
       await rig.engine.erase("ann");
       if (at !== "in memory") await rig.restart();
@@ -60,7 +60,7 @@ describe("after an erasure", () => {
   );
 
   test("a history that had only an upload does not lower the floor", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await add(rig.engine, "a", "b");
     await rig.engine.erase("ann");
     await rig.engine.upload("ann", ReadableStream.from([Buffer.from("x")]), { name: "x.txt" });
@@ -71,7 +71,7 @@ describe("after an erasure", () => {
   });
 
   test("a late write of the marks does not bring the old key back", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await add(rig.engine, "old");
     const arrive = rig.delayNext(/store\.txn/);
     await expect(rig.engine.flush()).rejects.toThrow("Injected");
@@ -127,7 +127,7 @@ describe("after a restore", () => {
   });
 
   test("an open message continues across the jump, also after a crash", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await rig.engine.append("ann", [{ id: "m", text: "a", status: "open" }]);
     rig.crash();
     await markRestored(rig.store, "hub/data/");

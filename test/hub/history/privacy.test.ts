@@ -13,7 +13,7 @@ import { SpanReceiver } from "../../support/span-receiver.ts";
 import { MockTelegram, telegramError } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { type Fields, send } from "../secured-hub.ts";
+import { type Fields, send } from "../../support/hub/hub.ts";
 import { rowsOfParquet, withoutFinalZeros } from "./traces.ts";
 
 // Names, addresses, content and secrets are never stored, logged or traced in plain text.

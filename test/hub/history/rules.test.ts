@@ -6,7 +6,9 @@ import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { HistoryEvent } from "../../../hub/history/model/schema.ts";
 import { nextEvent } from "../model/reader.ts";
-import { ignore, injected, Rig } from "../model/rig.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { injected } from "../../support/hub/faults.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 import { rowsOf, textsOf } from "../../support/hub/reading.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 
@@ -17,7 +19,7 @@ const numbers = (count: number) => Array.from({ length: count }, (_, at) => at +
 const report = async (engine: Engine, person: string, id: string, copyTo?: string[]) =>
   (await engine.append(person, [{ id, text: id, ...(copyTo && { copyTo }) }])).messages[0]!;
 
-async function crashAndRestart(rig: Rig): Promise<void> {
+async function crashAndRestart(rig: TestHistory): Promise<void> {
   rig.crash();
   await rig.recover();
 }
@@ -36,7 +38,7 @@ async function follow(engine: Engine, person: string, after?: number) {
 }
 
 /** Anything that does not wait for the held storage operation has finished when these round trips have. */
-async function otherWork(rig: Rig): Promise<void> {
+async function otherWork(rig: TestHistory): Promise<void> {
   for (const each of numbers(10)) await rig.store.put("other", String(each));
 }
 
@@ -46,7 +48,7 @@ describe("a repeated request makes one message", () => {
     engine.append("ann", [{ text: "First" }, { text }], { idempotencyKey: "k1" });
 
   test("when the requests are concurrent", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     for (const request of [byId, byKey]) {
       const results = await Promise.all(numbers(20).map(() => request(rig.engine)));
       expect(results.filter(({ added }) => added > 0)).toHaveLength(1);
@@ -56,7 +58,7 @@ describe("a repeated request makes one message", () => {
   });
 
   test("after a crash, a flush and a restart, and other content is rejected", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const first = [await byId(rig.engine), await byKey(rig.engine)];
     for (const event of [ignore, () => crashAndRestart(rig), () => rig.engine.flush(), () => rig.restart()]) {
       await event();
@@ -69,7 +71,7 @@ describe("a repeated request makes one message", () => {
   });
 
   test("when the response of the journal was lost", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     rig.arm("fail after", 0, /journal.append/);
     await expect(byKey(rig.engine)).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
     expect(await byKey(rig.engine)).toMatchObject({ added: 0 });
@@ -77,7 +79,7 @@ describe("a repeated request makes one message", () => {
   });
 
   test("whatever the order of its fields, and also after an edit or a deletion", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await byId(rig.engine);
     const reordered = { content: { b: 2, a: 1 }, conversation: "default", text: "Hello", id: "m1" };
     await rig.engine.update("ann", "m1", { text: "Edited" });
@@ -88,7 +90,7 @@ describe("a repeated request makes one message", () => {
   });
 
   test("a conflict rejects its whole batch, and ids of other people do not count", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await byId(rig.engine);
     const batch = [{ text: "New" }, { id: "m1", text: "Other" }];
     await expect(rig.engine.append("ann", batch)).rejects.toMatchObject(CONFLICT);
@@ -97,7 +99,7 @@ describe("a repeated request makes one message", () => {
   });
 
   test("a crash keeps all of a batch of up to 1 MiB, or none of it", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const batch = numbers(4).map(() => ({ text: "x".repeat(250_000) }));
     // Both batches wait behind the first entry, so the writer could combine them.
     const held = rig.hold(/journal.append/);
@@ -113,7 +115,7 @@ describe("a repeated request makes one message", () => {
   });
 
   test("a repeated delta is added once", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await rig.engine.append("ann", [{ id: "m1", status: "open", text: "ø" }]);
     await Promise.all(numbers(3).map(() => rig.engine.update("ann", "m1", { delta: "ha", offset: 2 })));
     await expect(rig.engine.update("ann", "m1", { delta: "ho", offset: 2 })).rejects.toMatchObject({
@@ -123,7 +125,7 @@ describe("a repeated request makes one message", () => {
   });
 
   test("a group's deltas that are repeated after a crash change nothing", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await rig.engine.append("group", [{ id: "g1", text: "a", status: "open", copyTo: ["ann"] }]);
     await rig.calm();
     rig.arm("crash before", 2, /journal.append/);
@@ -135,7 +137,7 @@ describe("a repeated request makes one message", () => {
   });
 
   test("a group's copy that is repeated after a crash changes nothing", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     // The group's message and the copy are written, but the record that confirms the copy is not.
     rig.arm("crash before", 2, /journal.append/);
     await report(rig.engine, "group", "g1", ["ann"]).catch(ignore);
@@ -149,7 +151,7 @@ describe("a repeated request makes one message", () => {
 
 describe("order is kept", () => {
   test("a member loses an attachment with the deleted copy, although the group keeps it", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const file = await rig.engine.upload("group", ReadableStream.from([Buffer.from("plan")]), { name: "plan.txt" });
     await rig.engine.append("group", [
       { id: "shared", files: [file], copyTo: ["ann"] },
@@ -162,7 +164,7 @@ describe("order is kept", () => {
   });
 
   test("followers and members get concurrent changes in the order of the group", async () => {
-    await using rig = await Rig.open({ partitions: 4 });
+    await using rig = await TestHistory.open({ partitions: 4 });
     const people = ["group", "ann", "bob"];
     const followers = await Promise.all(people.map((person) => follow(rig.engine, person)));
     await Promise.all(
@@ -179,7 +181,7 @@ describe("order is kept", () => {
   });
 
   test("members get a group's changes in order when a crash interrupts the copying", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await report(rig.engine, "group", "g1", ["ann"]);
     await rig.calm();
     rig.arm("crash before", 0, /store.read/);
@@ -196,7 +198,7 @@ describe("order is kept", () => {
   });
 
   test("a follower that resumes first gets what it missed, by the last change", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     for (const id of ["a", "b", "c"]) await report(rig.engine, "ann", id);
     await rig.engine.update("ann", "a", { text: "edited" });
     await rig.engine.delete("ann", "b");
@@ -211,14 +213,14 @@ describe("order is kept", () => {
   });
 
   test("a follower that is too slow for its queue misses no message", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const take = await follow(rig.engine, "ann");
     for (const each of numbers(24)) await rig.engine.append("ann", [{ text: String(each).padEnd(200_000) }]);
     expect(await take(3)).toEqual(numbers(3).map((each) => `${each} message.stored ${each}`));
   });
 
   test("a slow follower gets nothing of an erased history, and then the new one", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const take = await follow(rig.engine, "ann");
     for (const id of ["a", "b"]) await report(rig.engine, "ann", id);
     expect(await take(1)).toEqual(["1 message.stored a"]);
@@ -230,7 +232,7 @@ describe("order is kept", () => {
 
 describe("a read sees every acknowledged write", () => {
   test("while flushes replace the files", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const { engine } = rig;
     await report(engine, "ann", "counter");
     const state = { acknowledged: 0, isDone: false };
@@ -254,7 +256,7 @@ describe("a read sees every acknowledged write", () => {
   });
 
   test("when it fails while a flush replaces the files, and is repeated", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await report(rig.engine, "ann", "a");
     await rig.engine.flush();
     await rig.engine.get("ann", "a");
@@ -271,7 +273,7 @@ describe("a read sees every acknowledged write", () => {
   });
 
   test("because a write is acknowledged only after the journal has it", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const held = rig.hold(/journal.append/);
     const writing = report(rig.engine, "ann", "a").catch((error: unknown) => error);
     await held.reached;
@@ -282,7 +284,7 @@ describe("a read sees every acknowledged write", () => {
   });
 
   test("because a write that arrives late cannot overwrite its successor", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await report(rig.engine, "ann", "a");
     const late = rig.delayNext(/journal.append/);
     await expect(report(rig.engine, "ann", "late")).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
@@ -293,7 +295,7 @@ describe("a read sees every acknowledged write", () => {
   });
 
   test("because the journal is trimmed only after the file is durable", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await report(rig.engine, "bob", "flushed");
     await report(rig.engine, "ann", "a");
     // Ann's file is the one with the change number 2.
@@ -311,7 +313,7 @@ describe("a read sees every acknowledged write", () => {
   });
 
   test("including deltas that arrive during a flush", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await rig.engine.append("ann", [{ id: "m1", status: "open", text: "a" }]);
     const held = rig.hold(/folder.write/);
     const flushing = rig.engine.flush();
@@ -325,7 +327,7 @@ describe("a read sees every acknowledged write", () => {
   });
 
   test("when a merged file arrives after its write has timed out", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const late = rig.delayNext(/folder.write .*\/1-17-17/);
     for (const each of numbers(17)) {
       await report(rig.engine, "ann", `m${each}`);
@@ -344,7 +346,7 @@ describe("a read sees every acknowledged write", () => {
   });
 
   test("and with sync: false, readers and followers see only what is durable", async () => {
-    await using rig = await Rig.open({ sync: false });
+    await using rig = await TestHistory.open({ sync: false });
     const { engine } = rig;
     await report(engine, "ann", "durable");
     const take = await follow(engine, "ann");
@@ -370,7 +372,7 @@ describe("a read sees every acknowledged write", () => {
 
 describe("one person never reaches another's data", () => {
   test("with SQL, even if both histories have the same numbers", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     for (const person of ["ann", "bob"]) await rig.engine.append(person, [{ id: "m1", text: `${person}'s` }]);
     for (const person of ["ann", "bob", "ann"])
       expect(await rowsOf(rig.engine, person, "select text from messages")).toEqual([{ text: `${person}'s` }]);
@@ -380,7 +382,7 @@ describe("one person never reaches another's data", () => {
   });
 
   test("with a similar name, the id of a message or the id of an attachment", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     const { engine } = rig;
     const file = await engine.upload("ann", ReadableStream.from([Buffer.from("x")]), { name: "a.txt" });
     await report(engine, "ann", "m1");
@@ -395,7 +397,7 @@ describe("one person never reaches another's data", () => {
   });
 
   test("with a group's copy that has the id of the member's own message", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await rig.engine.append("ann", [{ id: "m1", text: "Ann's own" }]);
     await report(rig.engine, "group", "m1", ["ann"]);
     await rig.engine.update("group", "m1", { text: "The group's" });
@@ -448,7 +450,7 @@ describe("content is never stored or logged in plain text", () => {
 
 describe("an erasure is final", () => {
   test("when the journal still has the person's changes after a crash", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await report(rig.engine, "bob", "keeps the journal from being trimmed");
     for (const id of ["a", "b"]) await report(rig.engine, "ann", id);
     await rig.engine.erase("ann");
@@ -458,7 +460,7 @@ describe("an erasure is final", () => {
   });
 
   test("when a group repeats its copies after a crash", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     rig.arm("crash before", 2, /journal.append/);
     await report(rig.engine, "group", "g1", ["ann"]).catch(ignore);
     await rig.calm();
@@ -469,7 +471,7 @@ describe("an erasure is final", () => {
   });
 
   test("when the response to the creation of the key was lost", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     rig.arm("fail after", 0, /store.txn/);
     await expect(report(rig.engine, "ann", "a")).rejects.toThrow("Injected");
     await rig.engine.erase("ann");
@@ -480,7 +482,7 @@ describe("an erasure is final", () => {
 
 describe("an erasure ends", () => {
   test("while the group is being written to", async () => {
-    await using rig = await Rig.open({ partitions: 4 });
+    await using rig = await TestHistory.open({ partitions: 4 });
     const state = { writes: 0, isErased: false };
     const writers = numbers(5).map(async (writer) => {
       // Writers that start at different times keep the group from ever being idle.
@@ -499,7 +501,7 @@ describe("an erasure ends", () => {
   });
 
   test("when another person's key is damaged", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await report(rig.engine, "bob", "b");
     const [row] = await rig.store.list({ prefix: "hub/data/people/" });
     await report(rig.engine, "ann", "a");

@@ -8,8 +8,9 @@ import { Concord, type Lock } from "../../../node/index.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { sized } from "../../support/depth.ts";
 import { MockEndpoint } from "../delivery/endpoint-mock.ts";
-import { NEVER_MS, openDelivery, started } from "../delivery/rig.ts";
-import { ignore, injected } from "../model/rig.ts";
+import { NEVER_MS, openDelivery, started } from "../../support/hub/delivery.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { injected } from "../../support/hub/faults.ts";
 
 const PEOPLE = ["ann", "bob", "eve", "kim"];
 const nothing = () => Promise.resolve();

@@ -6,7 +6,7 @@ import type { Message } from "../../../hub/history/index.ts";
 import type { TurnContext, TurnPage } from "../../../hub/delivery/turn-schema.ts";
 import { runCommand } from "../../support/command.ts";
 import { ALL_VERBS, of, openShop, type Shop } from "../people/shop.ts";
-import type { Fields } from "../secured-hub.ts";
+import type { Fields } from "../../support/hub/hub.ts";
 
 let shop: Shop;
 beforeAll(async () => void (shop = await openShop()));
@@ -14,7 +14,7 @@ afterAll(() => shop.close());
 
 const namesIn = ({ headers }: { headers: Headers }) =>
   ["linked", "others"].map((name) => JSON.parse(decodeURIComponent(headers.get(`concord-${name}`) ?? "[]")) as unknown);
-const linkedTo = async (person: string, token = shop.hub.root) => {
+const linkedTo = async (person: string, token = shop.hub.token) => {
   const { json } = await shop.hub.call(token, `GET ${of(person)}/messages?linked=true`);
   return [...new Set((json["items"] as Message[]).map((message) => message.person))].sort();
 };
@@ -69,7 +69,7 @@ test("a link grants no permission, and the audit log has each link and each hist
 test("a person's token reaches only its own history, and learns no other name", async () => {
   await chain("ann", "hidden");
   await shop.root(`PATCH ${of("ann")}`, { attributes: { note: "hidden" }, handledBy: "human" });
-  expect((await exported("ann", shop.hub.root)).text).toMatch(/"handledBy":"human".*"attributes":{"note":"hidden"}/);
+  expect((await exported("ann", shop.hub.token)).text).toMatch(/"handledBy":"human".*"attributes":{"note":"hidden"}/);
   const token = await shop.hub.personToken("ann", ALL_VERBS);
   const call = (line: string, body?: unknown) => shop.hub.call(token, line, body);
   expect((await call(`POST ${of("ann")}/links`, { person: "ann" })).status).toBe(403);
@@ -131,7 +131,7 @@ test("the model sees linked histories by time, if the worker may read them", asy
   };
   const worker = await shop.hub.user("worker", "write hub/endpoint/bot");
   const reader = await shop.hub.user("reader", "write hub/endpoint/bot", "read hub/person/app: --prefix");
-  expect(await seen(shop.hub.root, {})).toEqual(["first", "second", "question"]);
+  expect(await seen(shop.hub.token, {})).toEqual(["first", "second", "question"]);
   expect(await seen(worker, { linked: true })).toEqual(["first", "second", "question"]);
   expect(await seen(reader, { linked: true })).toEqual(["first", "I am app:1", "second", "later", "question"]);
   expect(await seen(reader, { linked: true, limit: 2 })).toEqual(["I am app:1", "second", "later", "question"]);

@@ -7,15 +7,17 @@ import { expect, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { History } from "../../../hub/history/index.ts";
 import { LIMITS } from "../../../hub/history/model/limits.ts";
-import { FAULTS, ignore, injected, Rig } from "../model/rig.ts";
+import { FAULTS, injected } from "../../support/hub/faults.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 const profileOf = async (engine: Engine, name: string) => (await engine.keyOf(engine.pseudonymOf(name)))?.profile;
 const texts = async (engine: Engine, name: string) =>
   (await engine.list(name, { linked: true })).items.map(({ text }) => text).sort();
 
 /** Opens a history in which each of these people has written their name. */
-async function open(names: readonly string[], quota = {}): Promise<Rig> {
-  const rig = await Rig.open({}, quota);
+async function open(names: readonly string[], quota = {}): Promise<TestHistory> {
+  const rig = await TestHistory.open({}, quota);
   await Promise.all(names.map((name) => rig.engine.append(name, [{ text: name }])));
   return rig;
 }

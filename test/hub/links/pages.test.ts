@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { ListOptions, Message } from "../../../hub/history/model/schema.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { Rig } from "../model/rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 const at = (minute: number): string => new Date(Date.UTC(2026, 0, 1, 0, minute)).toISOString();
 const label = ({ person, id }: Message): string => `${person}/${id}`;
@@ -17,7 +17,7 @@ async function listAll(engine: Engine, name: string, options: ListOptions, betwe
 }
 
 test("pages have every message once and in the order of time, although times repeat and run backwards", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const { engine } = rig;
   const stored: Message[] = [];
   for (let round = 0; round < 4; round++) {
@@ -51,7 +51,7 @@ test("pages have every message once and in the order of time, although times rep
 });
 
 test("large messages, whole turns, conversations and wrong cursors", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const { engine } = rig;
   for (let minute = 0; minute < 24; minute++) {
     const [person, role] = [minute < 4 ? "b" : "a", minute % 23 === 2 ? "user" : "assistant"];

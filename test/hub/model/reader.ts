@@ -5,7 +5,8 @@ import type { Engine } from "../../../hub/history/engine.ts";
 import type { HistoryEvent, Message } from "../../../hub/history/model/schema.ts";
 import type { Prng } from "../../support/prng.ts";
 import { comparable, type PersonModel } from "./model.ts";
-import { ignore, isInjected } from "./rig.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { isInjected } from "../../support/hub/faults.ts";
 import { allPages, rowsOf } from "../../support/hub/reading.ts";
 
 // Every way to read a history, compared with the model.

@@ -5,7 +5,8 @@ import type { Message, MessagePatch } from "../../../hub/history/model/schema.ts
 import { Prng } from "../../support/prng.ts";
 import { comparable, type Input, Model } from "./model.ts";
 import { CHECKS, codeOf, ModelFollower } from "./reader.ts";
-import { FAULTS, isInjected, Rig } from "./rig.ts";
+import { FAULTS, isInjected } from "../../support/hub/faults.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 export const GROUP = "group/1";
 export const MEMBERS = ["ann", "../bö%2Fb"];
@@ -25,7 +26,7 @@ export interface Profile {
  * until it gets a response. Flushes, followers and faults run concurrently with it.
  */
 export class Run implements AsyncDisposable {
-  readonly rig: Rig;
+  readonly rig: TestHistory;
   readonly model = new Model();
   readonly trace: string[] = [];
   readonly #random: Prng;
@@ -34,7 +35,7 @@ export class Run implements AsyncDisposable {
   #flushes: Promise<unknown>[] = [];
   #counter = 0;
 
-  private constructor(rig: Rig, random: Prng, profile: Profile) {
+  private constructor(rig: TestHistory, random: Prng, profile: Profile) {
     this.rig = rig;
     this.#random = random;
     this.#profile = profile;
@@ -42,7 +43,7 @@ export class Run implements AsyncDisposable {
 
   static async start(seed: number, profile: Profile): Promise<Run> {
     const random = new Prng(seed);
-    const rig = await Rig.open({ partitions: random.pick([1, 1, 3]), encryption: random.chance(0.7) });
+    const rig = await TestHistory.open({ partitions: random.pick([1, 1, 3]), encryption: random.chance(0.7) });
     // People whose pseudonyms end alike share a floor, which the model does not know.
     if (new Set(PEOPLE.map((name) => rig.engine.pseudonymOf(name).slice(-4))).size < PEOPLE.length) {
       await rig[Symbol.asyncDispose]();

@@ -6,8 +6,8 @@ import { repairActivity } from "../../../hub/history/partition/activity.ts";
 import { findRow } from "../../../hub/history/partition/reads.ts";
 import { appendMessages } from "../../../hub/history/partition/writes.ts";
 import { commitProgress } from "../../../hub/delivery/progress.ts";
-import { DeliveryRig } from "../delivery/rig.ts";
-import { Rig } from "../model/rig.ts";
+import { TestDelivery } from "../../support/hub/delivery.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 import { Prng } from "../../../test/support/prng.ts";
 
 const ANN = "shop:ann";
@@ -36,7 +36,7 @@ async function waitingSince(engine: Engine): Promise<string | undefined> {
 }
 
 test("a person waits from their oldest unanswered message, and again from then if the reply fails", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const { engine } = rig;
   await add(engine, IN, OUT);
   const first = await add(engine, { ...IN, time: ago(HOUR_MS) });
@@ -52,7 +52,7 @@ test("a person waits from their oldest unanswered message, and again from then i
 });
 
 test("bulk and scheduled messages, reactions and notices are neither activity nor replies", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const question = await add(rig.engine, { ...IN, time: ago(HOUR_MS) });
   const others = [{ bulk: true }, { campaign: "spring" }, { sendAt: ago(-HOUR_MS) }, { reaction: "👍" }];
   await add(rig.engine, ...others.map((fields) => ({ ...OUT, ...fields })), { role: "system", text: "Notice" });
@@ -63,7 +63,7 @@ test("bulk and scheduled messages, reactions and notices are neither activity no
 });
 
 test.each(["before", "after"])("a bot's message %s a handover leaves the person waiting for a human", async (when) => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const { engine, delivery } = rig;
   await add(engine, IN, { ...OUT, status: "sent" });
   await delivery.endpoints.put("bot", { pull: true });
@@ -85,7 +85,7 @@ test.each(["before", "after"])("a bot's message %s a handover leaves the person 
 });
 
 test("a web chat waits by its roles, and old messages neither start nor end a wait", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const { engine } = rig;
   await engine.append(ANN, [{ role: "user", text: "Imported", time: "2019-05-01T10:00:00Z" }]);
   expect(await waitingSince(engine)).toBeUndefined();
@@ -102,7 +102,7 @@ test("a web chat waits by its roles, and old messages neither start nor end a wa
 });
 
 test("a name that was set by hand survives later messages, and clearing it restores the channel's", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   await add(rig.engine, { ...IN, senderName: "ann 🌸", senderUsername: "ann_x", senderLanguage: "de" });
   await rig.engine.updatePerson(ANN, { displayName: "Ann Example", attributes: { customer: 1017 } });
   await add(rig.engine, { ...IN, senderName: "Annie" }, { ...IN, sender: "77", senderName: "A member of a group" });
@@ -115,7 +115,7 @@ test("a name that was set by hand survives later messages, and clearing it resto
 });
 
 test("deleted and expired messages leave neither their name nor their time", async () => {
-  await using rig = await Rig.open({ keepHistoryMs: 10 * HOUR_MS });
+  await using rig = await TestHistory.open({ keepHistoryMs: 10 * HOUR_MS });
   const old = await add(rig.engine, { ...IN, senderName: "Oldname", time: ago(11 * HOUR_MS) });
   const kept = await add(rig.engine, { ...IN, time: ago(HOUR_MS) });
   await rig.engine.delete(ANN, (await add(rig.engine, { ...IN, senderName: "Newname" })).id);
@@ -129,7 +129,7 @@ test("deleted and expired messages leave neither their name nor their time", asy
 });
 
 test("the background job reads a history again only after its deletions have ended", async () => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const { engine } = rig;
   vi.setSystemTime(Date.now());
   onTestFinished(() => void vi.useRealTimers());
@@ -144,7 +144,7 @@ test("the background job reads a history again only after its deletions have end
 });
 
 test.each([1, 2, 3])("the entry always equals one that is read from the messages (seed %i)", async (seed) => {
-  await using rig = await Rig.open();
+  await using rig = await TestHistory.open();
   const random = new Prng(seed);
   const stored: Message[] = [];
   let timeMs = Date.now() - HOUR_MS;

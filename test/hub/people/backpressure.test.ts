@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openEngine } from "../../../hub/history/open.ts";
-import { DeliveryRig, NEVER_MS } from "../delivery/rig.ts";
-import { Rig } from "../model/rig.ts";
+import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 
 test("when flushes fall behind, busy people wait before the others do", async () => {
   const engine = await openEngine({ memory: true, partitions: 1 });
@@ -23,7 +23,7 @@ test("when flushes fall behind, busy people wait before the others do", async ()
 });
 
 test("when flushes fall behind, a campaign waits and a reply does not", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   await rig.reached("sent", await rig.send("0", "Offer", { campaign: "spring" }));
   await rig.delivery.campaigns.setState("spring", "paused");
   const queued = await rig.send("1", "Offer", { campaign: "spring" });
@@ -43,7 +43,7 @@ test("when flushes fall behind, a campaign waits and a reply does not", async ()
 });
 
 test("a partition whose writers wait is flushed before the people who are only due", async () => {
-  await using rig = await Rig.open({ partitions: 2, flushAfterMs: NEVER_MS });
+  await using rig = await TestHistory.open({ partitions: 2, flushAfterMs: NEVER_MS });
   const numberOf = (name: string) => rig.engine.hubs.partitionOf(rig.engine.pseudonymOf(name));
   const names = Map.groupBy(
     Array.from({ length: 200 }, (_, at) => `person${at}`),

@@ -9,9 +9,10 @@ import { Release } from "../../compat/released/release.ts";
 import { allPages } from "../../support/hub/reading.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { sized } from "../../support/depth.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { DeliveryRig, NEVER_MS } from "../delivery/rig.ts";
-import { ignore, Rig } from "../model/rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 import { of, openShop, type Shop } from "./shop.ts";
 
 const ask = (engine: Engine, name: string, minutesAgo = 0) =>
@@ -23,12 +24,12 @@ async function namesOf(engine: Pick<Engine, "people">, options: PeopleOptions = 
 }
 
 /** Waits until a start would trust the saved entries. */
-const confirmed = (rig: Rig) =>
+const confirmed = (rig: TestHistory) =>
   rig.engine.flush().then(() => rig.engine.directory.maintain(new AbortController().signal));
 
 describe("the list", () => {
   test("has the newest first, and a cursor that survives new activity and erasures", async () => {
-    await using rig = await Rig.open({ partitions: 3 });
+    await using rig = await TestHistory.open({ partitions: 3 });
     const { engine } = rig;
     const names = Array.from({ length: 12 }, (_, at) => `web:${at}`);
     await Promise.all(names.map((name, at) => ask(engine, name, at)));
@@ -45,7 +46,7 @@ describe("the list", () => {
   });
 
   test("keeps its first page after a campaign", async () => {
-    const rig = await DeliveryRig.open({ checkpointMs: NEVER_MS }, { perSecond: 0.001 });
+    const rig = await TestDelivery.open({ checkpointMs: NEVER_MS }, { perSecond: 0.001 });
     await Promise.all(["0", "1", "2"].map((to, at) => ask(rig.engine, `shop:${to}`, at)));
     const page = async () =>
       (await rig.engine.people({ sort: "active", last: true, limit: 3 })).items.map((info) => ({
@@ -77,7 +78,7 @@ describe("the list", () => {
 
 describe("the entries", () => {
   test("reflect every acknowledged write right after a crash, and a start reads no file for them", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await Promise.all([ask(rig.engine, "ann", 2), ask(rig.engine, "bob", 1)]);
     await confirmed(rig);
     await rig.engine.append("ann", [{ role: "assistant", text: "Yes" }]);
@@ -97,7 +98,7 @@ describe("the entries", () => {
   });
 
   test("do not show a write that the journal has rejected", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await ask(rig.engine, "ann");
     const held = rig.hold(/journal\.append/);
     const lost = rig.engine.append("ann", [{ role: "assistant", text: "Lost" }]).catch(ignore);
@@ -109,7 +110,7 @@ describe("the entries", () => {
   });
 
   test("are rebuilt if a restored store is older than the files", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     await ask(rig.engine, "ann");
     await confirmed(rig.storage);
     const restore = await rig.backUpStore();
@@ -120,7 +121,7 @@ describe("the entries", () => {
   });
 
   test("are rebuilt if a hub that does not keep them has trimmed the journal", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await ask(rig.engine, "ann");
     await confirmed(rig);
     const rows = [
@@ -135,7 +136,7 @@ describe("the entries", () => {
   });
 
   test("are listed while the store is full, and while one person's file is damaged", async () => {
-    await using rig = await Rig.open({}, { quotaBytes: 2 ** 21 });
+    await using rig = await TestHistory.open({}, { quotaBytes: 2 ** 21 });
     await ask(rig.engine, "ann", 1);
     await rig.engine.flush();
     const folder = join(rig.directory, "history/messages");
@@ -170,7 +171,7 @@ describe("the entries", () => {
   });
 
   test("that are still being built delay a list only as long as it wants to wait", async () => {
-    await using rig = await Rig.open();
+    await using rig = await TestHistory.open();
     await ask(rig.engine, "ann");
     await rig.engine.close();
     await rig.store.delete({ prefix: "hub/data/directory/" });
@@ -222,7 +223,7 @@ describe("a hub", () => {
       waitingSince: time,
     });
     for (const search of ["exam", "0151 23456789", "DE.1000001"])
-      expect(await items(shop.hub.root, `search=${encodeURIComponent(search)}`)).toEqual([json]);
+      expect(await items(shop.hub.token, `search=${encodeURIComponent(search)}`)).toEqual([json]);
     expect((await shop.root(`GET ${of("web:nobody")}`)).status).toBe(404);
   });
 

@@ -6,9 +6,9 @@ import { WebSocket } from "ws";
 import { History } from "../../../hub/history/index.ts";
 import { runCommand } from "../../support/command.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { DeliveryRig, started } from "../delivery/rig.ts";
-import type { Fields } from "../secured-hub.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { TestDelivery, started } from "../../support/hub/delivery.ts";
+import type { Fields } from "../../support/hub/hub.ts";
 import { of, openShop, type Shop } from "./shop.ts";
 
 const ANN = "whatsapp:4915123456789";
@@ -186,7 +186,7 @@ describe("an erasure", () => {
   });
 
   test("leaves no row of an address, even one that leads to a second history", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const meta = await rig.addAccount("wa", new MockWhatsApp());
     const rows = async () => (await rig.storage.store.list({ prefix: "hub/data/aliases/" })).length;
     meta.waIds.set("525512345678", "5215512345678").set("15555550150", "15555550151");
@@ -203,7 +203,7 @@ describe("an erasure", () => {
   });
 
   test("by an earlier version has its rows removed at the next start", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const { store } = rig.storage;
     const key = `hub/data/aliases/${rig.engine.pseudonymOf("shop:new")}`;
     const row = { pseudonym: rig.engine.pseudonymOf("shop:old"), personId: "0".repeat(32) };

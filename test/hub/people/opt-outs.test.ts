@@ -1,26 +1,26 @@
 import { describe, expect, test } from "vitest";
 import { plainWords } from "../../../hub/delivery/accounts/words.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { HubCluster } from "../cluster/rig.ts";
-import { DeliveryRig } from "../delivery/rig.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { TestDelivery } from "../../support/hub/delivery.ts";
 
 const WORDS = { optOutWords: ["stop", "no more offers"], optInWords: ["start"] };
 const [PHONE, USER_ID] = ["4915123456789", "DE.1349120865530274"];
 const CAMPAIGN = { campaign: "spring" };
 
-const say = (rig: DeliveryRig, from: string, text: string, fields = {}) =>
+const say = (rig: TestDelivery, from: string, text: string, fields = {}) =>
   rig.receive(rig.channel.hook({ messages: [{ from, text, ...fields }] }));
-const isOut = async (rig: DeliveryRig, name: string) => (await rig.engine.getPerson(name)).optedOut;
+const isOut = async (rig: TestDelivery, name: string) => (await rig.engine.getPerson(name)).optedOut;
 
 /** Sends a message, and returns `sent` or the reason of its failure. */
-async function outcome(rig: DeliveryRig, to: string, fields: object): Promise<string> {
+async function outcome(rig: TestDelivery, to: string, fields: object): Promise<string> {
   const { person, id } = await rig.send(to, "Offer", fields);
   await expect.poll(async () => (await rig.engine.get(person, id))?.status).not.toBe("accepted");
   return (await rig.engine.get(person, id))?.error?.reason ?? "sent";
 }
 
 async function withWhatsApp(settings?: object) {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const meta = await rig.addAccount("wa", new MockWhatsApp(), settings);
   const prefer = (value: string, timestamp: number, contact: object = { wa_id: PHONE }) => {
     const preference = { ...contact, category: "marketing_messages", value, timestamp };
@@ -44,7 +44,7 @@ test.each([
 
 describe("opt-out words", () => {
   test("match only the whole text of a person's own message, or a button's label", async () => {
-    const rig = await DeliveryRig.open({}, WORDS);
+    const rig = await TestDelivery.open({}, WORDS);
     await say(rig, "1", "Stop!");
     await say(rig, "2", "Stop", { choice: "unsubscribe" });
     await say(rig, "3", "Don't stop my order");
@@ -55,7 +55,7 @@ describe("opt-out words", () => {
   });
 
   test("stop campaigns and bulk messages but no reply, until the person opts in", async () => {
-    const rig = await DeliveryRig.open({}, WORDS);
+    const rig = await TestDelivery.open({}, WORDS);
     await say(rig, "1", "stop", { channelId: "first" });
     await rig.crash();
     const outcomes = () => Promise.all([CAMPAIGN, { bulk: true }, {}].map((fields) => outcome(rig, "1", fields)));
@@ -67,7 +67,7 @@ describe("opt-out words", () => {
   });
 
   test("stop a message that was already waiting", async () => {
-    const rig = await DeliveryRig.open({}, WORDS);
+    const rig = await TestDelivery.open({}, WORDS);
     const respond = rig.channel.hold();
     await rig.send("1", "Reply");
     const waiting = await rig.send("1", "Offer", CAMPAIGN);
@@ -78,7 +78,7 @@ describe("opt-out words", () => {
   });
 
   test("are off by default, and are checked when they are saved", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     await say(rig, "1", "STOP");
     expect(await isOut(rig, "shop:1")).toBe(false);
     const put = (words: object) => rig.delivery.accounts.put("shop", { ...rig.channel.account, ...words });
@@ -119,7 +119,7 @@ test.each([
 });
 
 describe("an opt-out", () => {
-  const kept = async (rig: DeliveryRig) => rig.storage.store.list({ prefix: "hub/data/opt-outs/" });
+  const kept = async (rig: TestDelivery) => rig.storage.store.list({ prefix: "hub/data/opt-outs/" });
 
   test("outlasts an erasure under each address, as a hash that reveals none", async () => {
     const { rig, prefer } = await withWhatsApp();
@@ -146,7 +146,7 @@ describe("an opt-out", () => {
   });
 
   test("is removed by an erasure that asks for it, also by a later one", async () => {
-    const rig = await DeliveryRig.open({}, WORDS);
+    const rig = await TestDelivery.open({}, WORDS);
     for (const from of ["1", "2"]) await say(rig, from, "stop");
     expect(await rig.engine.erase("shop:1", { keepOptOut: false })).not.toHaveProperty("keptOptOut");
     await rig.engine.erase("shop:2");
@@ -157,7 +157,7 @@ describe("an opt-out", () => {
   });
 
   test("outlasts the retention", async () => {
-    const rig = await DeliveryRig.open({}, WORDS, { keepHistoryMs: 100 });
+    const rig = await TestDelivery.open({}, WORDS, { keepHistoryMs: 100 });
     await say(rig, "1", "stop");
     await expect.poll(() => rig.engine.people()).toEqual({ items: [] });
     await rig.send("1", "Offer", CAMPAIGN);
@@ -201,7 +201,7 @@ test("a rejected batch names all of its invalid entries, and accepts none", asyn
 });
 
 test("a rejected batch of one entry has the same list of errors", async () => {
-  const rig = await DeliveryRig.open();
+  const rig = await TestDelivery.open();
   const sent = rig.delivery.send([{ account: "shop", to: "1", text: "Hi", replyTo: "unknown" }], { isBatch: true });
   await expect(sent).rejects.toMatchObject({ details: { errors: [{ index: 0, code: "CONCORD_NOT_FOUND" }] } });
 });

@@ -6,22 +6,22 @@ import { runCommand } from "../../support/command.ts";
 import { grpcClient } from "../api/grpc-client.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { securedHub } from "../secured-hub.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
 
 export const of = (person: string): string => `/v1/people/${encodeURIComponent(person)}`;
 export const ALL_VERBS = { verbs: ["read", "write", "delete"] };
 
 /** A whole hub with the WhatsApp account `wa` and the webhook account `sms`. */
 export async function openShop() {
-  const hub = await securedHub({ listenGrpc: { host: "127.0.0.1", port: 0 } });
+  const hub = await startTestHub({ listenGrpc: { host: "127.0.0.1", port: 0 } });
   const [meta, sms] = [await new MockWhatsApp().start(), await new MockService().start()];
-  const root = (line: string, body?: unknown, headers = {}) => hub.call(hub.root, line, body, headers);
+  const root = (line: string, body?: unknown, headers = {}) => hub.call(hub.token, line, body, headers);
   await root("PUT /v1/accounts/wa", meta.account);
   await root("PUT /v1/accounts/sms", sms.account);
   const hook = async (account: string, { headers, body }: { headers: object; body: Buffer }): Promise<void> => {
     expect((await hub.call(undefined, `POST /v1/hooks/${account}`, body.toString(), headers)).status).toBe(200);
   };
-  const messages = async (person: string, token = hub.root): Promise<Message[]> =>
+  const messages = async (person: string, token = hub.token): Promise<Message[]> =>
     ((await hub.call(token, `GET ${of(person)}/messages`)).json["items"] as Message[]).toReversed();
   return {
     hub,
@@ -41,7 +41,7 @@ export async function openShop() {
       await expect.poll(async () => (await root(`GET ${of(person)}/messages/${id}`)).json["status"]).toBe("sent");
       return json as Message;
     },
-    grpc: (token = hub.root) => grpcClient(hub.grpcAddress, token),
+    grpc: (token = hub.token) => grpcClient(hub.grpcAddress, token),
     command: (...argv: string[]) =>
       runCommand(["hub", ...argv, `--url=${hub.url}`, `--token-file=${join(hub.dataDir, "store/root-token")}`], {
         program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor },

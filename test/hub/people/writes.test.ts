@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { RemoteBackend } from "../../../hub/history/client/remote.ts";
 import { History, type Message } from "../../../hub/history/index.ts";
 import { queryFiles } from "../../support/hub/history-sql.ts";
-import { DeliveryRig } from "../delivery/rig.ts";
+import { TestDelivery } from "../../support/hub/delivery.ts";
 import { ALL_VERBS, of, openShop, type Shop } from "./shop.ts";
 
 let shop: Shop;
@@ -85,7 +85,7 @@ describe("a person's token", () => {
   });
 
   test("is checked against a send that takes the lock just before it", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     await rig.send("ann", "first");
     const edit = () => rig.engine.update("shop:ann", "m", { text: "forged" }, { isByPerson: true });
     const sending = rig.send("ann", "true", { id: "m" });
@@ -140,7 +140,7 @@ describe.each([".", ".."])("the name %j", (dots) => {
   });
 
   test("never makes a deletion larger", async () => {
-    await using history = await History.connect({ url: shop.hub.url, token: shop.hub.root });
+    await using history = await History.connect({ url: shop.hub.url, token: shop.hub.token });
     const texts = async () => (await history.list(dots)).items.map(({ text }) => text);
     const messages = [{ text: "kept" }, { id: dots, text: "id" }, { conversation: dots, text: "conversation" }];
     for (const person of [dots, "bystander"]) await history.append(person, messages);
@@ -160,7 +160,7 @@ describe.each([".", ".."])("the name %j", (dots) => {
 
 describe("an idempotency key beside an id", () => {
   test("sends once, also after the message has been sent, after a crash and after a flush", async () => {
-    const rig = await DeliveryRig.open();
+    const rig = await TestDelivery.open();
     const first = await rig.reached("sent", await rig.send("ann", "On its way", { id: "attempt-1" }, "order-17"));
     const steps = [() => Promise.resolve(), () => rig.crash(), () => rig.engine.flush(), () => rig.restart()];
     for (const [at, step] of steps.entries()) {
@@ -208,7 +208,7 @@ test("a delta gets a response without the text only if it asks for one", async (
 });
 
 test("a client's stream gets the text back only at its end", async () => {
-  await using history = await History.connect({ url: shop.hub.url, token: shop.hub.root });
+  await using history = await History.connect({ url: shop.hub.url, token: shop.hub.token });
   using update = vi.spyOn(RemoteBackend.prototype, "update");
   await history.stream("eve", { role: "assistant" }, ["In Norway."]);
   expect(update.mock.settledResults.map(({ value }) => (value as Message).text)).toEqual([undefined, "In Norway."]);

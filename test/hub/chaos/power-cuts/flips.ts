@@ -14,7 +14,7 @@ import { footerBytes } from "../../../../hub/history/parquet/footer.ts";
 import { flipBit, type Image, readImage, scratchDirectory, writeImage } from "../../../chaos/power-cuts/image.ts";
 import { useFormat1 } from "../../../support/hub/file-formats.ts";
 import { Prng } from "../../../support/prng.ts";
-import { injected } from "../../model/rig.ts";
+import { injected } from "../../../support/hub/faults.ts";
 import { Findings } from "../findings.ts";
 import { demand, messagesOf } from "./ledger.ts";
 import { contentOf, openStore, restore, smallVolume } from "./site.ts";

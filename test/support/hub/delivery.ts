@@ -6,22 +6,19 @@ import type { Engine } from "../../../hub/history/engine.ts";
 import { markRestored } from "../../../hub/history/keys/restores.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import type { MockChannel } from "../channels/mock.ts";
-import { MockService } from "../channels/webhook-mock.ts";
-import { ignore, Rig } from "../model/rig.ts";
-import type { HookRequest } from "../chaos/delivery/channels.ts";
-import { MockEndpoint } from "./endpoint-mock.ts";
+import type { MockChannel } from "../../hub/channels/mock.ts";
+import { MockService } from "../../hub/channels/webhook-mock.ts";
+import type { HookRequest } from "../../hub/chaos/delivery/channels.ts";
+import { MockEndpoint } from "../../hub/delivery/endpoint-mock.ts";
+import { SILENT_LOGGER } from "../silent-logger.ts";
+import { TestHistory } from "./history.ts";
 
 type Testing = DeliveryOptions["testing"];
 
 /** A pause that never ends within a test. */
 export const NEVER_MS = 3_600_000;
 export const ALWAYS = { times: Infinity };
-const QUICK = { retryMs: 2, retryMaxMs: 10, checkpointMs: 10, graceMs: 10 };
-
-export function until<Value>(read: () => Value | Promise<Value>): ReturnType<typeof expect.poll<Value>> {
-  return expect.poll(read, { interval: 3 });
-}
+export const QUICK = { retryMs: 2, retryMaxMs: 10, checkpointMs: 10, graceMs: 10 };
 
 /** Starts a mock that runs until the test ends. */
 export async function started<Mock extends MockChannel>(mock: Mock): Promise<Mock> {
@@ -29,25 +26,23 @@ export async function started<Mock extends MockChannel>(mock: Mock): Promise<Moc
   return mock.start();
 }
 
-const SILENT = { debug: ignore, info: ignore, warn: ignore, error: ignore };
-
 export function openDelivery(engine: Engine, store: KeyValueStore, given: Partial<DeliveryOptions>): Promise<Delivery> {
-  const options = { engine, store, prefix: "hub/", connectors: BUILT_IN, isOnLoopback: true, logger: SILENT };
+  const options = { engine, store, prefix: "hub/", connectors: BUILT_IN, isOnLoopback: true, logger: SILENT_LOGGER };
   return Delivery.open({ ...options, ...given, testing: { ...QUICK, ...given.testing } });
 }
 
-/** A real delivery on storage that is open to faults. It starts with the `webhook` account `shop`. */
-export class DeliveryRig {
+/** A hub without its API: a real delivery on a `TestHistory`. It starts with the `webhook` account `shop`. */
+export class TestDelivery {
   delivery!: Delivery;
   /** The messages that were logged as errors. */
   readonly errors: string[] = [];
-  readonly storage: Rig;
+  readonly storage: TestHistory;
   readonly channel: MockService;
   /** What the delivery learns about the size of the store. */
   space: Space = { quotaBytes: 0, usedBytes: 0 };
   readonly #testing: Testing;
 
-  private constructor(storage: Rig, channel: MockService, testing: Testing) {
+  private constructor(storage: TestHistory, channel: MockService, testing: Testing) {
     this.storage = storage;
     this.channel = channel;
     this.#testing = testing;
@@ -57,9 +52,9 @@ export class DeliveryRig {
   static async open(
     testing?: Testing,
     settings?: object,
-    ...storage: Parameters<typeof Rig.open>
-  ): Promise<DeliveryRig> {
-    const rig = new DeliveryRig(await Rig.open(...storage), await started(new MockService()), testing);
+    ...storage: Parameters<typeof TestHistory.open>
+  ): Promise<TestDelivery> {
+    const rig = new TestDelivery(await TestHistory.open(...storage), await started(new MockService()), testing);
     await rig.#start();
     onTestFinished(async () => {
       rig.storage.crash();
@@ -109,13 +104,13 @@ export class DeliveryRig {
   /** Waits for a status, and returns the message. */
   async reached(status: Message["status"], { person, id }: Message): Promise<Message> {
     // A read fails while its partition recovers from a fault.
-    await until(async () => (await this.engine.get(person, id))?.status).toBe(status);
+    await expect.poll(async () => (await this.engine.get(person, id))?.status).toBe(status);
     return (await this.engine.get(person, id))!;
   }
 
   /** Waits until nothing is left in the queue of an account. */
   async drained(account = "shop"): Promise<void> {
-    await until(async () => (await this.delivery.accounts.get(account)).waiting).toBe(0);
+    await expect.poll(async () => (await this.delivery.accounts.get(account)).waiting).toBe(0);
   }
 
   /** Listing failed messages saves the queues first. */
@@ -151,7 +146,7 @@ export class DeliveryRig {
   }
 
   async #start(): Promise<void> {
-    const logger = { ...SILENT, error: (message: string) => void this.errors.push(message) };
+    const logger = { ...SILENT_LOGGER, error: (message: string) => void this.errors.push(message) };
     const options = { logger, space: () => Promise.resolve(this.space), testing: this.#testing };
     this.delivery = await openDelivery(this.engine, this.storage.engineStore, options);
   }

@@ -1,13 +1,9 @@
-import { setImmediate as nextIteration } from "node:timers/promises";
-import type { Engine } from "../../../hub/history/engine.ts";
-import { openEngine } from "../../../hub/history/open.ts";
 import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
 import type { Journal } from "../../../hub/journal/journal.ts";
 import type { Folder } from "../../../common/objects/location.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { Concord } from "../../../node/index.ts";
-import { temporaryFolder } from "../../support/folder.ts";
+import type { Concord } from "../../../node/index.ts";
 
 /** `before` keeps an operation from happening. `after` lets it happen and loses its response. */
 export const FAULTS = ["fail before", "fail after", "crash before", "crash after"] as const;
@@ -18,40 +14,20 @@ export type Interceptor = (name: string, perform: () => Promise<unknown>) => Pro
 
 export const injected = (name: string) => new ConcordError("CONCORD_STORAGE_FAILED", `Injected fault in ${name}`);
 export const isInjected = (error: unknown) => error instanceof Error && error.message.includes("Injected fault");
-export const ignore = () => undefined;
 
 const STORE_METHODS = new Set<unknown>(["read", "page", "list", "put", "delete", "txn"]);
 
 /**
- * A real engine on a real store and folder, with every storage operation open to faults. After a crash, no operation
- * of the old engine reaches the storage any more, so the next engine finds what a killed process would have left.
+ * Injects faults into the storage operations of a history. After a crash, no operation of the old engine reaches the
+ * storage any more, so the next engine finds what a killed process would have left.
  */
-export class Rig implements AsyncDisposable {
-  readonly directory = temporaryFolder();
-  readonly store: Concord;
-  engine!: Engine;
-  /** The store as the present engine sees it, with its faults. */
-  engineStore!: Concord;
+export class StorageFaults {
   intercept: Interceptor = (_, perform) => perform();
   /** The faults that have happened. */
   readonly faults: string[] = [];
-  readonly #options: OpenOptions;
   readonly #running = new Set<Promise<unknown>>();
   #process = { isDead: true };
   #armed: { fault: Fault; steps: number; matching: RegExp } | undefined;
-
-  private constructor(store: Concord, options: OpenOptions) {
-    this.store = store;
-    this.#options = options;
-  }
-
-  /** Nothing is flushed by time, so the test decides what is in the journal. */
-  static async open(options: OpenOptions = {}, limits: { quotaBytes?: number } = {}): Promise<Rig> {
-    const store = await Concord.open({ memory: true, ...limits });
-    const rig = new Rig(store, { partitions: 1, flushAfterMs: Infinity, ...options });
-    await rig.#start();
-    return rig;
-  }
 
   get isCrashed(): boolean {
     return this.#process.isDead;
@@ -62,28 +38,17 @@ export class Rig implements AsyncDisposable {
     this.#armed = { fault, steps, matching };
   }
 
-  /** Cancels an armed fault, and waits until an earlier one has had all of its effects. */
-  async calm(): Promise<void> {
+  disarm(): void {
     this.#armed = undefined;
-    await Promise.allSettled(this.#running);
-    await nextIteration();
-    await this.recover();
   }
 
   crash(): void {
     this.#process.isDead = true;
   }
 
-  async recover(): Promise<void> {
-    while (this.isCrashed)
-      await this.restart().catch((error: unknown) => {
-        if (!isInjected(error)) throw error;
-      });
-  }
-
-  async restart(): Promise<void> {
-    await this.#stop();
-    await this.#start();
+  /** Waits for the operations that have reached the storage. */
+  async settled(): Promise<void> {
+    await Promise.allSettled(this.#running);
   }
 
   /** Holds matching operations back until `release`. With an error, they then fail without having happened. */
@@ -119,40 +84,22 @@ export class Rig implements AsyncDisposable {
     return () => delayed!();
   }
 
-  /** Returns the number of the oldest entry that the journal still has. */
-  async firstJournalEntry(): Promise<number | undefined> {
-    const [row] = await this.store.list({ prefix: "journal/entries/" }, { keysOnly: true });
-    return row && Number(row.key.split(":").at(-1));
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.crash();
-    // A failed test may still hold an operation, so this does not wait for the engine.
-    void this.engine.close().catch(ignore);
-    await Promise.allSettled(this.#running);
-    await this.store.close();
-  }
-
-  async #stop(): Promise<void> {
-    await this.engine.close().catch((error: unknown) => {
-      if (!isInjected(error)) throw error;
-    });
-    this.crash();
-    await Promise.allSettled(this.#running);
-  }
-
-  async #start(): Promise<void> {
+  /** Returns the storage for a new engine, which lives until the next crash. */
+  attach(
+    realStore: Concord,
+    journalPrefix: string,
+  ): Pick<OpenOptions, "journal" | "wrapFolder"> & { readonly store: Concord } {
     const process = (this.#process = { isDead: false });
     const step = <Result>(name: string, work: () => Promise<Result>) =>
       this.intercept(name, () => this.#perform(process, name, work)) as Promise<Result>;
-    const real = new ConcordJournal(this.store, "journal/");
+    const real = new ConcordJournal(realStore, journalPrefix);
     const journal: Journal = {
       append: (...args) => step("journal.append", () => real.append(...args)),
       read: (...args) => real.read(...args),
       end: (...args) => step("journal.end", () => real.end(...args)),
       trim: (...args) => step("journal.trim", () => real.trim(...args)),
     };
-    const store = new Proxy(this.store, {
+    const store = new Proxy(realStore, {
       get(target, name) {
         const value: unknown = Reflect.get(target, name);
         if (typeof value !== "function") return value;
@@ -161,7 +108,6 @@ export class Rig implements AsyncDisposable {
         return (...args: unknown[]) => step(`store.${String(name)}`, () => method(...args));
       },
     });
-    this.engineStore = store;
     const wrapFolder = (folder: Folder): Folder => ({
       name: folder.name,
       list: (below) => step("folder.list", () => folder.list(below)),
@@ -173,12 +119,7 @@ export class Rig implements AsyncDisposable {
         remove: () => step(`folder.remove ${name}`, () => folder.location(name).remove()),
       }),
     });
-    try {
-      this.engine = await openEngine({ dataDir: this.directory, store, journal, wrapFolder, ...this.#options });
-    } catch (error) {
-      this.crash();
-      throw error;
-    }
+    return { store, journal, wrapFolder };
   }
 
   async #perform<Result>(process: { isDead: boolean }, name: string, work: () => Promise<Result>): Promise<Result> {
