@@ -1,14 +1,14 @@
-import type { ChildProcess } from "node:child_process";
-import { mkdtempSync, readFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync } from "node:fs";
 import { get } from "node:https";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { type LocalMember, startMember } from "../../node/cli/local-cluster.ts";
+import { type LocalMember, memberArguments } from "../../node/cli/local-cluster.ts";
 import { AdminClient } from "../../node/client/index.ts";
 import { freeMembers } from "../chaos/cluster.ts";
-import { until } from "../compat/released/program.ts";
+import { Child } from "../support/child.ts";
 import { runCommand } from "../support/command.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { until } from "../support/wait.ts";
 import type { Credentials } from "./grpc-connection.ts";
 import { processesOf, spawnEtcd, type Subject } from "./subjects.ts";
 
@@ -20,10 +20,12 @@ import { processesOf, spawnEtcd, type Subject } from "./subjects.ts";
 export const PROTECTIONS = ["auth", "tls", "audit", "all"] as const;
 export type Protection = (typeof PROTECTIONS)[number];
 
+const WAIT = { timeoutMs: 120_000, intervalMs: 100 };
+
 /** Starts Concord with one of the protections, or with all of them. */
 export async function startSecured(size: number, name: Protection): Promise<Subject> {
   const has = (protection: Protection): boolean => name === protection || name === "all";
-  const directory = mkdtempSync(join(tmpdir(), "concord-bench-"));
+  const directory = temporaryFolder();
   const members = (await freeMembers(directory, size)).map((member) => (has("tls") ? withHttps(member) : member));
   const ca = has("tls") ? await issueCertificates(directory, members) : undefined;
   const processes = processesOf(directory, members, "SIGTERM", (member) =>
@@ -46,20 +48,17 @@ export async function startSecured(size: number, name: Protection): Promise<Subj
 
 /** Starts etcd with the same certificates that Concord uses with `tls`. */
 export async function startEtcdWithTls(binary: string, size: number): Promise<Subject> {
-  const directory = mkdtempSync(join(tmpdir(), "etcd-bench-"));
+  const directory = temporaryFolder();
   const members = (await freeMembers(directory, size)).map(withHttps);
   const ca = await issueCertificates(directory, members);
   const processes = processesOf(directory, members, "SIGKILL", (member) =>
     spawnEtcd(binary, member, members, tlsSettings("ETCD", directory, member)),
   );
-  const leader = async (): Promise<string> => {
-    let found: string | undefined;
-    await until(async () => {
-      for (const { clientUrl } of members) if (await etcdLeads(clientUrl, ca)) found = new URL(clientUrl).host;
-      return found !== undefined;
-    });
-    return found ?? "";
-  };
+  const leader = (): Promise<string> =>
+    until(async () => {
+      for (const { clientUrl } of members) if (await etcdLeads(clientUrl, ca)) return new URL(clientUrl).host;
+      return undefined;
+    }, WAIT);
   return Object.assign(processes, { name: "etcd", credentials: { ca }, leader });
 }
 
@@ -96,15 +95,12 @@ function tlsSettings(prefix: string, directory: string, { name }: LocalMember): 
   };
 }
 
-/** Uses `startMember`, so that only the settings differ from the plain cluster. */
-function startWith(member: LocalMember, all: readonly LocalMember[], settings: NodeJS.ProcessEnv): ChildProcess {
-  const { env } = process;
-  process.env = { ...env, ...settings };
-  try {
-    return startMember(member, all);
-  } finally {
-    process.env = env;
-  }
+function startWith(member: LocalMember, all: readonly LocalMember[], settings: NodeJS.ProcessEnv): Child {
+  const log = openSync(member.logFile, "a");
+  const env = { MALLOC_ARENA_MAX: "2", ...process.env, ...settings };
+  const child = Child.concord(memberArguments(member, all), { env, stdio: ["ignore", log, log] });
+  closeSync(log);
+  return child;
 }
 
 /** Waits until all other members follow the leader as voters, because a smaller majority would be faster. */
@@ -115,7 +111,7 @@ async function leaderOf(members: readonly LocalMember[], credentials: Credential
   await until(async () => {
     roles = await Promise.all(members.map(roleOf));
     return roles.filter((role) => role !== "follower").join() === "leader";
-  });
+  }, WAIT);
   return members[roles.indexOf("leader")] as LocalMember;
 }
 

@@ -1,12 +1,10 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
+import { closeSync, openSync, rmSync } from "node:fs";
 import type { LocalMember } from "../../node/cli/local-cluster.ts";
 import { freeMembers, ProcessCluster } from "../chaos/cluster.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import { Child } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { until } from "../support/wait.ts";
 import type { Credentials } from "./grpc-connection.ts";
 
 /** A running cluster to measure. Concord and etcd both serve etcd's API, and sync every write to the same disk. */
@@ -54,7 +52,7 @@ const POLL_MS = 50;
 
 /** @param binary - the path of etcd 3.7. It runs with its default settings. */
 export async function startEtcd(binary: string, size: number): Promise<Subject> {
-  const directory = mkdtempSync(join(tmpdir(), "etcd-bench-"));
+  const directory = temporaryFolder();
   const members = await freeMembers(directory, size);
   const processes = processesOf(directory, members, "SIGKILL", (member) => spawnEtcd(binary, member, members));
   const leader = async (): Promise<string> => leaderOf(members);
@@ -72,23 +70,14 @@ export function processesOf(
   directory: string,
   members: readonly LocalMember[],
   stopSignal: NodeJS.Signals,
-  start: (member: LocalMember) => ChildProcess,
+  start: (member: LocalMember) => Child,
 ): Pick<Subject, "members" | "pids" | "crash" | "stop"> {
   let children = members.map(start);
-  const end = async (signal: NodeJS.Signals): Promise<void> => {
-    await Promise.all(
-      children.map(async (child) => {
-        if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return;
-        const exit = once(child, "exit");
-        child.kill(signal);
-        await exit;
-      }),
-    );
-  };
+  const end = (signal: NodeJS.Signals) => Promise.all(children.map((child) => child.stop(signal)));
   return {
     members,
     get pids() {
-      return children.map(({ pid }) => pid ?? 0);
+      return children.map(({ pid }) => pid);
     },
     crash: async () => {
       await end("SIGKILL");
@@ -106,7 +95,7 @@ export function spawnEtcd(
   member: LocalMember,
   all: readonly LocalMember[],
   settings: NodeJS.ProcessEnv = {},
-): ChildProcess {
+): Child {
   const log = openSync(member.logFile, "a");
   const flags = [
     `--name=${member.name}`,
@@ -118,8 +107,7 @@ export function spawnEtcd(
     `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`,
     "--log-level=error",
   ];
-  const child = spawn(binary, flags, { stdio: ["ignore", log, log], env: { ...process.env, ...settings } });
-  child.on("error", () => undefined);
+  const child = new Child(binary, flags, { stdio: ["ignore", log, log], env: { ...process.env, ...settings } });
   closeSync(log);
   return child;
 }
@@ -130,14 +118,16 @@ async function leaderOf(members: readonly LocalMember[]): Promise<string> {
     client: new EtcdClient(clientUrl),
   }));
   try {
-    for (const deadline = performance.now() + LEADER_TIMEOUT_MS; performance.now() < deadline;) {
-      for (const { host, client } of clients) {
-        const status = await client.status(1_000).catch(() => undefined);
-        if (status !== undefined && status.leader === status.memberId) return host;
-      }
-      await delay(POLL_MS);
-    }
-    throw new Error(`No leader within ${LEADER_TIMEOUT_MS} ms`);
+    return await until(
+      async () => {
+        for (const { host, client } of clients) {
+          const status = await client.status(1_000).catch(() => undefined);
+          if (status !== undefined && status.leader === status.memberId) return host;
+        }
+        return undefined;
+      },
+      { what: "a leader", timeoutMs: LEADER_TIMEOUT_MS, intervalMs: POLL_MS },
+    );
   } finally {
     for (const { client } of clients) client.close();
   }

@@ -1,32 +1,29 @@
 /** Runs member processes of the current program and of a release side by side. */
-import type { ChildProcess } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { expect } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import type { MemberStatus } from "../../node/contract/admin.ts";
+import type { Child } from "../support/child.ts";
 import { filesWith } from "../support/data-files.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { freePort } from "../support/free-port.ts";
 import { sum } from "../support/quantile.ts";
 import { ROOT } from "./released/checkout.ts";
-import { ReleasedProgram, type Result, stopped, until } from "./released/program.ts";
+import { ready, ReleasedProgram, type Result } from "./released/program.ts";
 
 export const LONG_TIMEOUT = { timeoutMs: 60_000 };
-export const directory = mkdtempSync(join(tmpdir(), "concord-upgrade-"));
 export const today = new ReleasedProgram(ROOT);
-/** The test file stops them, and removes `directory`. */
 export const hosts: Host[] = [];
 
 /** The addresses and the data of a member, which any of the programs can run. */
 export class Host {
-  readonly data = mkdtempSync(join(directory, "data-"));
+  readonly data = temporaryFolder({ onDisk: true });
   readonly name: string;
   readonly url: string;
   readonly peerUrl: string;
   readonly argv: string[];
-  #child: ChildProcess | undefined;
+  #child: Child | undefined;
 
   constructor(name: string, port: number, peerPort: number) {
     this.name = name;
@@ -40,11 +37,11 @@ export class Host {
   async run(program: ReleasedProgram, awaited = "/readyz"): Promise<void> {
     await this.stop("SIGTERM");
     this.#child = program.start(this.argv);
-    await until(async () => (await fetch(`${this.url}${awaited}`).catch(() => undefined))?.ok === true);
+    await ready(this.#child, `${this.url}${awaited}`);
   }
 
   async stop(signal: NodeJS.Signals): Promise<void> {
-    if (this.#child?.exitCode === null && this.#child.signalCode === null) await stopped(this.#child, signal);
+    await this.#child?.stop(signal);
   }
 
   async version(): Promise<number> {

@@ -1,17 +1,18 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { Load } from "../hub/chaos/delivery/load.ts";
 import type { HubProcess } from "../hub/chaos/deployment/hub-process.ts";
 import { Deployment } from "../hub/chaos/deployment/deployment.ts";
 import { Run } from "../hub/chaos/driver.ts";
 import { EXECUTABLE } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { formatsIn } from "../support/hub/file-formats.ts";
 import { hasKafka } from "../support/kafka.ts";
+import { until } from "../support/wait.ts";
 import { checkOut } from "./released/checkout.ts";
-import { until } from "./released/program.ts";
+import { SLOW } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 
 // Current hubs in one cluster with those of the real release 0.2.0, which reads only file format 1. The ledger
@@ -19,20 +20,13 @@ import { Release } from "./released/release.ts";
 
 const TIMEOUT_MS = 900_000;
 const REJECTION = "The history has format 3, but this version reads format 2. Upgrade Concord";
-const root = mkdtempSync(join(tmpdir(), "concord-hub-upgrade-"));
 let released: string;
 
 beforeAll(() => {
-  const checkout = checkOut(new Release("0.2.0"), join(root, "release"));
+  const checkout = checkOut(new Release("0.2.0"), join(temporaryFolder({ onDisk: true }), "release"));
   execFileSync("npm", ["run", "build:program"], { cwd: checkout });
   released = join(checkout, "node/cli/concord.js");
 }, TIMEOUT_MS);
-afterAll(() => rmSync(root, { recursive: true, force: true }));
-
-function folder(name: string): string {
-  mkdirSync(join(root, name));
-  return join(root, name);
-}
 
 async function expectRejected(hub: HubProcess, log: string): Promise<void> {
   hub.command = released;
@@ -47,7 +41,7 @@ const SETUPS = [
 
 test.for(SETUPS)("upgrade, rollback and conversion under load: $name", { timeout: TIMEOUT_MS }, async (setup, t) => {
   t.skip(setup.journal === "kafka" && !hasKafka());
-  const directory = folder(setup.name);
+  const directory = temporaryFolder({ onDisk: true });
   const flags = ["--flush-after=1s", "--partitions=6"];
   const deployment = { flags, history: setup.history, command: released };
   await using run = await Run.start(deployment, { seed: 1, rate: 15, journal: setup.journal, directory });
@@ -58,7 +52,7 @@ test.for(SETUPS)("upgrade, rollback and conversion under load: $name", { timeout
   const confirmed = (): number => load.confirmedWrites;
   const progress = async (): Promise<void> => {
     const goal = confirmed() + 20;
-    await until(() => Promise.resolve(confirmed() >= goal));
+    await until(() => confirmed() >= goal, SLOW);
   };
   const install = async (hub: HubProcess, command: string): Promise<void> => {
     await run.stop(hub, "SIGTERM");
@@ -80,7 +74,7 @@ test.for(SETUPS)("upgrade, rollback and conversion under load: $name", { timeout
     expect(await formatAt(first)).toBe(1);
 
     const interrupted = first.json("POST", "convert").catch(() => undefined);
-    await until(async () => (await formatAt(second)) === 2);
+    await until(async () => (await formatAt(second)) === 2, SLOW);
     await run.stop(first, "SIGKILL");
     await interrupted;
     await expectRejected(first, join(directory, "hub1.log"));
@@ -101,7 +95,7 @@ test.for(SETUPS)("upgrade, rollback and conversion under load: $name", { timeout
 });
 
 test("a hub of 0.2.0 does not join a history that a current hub has created", { timeout: TIMEOUT_MS }, async () => {
-  const directory = folder("new");
+  const directory = temporaryFolder({ onDisk: true });
   await using deployment = await Deployment.start({ directory, hubs: 2 });
   const [first, second] = deployment.hubs as [HubProcess, HubProcess];
   await second.stop("SIGTERM");

@@ -1,15 +1,17 @@
-import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { type Client, connect } from "../../node/client/connect.ts";
 import { op, when } from "../../node/client/store/index.ts";
-import { directory, bootstrap, type Host, hosts, LONG_TIMEOUT, today } from "./hosts.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { until } from "../support/wait.ts";
+import { bootstrap, type Host, hosts, LONG_TIMEOUT, today } from "./hosts.ts";
 import { checkOut } from "./released/checkout.ts";
-import { ReleasedProgram, until } from "./released/program.ts";
+import { ReleasedProgram, SLOW } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 
 // Upgrades one cluster from the real 0.1.0 to the current program. Each filter is applied or rejected, never ignored.
 
+const directory = temporaryFolder({ onDisk: true });
 const TRANSPORTS = ["session", "rest"] as const;
 const REJECTED = { code: "CONCORD_UNIMPLEMENTED", outcome: "failed" };
 const [READY, DONE] = ['{"state":"ready"}', '{"state":"done"}'];
@@ -55,18 +57,13 @@ beforeAll(async () => {
   await a.run(today);
 }, 600_000);
 
-afterAll(async () => {
-  await Promise.all(hosts.map((host) => host.stop("SIGKILL")));
-  rmSync(directory, { recursive: true, force: true });
-});
-
 test("keys and history that the old release wrote can be queried, indexed and reverted", async () => {
   await using store = await storeAt(a);
   const prefix = "old/";
   expect(await store.list({ prefix }, { where })).toMatchObject([{ key: "old/1" }]);
   expect(await store.list({ prefix }, { where, revision: oldRevision })).toMatchObject([{ key: "old/2" }]);
   await store.createIndex("by-state", { prefix, path: "/state" });
-  await expect.poll(() => store.indexes(), { timeout: 60_000 }).toMatchObject([{ state: "ready", entries: 1 }]);
+  await expect.poll(() => store.indexes()).toMatchObject([{ state: "ready", entries: 1 }]);
   expect(await store.revert({ prefix }, oldRevision)).toMatchObject({ reverted: 2 });
   await expectEverywhere(prefix, [READY, DONE]);
 });
@@ -155,7 +152,7 @@ test("add is rejected until the version is raised, and then works at every membe
   await expect(upgraded.add("counter", 1)).rejects.toThrow("concord raise-version");
   await a.raiseVersion();
   for (const host of hosts) {
-    await until(async () => (await host.version()) === 2);
+    await until(async () => (await host.version()) === 2, SLOW);
     for (const transport of TRANSPORTS) {
       await using store = await storeAt(host, transport);
       await store.add("counter", 1);

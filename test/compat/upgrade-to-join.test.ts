@@ -1,19 +1,20 @@
 import { randomBytes } from "node:crypto";
-import { rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
-import { bootstrap, directory, type Host, hosts, LONG_TIMEOUT, newHost, today } from "./hosts.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { until } from "../support/wait.ts";
+import { bootstrap, type Host, hosts, LONG_TIMEOUT, newHost, today } from "./hosts.ts";
 import { checkOut } from "./released/checkout.ts";
-import { ReleasedProgram, until } from "./released/program.ts";
+import { ReleasedProgram, SLOW } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 import { Writers } from "./writers.ts";
 
-afterAll(async () => {
-  await Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL")));
-  rmSync(directory, { recursive: true, force: true });
-});
+const directory = temporaryFolder({ onDisk: true });
+
+afterEach(() => Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL"))));
 
 /** Replaces the name and the fixed list with the flags that every replica has. */
 function configureJoin(host: Host, secretFile: string): void {
@@ -28,11 +29,15 @@ async function statusOf({ url }: Host): ReturnType<AdminClient["status"]> {
   return await admin.status();
 }
 
-test(
-  "a cluster of 0.2.0 is upgraded, switched to join and rolled to empty disks under load",
+test.each([
+  { version: "0.2.0", steps: ["upgrade", "switch to join"] },
+  // In this order, replicas of both versions meet with a secret.
+  { version: "0.3.0", steps: ["switch to join", "upgrade"] },
+])(
+  "a cluster of $version takes the steps $steps, and is rolled to empty disks under load",
   { timeout: 600_000 },
-  async () => {
-    const release = new ReleasedProgram(checkOut(new Release("0.2.0"), join(directory, "0.2.0")));
+  async ({ version, steps }) => {
+    const release = new ReleasedProgram(checkOut(new Release(version), join(directory, version)));
     const oldClient = (await import(join(release.checkout, "node/client/connect.ts"))) as { connect: typeof connect };
     const old = await bootstrap(release, release, release);
     const fresh = [await newHost("d"), await newHost("e"), await newHost("f")] as const;
@@ -47,21 +52,19 @@ test(
       const store = stack.use(await open({ endpoints, transport: at === 2 ? "rest" : "session", ...LONG_TIMEOUT }));
       stack.use(writers.start([(key, value) => store.put(key, value)]));
     }
-    await writers.endPhase("0.2.0");
+    await writers.endPhase(version);
 
-    for (const host of old) {
-      await host.run(today);
-      await writers.progress();
-    }
-    await writers.endPhase("upgrade");
-
-    for (const host of old) {
-      configureJoin(host, secretFile);
-      await host.run(today);
-      await writers.progress();
+    let program = release;
+    for (const step of steps) {
+      if (step === "upgrade") program = today;
+      for (const host of old) {
+        if (step === "switch to join") configureJoin(host, secretFile);
+        await host.run(program);
+        await writers.progress();
+      }
+      await writers.endPhase(step);
     }
     expect((await statusOf(old[0])).members.map(({ name }) => name).sort()).toEqual(["a", "b", "c"]);
-    await writers.endPhase("switch to join");
 
     for (const [at, host] of fresh.entries()) {
       configureJoin(host, secretFile);
@@ -72,7 +75,7 @@ test(
     await writers.endPhase("roll to empty disks");
     await stack.disposeAsync();
 
-    await until(async () => (await statusOf(fresh[0])).members.length === 3);
+    await until(async () => (await statusOf(fresh[0])).members.length === 3, SLOW);
     const { members, ...status } = await statusOf(fresh[0]);
     expect(status.clusterId).toBe(clusterId);
     expect(members.filter(({ name, learner }) => learner || name.length === 1)).toEqual([]);

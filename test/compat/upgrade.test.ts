@@ -1,18 +1,21 @@
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterEach, beforeAll, expect, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { sum } from "../support/quantile.ts";
-import { directory, bootstrap, type Host, hosts, listOf, newHost, LONG_TIMEOUT, today } from "./hosts.ts";
+import { until } from "../support/wait.ts";
+import { bootstrap, type Host, hosts, listOf, newHost, LONG_TIMEOUT, today } from "./hosts.ts";
 import { checkOut } from "./released/checkout.ts";
-import { ReleasedProgram, until } from "./released/program.ts";
+import { ReleasedProgram, SLOW } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 import { type Put, Writers } from "./writers.ts";
 
 // The current program in one cluster with each real release. `old` runs machine version 1, and `previous` version 2.
 
+const directory = temporaryFolder({ onDisk: true });
 const TIMEOUT_MS = 600_000;
 const TRANSPORTS = ["session", "rest"] as const;
 let old: ReleasedProgram;
@@ -31,7 +34,6 @@ beforeAll(async () => {
   [previous, previousClient] = await checkedOut("0.1.0+fb79ad9");
 }, TIMEOUT_MS);
 afterEach(() => Promise.all(hosts.splice(0).map((host) => host.stop("SIGKILL"))));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 async function expectNoDowngrade(host: Host): Promise<void> {
   await host.stop("SIGTERM");
@@ -96,7 +98,7 @@ async function upgradeAndRaise(all: readonly [Host, Host, Host], writers: Writer
 
   await c.raiseVersion();
   for (const host of all) {
-    await until(async () => (await host.version()) === 2);
+    await until(async () => (await host.version()) === 2, SLOW);
     await expectNoDowngrade(host);
     await install(today, [host], writers);
   }
@@ -162,7 +164,7 @@ test("no write fails or is lost while upgrading from 088451d and enabling auth",
   const { token } = await createUsers(a);
   await writers.endPhase("users created");
   await a.succeeds("auth observe");
-  await until(async () => (await wouldDeny()) > 0);
+  await until(async () => (await wouldDeny()) > 0, SLOW);
   expect((await a.concord("auth", "enable")).err).toContain("add --yes to continue");
   await using withToken = await applications(writers, connect, token);
   await anonymous.disposeAsync();
@@ -267,7 +269,7 @@ async function historyAt({ url }: Host, revision: number): Promise<string[]> {
 async function catchUp(host: Host, program: ReleasedProgram): Promise<void> {
   const before = readdirSync(host.data).filter((name) => name.startsWith("checkpoint-"));
   await host.run(program);
-  await until(() => Promise.resolve(!readdirSync(host.data).some((name) => before.includes(name))));
+  await until(() => !readdirSync(host.data).some((name) => before.includes(name)), SLOW);
 }
 
 test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeout: TIMEOUT_MS }, async (commit) => {
@@ -312,7 +314,7 @@ test.each(["088451d", "fb79ad9"])("a long history moves to and from %s", { timeo
   for (const count of [1, 2]) {
     const before = await c.metric("concord_checkpoint_commit_seconds_count");
     await store.put(`other/${count}`, randomBytes(1_200_000));
-    await until(async () => (await c.metric("concord_checkpoint_commit_seconds_count")) > before);
+    await until(async () => (await c.metric("concord_checkpoint_commit_seconds_count")) > before, SLOW);
   }
   await c.run(previous);
 });

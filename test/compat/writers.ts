@@ -1,4 +1,5 @@
-import { until } from "./released/program.ts";
+import { until } from "../support/wait.ts";
+import { SLOW } from "./released/program.ts";
 
 /** Rejects if the application would see the write fail. */
 export type Put = (key: string, value: string) => Promise<unknown>;
@@ -30,7 +31,7 @@ export class Writers {
   /** Waits for twenty more responses for every writer, so that each one exercises the cluster's current state. */
   async progress(): Promise<void> {
     const goals = [...this.#running].map((writer) => ({ writer, goal: writer.count + 20 }));
-    await until(() => Promise.resolve(goals.every(({ writer, goal }) => writer.count >= goal)));
+    await until(() => goals.every(({ writer, goal }) => writer.count >= goal), SLOW);
   }
 
   async endPhase(phase: string): Promise<void> {

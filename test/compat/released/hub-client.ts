@@ -1,5 +1,6 @@
+import { until } from "../../support/wait.ts";
 import { GrpcClient, type GrpcRequest, type HttpRequest, sendHttp } from "./apis.ts";
-import { type Result, until } from "./program.ts";
+import type { Result } from "./program.ts";
 import type { Release } from "./release.ts";
 import { responseOfCommand } from "./sessions.ts";
 
@@ -22,10 +23,15 @@ export type RunCommand = (argv: readonly string[], env: Readonly<Record<string, 
 /** These fields describe a moment or a single request, or are text for people. They are not recorded. */
 const MOMENTARY = new Set(["state", "problem", "timestamp", "requestId", "x-request-id", "title", "details"]);
 /** A hub chooses the values of these fields at random. */
-const GENERATED_FIELDS = /(?<="(cursor|token|salt|pseudonym|secret)":")[^"]+/g;
-const GENERATED_IDS = /(?<=\b|%22)(ms|fi)_[\w-]{16,}/g;
+const GENERATED_FIELDS = /(?<="(cursor|token|lease|salt|pseudonym|secret)":")[^"]+/g;
+const GENERATED_IDS = /(?<=\b|%22)(ms|fi|turn|evt|re)_[\w-]{16,}/g;
 /** Requests give only times in 2020, so any other time comes from the hub's clock. */
 const CLOCK_TIMES = /\b(?!2020)\d{4}-\d\d-\d\dT[\d:.]+Z/g;
+
+function withoutMomentary(this: object, field: string, value: unknown): unknown {
+  const isStateOfCampaign = field === "state" && "counts" in this;
+  return MOMENTARY.has(field) && !isStateOfCampaign ? undefined : value;
+}
 
 /** Sends requests to a hub over HTTP, gRPC or the command line. */
 export class HubClient implements Disposable {
@@ -44,12 +50,13 @@ export class HubClient implements Disposable {
 
   /** Returns the response as it is, for data that a release has stored. */
   async ask(request: HubRequest): Promise<unknown> {
-    let text = "";
-    await until(async () => {
-      const response = await this.#send(request);
-      text = JSON.stringify(response, (field, value: unknown) => (MOMENTARY.has(field) ? undefined : value));
-      return text.includes(request.until ?? "");
-    });
+    const { until: awaited = "" } = request;
+    const send = async (): Promise<string> => JSON.stringify(await this.#send(request), withoutMomentary);
+    let text = await send();
+    if (!text.includes(awaited))
+      await until(async () => (text = await send()).includes(awaited)).catch((cause: unknown) => {
+        throw new Error(`The response to ${JSON.stringify(request)} is still ${text}`, { cause });
+      });
     return JSON.parse(text);
   }
 

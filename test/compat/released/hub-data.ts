@@ -13,6 +13,8 @@ export interface HubSecrets {
   readonly user: string;
   /** A token that the hub issued for Ann. */
   readonly person: string;
+  /** A token with which Ann may only read and post in the conversation `ai`. Releases before 0.3.0 have none. */
+  readonly narrow: string;
   /** When the recording ended. Tests set their clock to it, so that nothing has expired. */
   readonly timeMs: number;
 }
@@ -35,7 +37,58 @@ const retriable = (round: number): readonly HttpRequest[] => [
 
 const SETUP: readonly HubRequest[] = [
   json("PUT", "/v1/accounts/sms", { type: "webhook", url: `${SERVICE_URL}/send`, secret: SECRET, perSecond: 500 }),
-  json("PUT", "/v1/endpoints/app", { url: `${SERVICE_URL}/events`, secret: SECRET, types: ["message.received"] }),
+  json("PUT", "/v1/accounts/promo", { type: "sandbox", optOutWords: ["stop"], optInWords: ["start"] }),
+  json("PUT", "/v1/endpoints/app", {
+    url: `${SERVICE_URL}/events`,
+    secret: SECRET,
+    types: ["message.received"],
+    conversations: ["sandbox"],
+  }),
+  json("PUT", "/v1/endpoints/bot", { pull: true, conversations: ["support"] }),
+  json("PUT", "/v1/endpoints/broken-bot", { pull: true, conversations: ["complaints"] }),
+  json("PUT", "/v1/accounts/support", { type: "sandbox" }),
+  json("PUT", "/v1/accounts/complaints", { type: "sandbox" }),
+];
+
+/** Scheduled messages are due this long after the recording. */
+export const SCHEDULED_MS = 3_600_000;
+
+export const say = (account: string, from: string, text: string): HttpRequest =>
+  post(`/v1/hooks/${account}`, { messages: [{ from, text, senderName: "Kim Example", senderLanguage: "en" }] });
+
+export const nextTurn = (endpoint: string, options: object = {}): HttpRequest =>
+  post(`/v1/endpoints/${endpoint}/next`, { quietMs: 0, ...options });
+
+/** Leaves two opt-outs, one of an erased person, a scheduled message, and a paused campaign with a parked message. */
+function campaignWrites(round: number): readonly HubRequest[] {
+  const campaign = `sale-${round}`;
+  const offer = (to: string) => ({ account: "promo", to, id: campaign, text: "Sale", campaign });
+  const sendAt = new Date(Date.now() + SCHEDULED_MS).toISOString();
+  return [
+    ...["quiet", "gone"].map((name) => say("promo", `${name}-${round}`, "Stop!")),
+    remove(`/v1/people/sandbox:gone-${round}`),
+    post("/v1/messages", { messages: ["reader", "unreachable", `quiet-${round}`].map(offer) }),
+    { ...get(`/v1/campaigns/${campaign}`), until: '"accepted":0' },
+    post(`/v1/campaigns/${campaign}/pause`),
+    post("/v1/messages", offer("parked")),
+    post("/v1/messages", { account: "promo", to: "later", id: `due-${round}`, text: "Reminder", sendAt }),
+  ];
+}
+
+/** Leaves a turn that was set aside. The bot takes none, so that all of its turns wait. */
+const turnWrites = (round: number): readonly HubRequest[] => [
+  say("complaints", `angry-${round}`, "It is broken"),
+  nextTurn("broken-bot", { attempts: 1 }),
+  post("/v1/endpoints/broken-bot/fail", { lease: "<lease>", problem: "The model is down" }),
+  say("support", `asks-${round}`, `Question ${round}`),
+];
+
+const directoryWrites = (round: number): readonly HubRequest[] => [
+  json("PATCH", ANN, { displayName: "Ann Example", attributes: { round }, handledBy: "human" }),
+  post(`/v1/people/web:${round}/messages`, { role: "user", text: "Is anybody there?" }),
+  post(`${ANN}/links`, { person: `web:${round}` }),
+  post(`${ANN}/links`, { person: "bob" }),
+  remove(`${ANN}/links/bob`),
 ];
 
 /** The first round ends in Parquet files. The second changes some of those messages, and stays in the journal. */
@@ -63,6 +116,9 @@ export function hubWrites(round: 1 | 2): readonly HubRequest[] {
     remove(erased),
     ...send("ann", "read"),
     ...send("unreachable", "failed"),
+    ...campaignWrites(round),
+    ...turnWrites(round),
+    ...directoryWrites(round),
   ];
 }
 
@@ -75,6 +131,12 @@ export function hubQuestions(round: 1 | 2, files: readonly string[], tokens: Omi
     { ...get(`${ANN}/events?after=0`), messages: 8 },
     ...files.map((id) => get(`/v1/people/bob/files/${id}`)),
     ...["people", "accounts", "accounts/sandbox/failed", "endpoints"].map((path) => get(`/v1/${path}`)),
+    ...[ANN, `${ANN}/messages?linked=true&limit=3`, "/v1/people/sandbox:later/messages"].map((path) => get(path)),
+    ...["optedOut=true", "waiting=true", "search=ann+exam"].map((query) => get(`/v1/people?${query}&sort=active`)),
+    ...["campaigns", `campaigns/sale-${round}/failed`, "endpoints/broken-bot/failed"].map((path) => get(`/v1/${path}`)),
+    ...["/v1/me", `${ANN}/messages?conversation=ai`, `${ANN}/messages/edited-1`].map((path) =>
+      get(path, bearer(tokens.narrow)),
+    ),
     ...[tokens.user, tokens.person].flatMap((token) => [
       get(`${ANN}/messages/edited-1`, bearer(token)),
       get("/v1/people/bob/messages", bearer(token)),

@@ -1,6 +1,7 @@
 import { Webhook } from "standardwebhooks";
 import { MockChannel, type MockRequest, type MockResponse } from "../../hub/channels/mock.ts";
-import { until } from "./program.ts";
+import { until } from "../../support/wait.ts";
+import { SLOW } from "./program.ts";
 
 /** Recorded accounts and endpoints contain this port, so it can never change. */
 const PORT = 21_480;
@@ -11,10 +12,9 @@ export const SECRET = `whsec_${Buffer.from("a secret for recorded releases").toS
 /** The server that recorded accounts and endpoints call. It lists what it receives by path, such as `/send`. */
 export class HubService extends MockChannel {
   /** Waits for the port, which another test run may be using. */
-  static async open(): Promise<HubService> {
+  static open(): Promise<HubService> {
     const service = new HubService();
-    await until(async () => (await service.start(PORT).catch(() => undefined)) !== undefined);
-    return service;
+    return until(() => service.start(PORT), SLOW);
   }
 
   protected handle(request: MockRequest): MockResponse {

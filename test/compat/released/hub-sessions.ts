@@ -1,7 +1,7 @@
 import { bearer } from "./access.ts";
 import { get, json, post, remove } from "./http-requests.ts";
 import type { HubRequest } from "./hub-client.ts";
-import { ANN, upload } from "./hub-data.ts";
+import { ANN, nextTurn, say, upload } from "./hub-data.ts";
 import { SECRET, SERVICE_URL } from "./hub-service.ts";
 
 // The requests that are recorded with a new hub. A placeholder such as `<fi>` stands for the last such value.
@@ -74,6 +74,73 @@ const DELIVERY: readonly HubRequest[] = [
   ...[remove("/v1/accounts/sms"), post("/v1/messages", { account: "sms", to: "1555", text: "Hello" })],
 ];
 
+const KIM = "/v1/people/sandbox:kim";
+
+const PEOPLE: readonly HubRequest[] = [
+  json("PUT", "/v1/accounts/promo", { type: "sandbox", optOutWords: ["stop"], optInWords: ["start"] }),
+  say("promo", "kim", "Stop!"),
+  json("PATCH", KIM, { displayName: "Kim Østby", attributes: { customer: 17 } }),
+  ...["search=ostby&last=true", "optedOut=true", "waiting=true&sort=active"].map((query) => get(`/v1/people?${query}`)),
+  post("/v1/people/web:17/tokens", { verbs: ["read", "post"], conversations: ["support"] }),
+  ...["support", "other"].map((conversation) =>
+    post("/v1/people/web:17/messages", { id: conversation, conversation, text: "Hi" }, bearer("<token>")),
+  ),
+  ...[get("/v1/me", bearer("<token>")), get("/v1/me"), get("/writez"), get("/v1/people/nobody")],
+  post(`${KIM}/links`, { person: "web:17" }),
+  ...["messages", "conversations", "export"].map((path) => get(`${KIM}/${path}?linked=true`)),
+  ...[remove(`${KIM}/links/web:17`), get(KIM)],
+  upload("/v1/people/web:17", "receipt.txt", "Paid"),
+  json("PATCH", "/v1/people/web:17/messages/support", { attach: [{ id: "<fi>" }] }, { prefer: "return=minimal" }),
+  post("/v1/export", { people: [{ name: "web:17", position: 0 }] }),
+  post("/v1/sql", { sql: "SELECT person, text FROM messages WHERE conversation = ?", params: ["support"] }),
+  post("/v1/convert"),
+];
+
+const offer = (to: string) => ({ account: "promo", to, id: "offer", text: "Sale", campaign: "spring" });
+
+const CAMPAIGNS: readonly HubRequest[] = [
+  post("/v1/messages", offer("kim")),
+  { ...get("/v1/campaigns/spring/failed"), until: '"opted_out"' },
+  post("/v1/messages", { messages: ["lee", "unreachable"].map(offer) }),
+  { ...get("/v1/campaigns/spring"), until: '"accepted":0' },
+  statusOf("sandbox:lee", "offer", "read"),
+  post("/v1/campaigns/spring/pause"),
+  post("/v1/campaigns/spring/retry", { reasons: ["unreachable"] }),
+  post("/v1/messages", offer("max")),
+  ...[post("/v1/people/sandbox:max/messages/offer/cancel"), post("/v1/people/sandbox:lee/messages/offer/cancel")],
+  ...[post("/v1/campaigns/spring/cancel"), post("/v1/campaigns/spring/resume"), get("/v1/campaigns")],
+  post("/v1/messages", { messages: [offer("max"), { ...offer("lee"), account: "unknown" }] }),
+  ...[remove(KIM), remove(`${KIM}?keepOptOut=false&linked=false`)],
+];
+
+const CHANGES: readonly HubRequest[] = [
+  post("/v1/messages", { account: "promo", to: "sam", id: "s", status: "open", format: "markdown", split: true }),
+  json("PATCH", "/v1/people/sandbox:sam/messages/s", { delta: "**Today**", offset: 0, status: "complete" }),
+  statusOf("sandbox:sam", "s", "read"),
+  json("PATCH", "/v1/people/sandbox:sam/messages/s", { text: "Only in the history" }),
+  json("PATCH", "/v1/people/pager:5551/messages/s", { text: "Call me", onChannel: true }),
+  { ...get("/v1/people/pager:5551/messages/s"), until: '"status":"sent"' },
+  json("PATCH", "/v1/people/pager:5551/messages/s", { text: "This text is too long for a pager", onChannel: true }),
+  remove("/v1/people/pager:5551/messages/s?onChannel=true"),
+  ...[get("/v1/accounts/promo/templates"), post("/v1/accounts/promo/check")],
+];
+
+const bot = (route: string, body: object): HubRequest => post(`/v1/endpoints/bot/${route}`, body);
+const [lease, leases] = ["<lease>", ["<lease>"]];
+
+const TURNS: readonly HubRequest[] = [
+  json("PUT", "/v1/endpoints/bot", { pull: true, conversations: ["promo"] }),
+  say("promo", "joe", "Are you open?"),
+  nextTurn("bot", { limit: 2, leaseMs: 120_000, timeoutMs: 600_000, attempts: 2 }),
+  ...[bot("context", { lease, limit: 10 }), bot("extend", { leases })],
+  bot("reply", { lease, index: 0, text: "Yes", choices: [{ text: "Hours", url: "https://example.com" }] }),
+  ...[bot("confirm", { leases }), bot("context", { lease })],
+  { ...get("/v1/people/sandbox:joe/messages"), until: '"status":"read"' },
+  say("promo", "joe", "A human, please"),
+  ...[nextTurn("bot", { attempts: 1, leaseMs: 120_000 }), bot("fail", { lease, problem: "The model is down" })],
+  ...[get("/v1/endpoints/bot/failed"), nextTurn("bot", { waitMs: 0 })],
+];
+
 const call = (method: string, ...messages: readonly object[]) => ({ service: "concord.hub.v1.Hub", method, messages });
 const person = "eve";
 
@@ -90,6 +157,11 @@ const GRPC: readonly HubRequest[] = [
   call("Download", { person, id: "<fi>" }),
   call("Send", { account: "sandbox", to: person, id: "s", text: "Hello" }),
   ...[call("GetAccount", { name: "pagers" }), call("CreateToken", { person })],
+  call("UpdatePerson", { person, display_name: "Eve", handled_by: "human", opted_out: true }),
+  ...["LinkPerson", "UnlinkPerson"].map((method) => call(method, { person, other: "web:17" })),
+  ...[call("GetPerson", { person }), call("GetCampaign", { name: "spring" }), call("Me", {})],
+  call("Next", { name: "pager-bot", quiet_ms: 0, lease_ms: 120_000 }),
+  ...[call("Context", { name: "pager-bot", lease }), call("Confirm", { name: "pager-bot", leases })],
   { ...call("List", { person }), metadata: bearer("wrong") },
   ...[call("Delete", { person, id: "q" }), call("Erase", { person })],
 ];
@@ -104,7 +176,17 @@ const COMMANDS: readonly HubRequest[] = [
   ["account", "remove", "texts"],
   ["endpoint", "add", "app", `${SERVICE_URL}/events`, "--set-file=secret=<folder>/secret.txt"],
   ["endpoint", "remove", "app"],
-  ["erase", "kim"],
+  ["endpoint", "add", "helper", "--pull"],
+  ["person", "set", "kim", "--name=Kim", '--attributes={"customer":17}', "--opted-out"],
+  ["person", "handle", "kim", "human"],
+  ...["link", "unlink"].map((verb) => ["person", verb, "kim", "web:17"]),
+  ["person", "show", "web:17"],
+  ["people", "--opted-out"],
+  ["send", "promo", "--csv=<folder>/customers.csv", "--column=phone", "--campaign=may", "Hi {{name}}", "--dry-run"],
+  ["campaign", "show", "spring"],
+  ["campaign", "pause", "unknown"],
+  ["cancel", "sandbox:lee", "offer"],
+  ["erase", "kim", "--alone", "--remove-opt-out"],
 ].map((words) => ({ argv: ["hub", ...words, "--output=json"] }));
 
-export const HUB_REQUESTS: readonly HubRequest[] = [...HISTORY, ...DELIVERY, ...GRPC, ...COMMANDS];
+export const HUB_REQUESTS: readonly HubRequest[] = [...HISTORY, ...DELIVERY, ...PEOPLE, ...CAMPAIGNS, ...CHANGES, ...TURNS, ...GRPC, ...COMMANDS];

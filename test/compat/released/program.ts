@@ -1,12 +1,12 @@
-import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { freePort } from "../../support/free-port.ts";
+import { until } from "../../support/wait.ts";
 
 export interface Result {
-  readonly status: number;
+  readonly status: number | null;
   readonly out: string;
   readonly err: string;
 }
@@ -16,6 +16,9 @@ interface CommandOptions {
   readonly stdin?: string;
   readonly env?: Readonly<Record<string, string>>;
 }
+
+/** The options of `until` for what a release does. Those without a bundle strip the types of their sources first. */
+export const SLOW = { timeoutMs: 120_000, intervalMs: 50 } as const;
 
 /** The executable and the library of a release, from a built checkout. */
 export class ReleasedProgram {
@@ -28,27 +31,26 @@ export class ReleasedProgram {
   /** Runs `concord` to completion. */
   concord(argv: readonly string[], options: CommandOptions = {}): Promise<Result> {
     const env = { ...process.env, NO_COLOR: "1", CONCORD_ENDPOINTS: options.url ?? "", ...options.env };
-    return run([this.#executable, ...argv], { env, stdin: options.stdin ?? "" });
+    return Child.node([this.#executable, ...argv], { env, input: options.stdin ?? "" }).exited;
   }
 
   /** Starts `concord`, which runs until it is stopped. */
-  start(argv: readonly string[], env: Readonly<Record<string, string>> = {}): ChildProcess {
-    const child = spawn(process.execPath, [this.#executable, ...argv], {
+  start(argv: readonly string[], env: Readonly<Record<string, string>> = {}): Child {
+    return Child.node([this.#executable, ...argv], {
       env: { ...process.env, ...env },
       stdio: ["ignore", "ignore", "inherit"],
     });
-    const kill = (): boolean => child.kill("SIGKILL");
-    process.once("exit", kill);
-    child.once("exit", () => process.off("exit", kill));
-    return child;
   }
 
-  /** Runs a program that imports the package, as a user's would. */
-  library(directory: string, code: string): Promise<Result> {
-    mkdirSync(join(directory, "node_modules"), { recursive: true });
-    symlinkSync(this.checkout, join(directory, "node_modules/concord-kv"));
-    writeFileSync(join(directory, "program.mts"), code);
-    return run(["program.mts"], { cwd: directory, env: process.env, stdin: "" });
+  /** Runs a program that imports the package, as a user's would, and resolves with its output. */
+  library(code: string): Promise<string> {
+    const cwd = temporaryFolder();
+    mkdirSync(join(cwd, "node_modules"));
+    symlinkSync(this.checkout, join(cwd, "node_modules/concord-kv"));
+    for (const name of ["@openfeature", "keyv"])
+      symlinkSync(join(this.checkout, "node_modules", name), join(cwd, "node_modules", name));
+    writeFileSync(join(cwd, "program.mts"), code);
+    return Child.node(["program.mts"], { cwd }).output();
   }
 
   get #executable(): string {
@@ -56,64 +58,34 @@ export class ReleasedProgram {
   }
 }
 
-interface RunOptions {
-  readonly cwd?: string;
-  readonly env: NodeJS.ProcessEnv;
-  readonly stdin: string;
-}
-
-function run(argv: readonly string[], { stdin, ...options }: RunOptions): Promise<Result> {
-  return new Promise((resolve) => {
-    const child = execFile(process.execPath, argv, { ...options, maxBuffer: 1 << 28 }, (error, out, err) =>
-      resolve({ status: typeof error?.code === "number" ? error.code : error === null ? 0 : 1, out, err }),
-    );
-    child.stdin?.end(stdin);
-  });
+/** Waits until a server's probe succeeds, and rejects if its process ends first. */
+export async function ready(server: Child, probeUrl: string): Promise<void> {
+  await until(async () => !server.isRunning || (await fetch(probeUrl)).ok, { ...SLOW, what: probeUrl });
+  if (!server.isRunning) throw new Error(`The server exited before ${probeUrl} succeeded`);
 }
 
 /** A single member in a process of its own. */
-export class ReleasedMember {
+export interface ReleasedMember {
   readonly url: string;
-  readonly #child: ChildProcess;
-
-  private constructor(url: string, child: ChildProcess) {
-    this.url = url;
-    this.#child = child;
-  }
-
-  static async start(program: ReleasedProgram, dataDirectory: string): Promise<ReleasedMember> {
-    const [client, peer] = [await freePort(), await freePort()].map((port) => `http://127.0.0.1:${port}`) as [
-      string,
-      string,
-    ];
-    const child = program.start([
-      ...["node", "--name=n1", `--data-dir=${dataDirectory}`, "--auto-compaction-retention=0", "--log-level=warn"],
-      ...[
-        "--snapshot-count=100",
-        "--compress-values-over=1000",
-        `--listen-client-urls=${client}`,
-        `--listen-peer-urls=${peer}`,
-      ],
-    ]);
-    await until(async () => (await fetch(`${client}/readyz`).catch(() => undefined))?.ok === true);
-    return new ReleasedMember(client, child);
-  }
-
-  async stop(signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-    await stopped(this.#child, signal);
-  }
+  readonly child: Child;
 }
 
-export async function stopped(child: ChildProcess, signal: NodeJS.Signals): Promise<void> {
-  const ended = once(child, "exit");
-  child.kill(signal);
-  await ended;
+/** @param flags - say how the member finds its cluster. The default is `staticFlags`. */
+export async function startMember(
+  program: ReleasedProgram,
+  dataDirectory: string,
+  flags?: readonly string[],
+): Promise<ReleasedMember> {
+  const url = `http://127.0.0.1:${await freePort()}`;
+  const child = program.start([
+    ...["node", `--data-dir=${dataDirectory}`, "--auto-compaction-retention=0", "--log-level=warn"],
+    ...["--snapshot-count=100", "--compress-values-over=1000", `--listen-client-urls=${url}`],
+    ...(flags ?? (await staticFlags())),
+  ]);
+  await ready(child, `${url}/readyz`);
+  return { url, child };
 }
 
-export async function until(holds: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 120_000;
-  while (!(await holds())) {
-    if (performance.now() > deadline) throw new Error(`Timed out waiting for ${String(holds)}`);
-    await sleep(100);
-  }
+export async function staticFlags(): Promise<readonly string[]> {
+  return ["--name=n1", `--listen-peer-urls=http://127.0.0.1:${await freePort()}`];
 }

@@ -13,17 +13,16 @@ import {
 } from "./access.ts";
 import { sendHttp } from "./apis.ts";
 import { json, post, remove } from "./http-requests.ts";
-import { ReleasedMember, type ReleasedProgram } from "./program.ts";
+import { type ReleasedProgram, startMember } from "./program.ts";
 import { moveIntoCheckpoint, type Recorder, revisionAt, ship, writeAll } from "./recorder.ts";
 
 /** Records a data directory and encrypted backups of a cluster with auth on. */
 export async function recordAccess(program: ReleasedProgram, recorder: Recorder, directory: string): Promise<void> {
   const { release } = recorder;
-  const member = await ReleasedMember.start(program, directory);
+  const member = await startMember(program, directory);
   const { url } = member;
   const secrets = await setUp(url);
-  const { status, err } = await program.library(`${directory}-consumer`, consumerOf(url));
-  if (status !== 0) throw new Error(err);
+  await program.library(consumerOf(url));
   await writeAll(url, [json("PUT", "/admin/v1/auth", { mode: "on" })]);
   const asRoot = bearer(secrets.root);
   await moveIntoCheckpoint(url, directory, asRoot);
@@ -47,7 +46,7 @@ export async function recordAccess(program: ReleasedProgram, recorder: Recorder,
 
   const questions = accessQuestions(secrets, checkpointed);
   await recorder.record("data/access.jsonl", url, questions, (request) => sendHttp(url, request), asRoot);
-  await member.stop("SIGKILL");
+  await member.child.stop("SIGKILL");
   recorder.archive(directory, "data/access");
   writeFileSync(release.path("data/secrets.json"), JSON.stringify(secrets));
 }

@@ -4,11 +4,11 @@ import { sendHttp } from "./apis.ts";
 import { get, post } from "./http-requests.ts";
 import { HubClient, type HubRequest } from "./hub-client.ts";
 import { ANN, hubQuestions, type HubSecrets, hubWrites } from "./hub-data.ts";
-import { HubProgram } from "./hub-program.ts";
+import { type HubProgram, startHubProgram } from "./hub-program.ts";
 import { HubService } from "./hub-service.ts";
 import { HUB_REQUESTS } from "./hub-sessions.ts";
 import { flagDefaults, httpNames, metricNames } from "./interfaces.ts";
-import type { ReleasedProgram } from "./program.ts";
+import { type ReleasedProgram, startMember } from "./program.ts";
 import type { Recorder } from "./recorder.ts";
 
 /** Records the hub's data, responses and public names in the release's folder `hub/`. */
@@ -19,11 +19,12 @@ export async function recordHub(program: ReleasedProgram, recorder: Recorder, wo
   const respond = service.fault("hang", { times: Infinity });
   await recordData(program, recorder, work);
   respond();
+  await recordClusterBackup(program, recorder, join(work, "cluster"));
   await recordApis(program, recorder, join(work, "apis"));
 }
 
 const clientOf = (program: ReleasedProgram, { release }: Recorder, hub: HubProgram): HubClient =>
-  new HubClient(hub.address, release, (argv, env) => program.concord(argv, { env }));
+  new HubClient(hub, release, (argv, env) => program.concord(argv, { env }));
 
 /** Sends the requests in order, and rejects if one fails. */
 async function succeed(client: HubClient, requests: readonly HubRequest[]): Promise<void> {
@@ -35,7 +36,7 @@ async function succeed(client: HubClient, requests: readonly HubRequest[]): Prom
 }
 
 async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<Omit<HubSecrets, "timeMs">> {
-  const { url, dataDir, root } = hub.address;
+  const { url, dataDir, root } = hub;
   const socket = readdirSync(dataDir, { recursive: true, withFileTypes: true }).find((entry) => entry.isSocket())!;
   const flags = [
     `--endpoints=unix://${join(socket.parentPath, socket.name)}`,
@@ -52,11 +53,12 @@ async function createTokens(program: ReleasedProgram, hub: HubProgram): Promise<
     if (status !== 0) throw new Error(err);
     user = out.trim();
   }
-  const { body } = await sendHttp(
-    url,
-    post(`${ANN}/tokens`, { ttlSeconds: 86_400 }, { authorization: `Bearer ${root}` }),
-  );
-  return { root, user, person: (body as { readonly token: string }).token };
+  const issue = async (scope: object): Promise<string> => {
+    const request = post(`${ANN}/tokens`, { ttlSeconds: 86_400, ...scope }, { authorization: `Bearer ${root}` });
+    return ((await sendHttp(url, request)).body as { readonly token: string }).token;
+  };
+  const narrow = await issue({ verbs: ["read", "post"], conversations: ["ai"] });
+  return { root, user, person: await issue({}), narrow };
 }
 
 /** Records a data directory after a graceful stop and after a later kill, a backup and an export. */
@@ -68,7 +70,7 @@ async function recordData(program: ReleasedProgram, recorder: Recorder, work: st
     [1, "stopped"],
     [2, "killed"],
   ] as const) {
-    await using hub = await HubProgram.start(program, release, directory);
+    await using hub = await startHubProgram(program, release, directory);
     using client = clientOf(program, recorder, hub);
     tokens ??= await createTokens(program, hub);
     await succeed(client, hubWrites(round));
@@ -81,7 +83,7 @@ async function recordData(program: ReleasedProgram, recorder: Recorder, work: st
         { argv: ["hub", "export", "ann", join(work, "export.zip")] },
         { argv: ["hub", "backup", backup] },
       ]);
-    await hub.stop(name === "killed" ? "SIGKILL" : "SIGTERM");
+    await hub.child.stop(name === "killed" ? "SIGKILL" : "SIGTERM");
     recorder.archive(directory, `hub/${name}`);
   }
   recorder.archive(backup, "hub/backup");
@@ -90,11 +92,29 @@ async function recordData(program: ReleasedProgram, recorder: Recorder, work: st
   writeFileSync(release.path("hub/secrets.json"), JSON.stringify({ ...tokens, timeMs: Date.now() }));
 }
 
+/** Records the backup of a history on a cluster, which has the hub's keys in place of a snapshot of the store. */
+async function recordClusterBackup(program: ReleasedProgram, recorder: Recorder, work: string): Promise<void> {
+  const { url, child } = await startMember(program, join(work, "store"));
+  const [dataDir, backup] = [join(work, "data"), join(work, "backup")];
+  const encryptionKeyFile = recorder.release.path("hub/encryption.key");
+  await program.library(`
+    import { connect } from "concord-kv/client";
+    import { History } from "concord-kv/history";
+    await using store = await connect({ endpoints: ["${url}"] });
+    await using history = await History.open({ store, partitions: 4, ...${JSON.stringify({ dataDir, encryptionKeyFile })} });
+    await history.append("ann", { text: "In a file" });
+    await history.flush();
+    await history.append("ann", { text: "In the journal" });
+    await history.backup("${backup}");`);
+  await child.stop();
+  recorder.archive(backup, "hub/cluster-backup");
+}
+
 async function recordApis(program: ReleasedProgram, recorder: Recorder, directory: string): Promise<void> {
-  await using hub = await HubProgram.start(program, recorder.release, directory);
+  await using hub = await startHubProgram(program, recorder.release, directory);
   using client = clientOf(program, recorder, hub);
   await recorder.recordWith("hub/requests.jsonl", HUB_REQUESTS, (request) => client.askWithPlaceholders(request));
-  const bodyOf = async (path: string): Promise<unknown> => (await sendHttp(hub.address.url, get(path))).body;
+  const bodyOf = async (path: string): Promise<unknown> => (await sendHttp(hub.url, get(path))).body;
   const names = {
     defaults: flagDefaults((await program.concord(["hub", "--help"])).out),
     http: httpNames((await bodyOf("/openapi.json")) as object),

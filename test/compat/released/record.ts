@@ -1,9 +1,10 @@
 import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { loadAll } from "js-yaml";
 import { FakeCluster } from "../../support/fake-apiserver/index.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { until } from "../../support/wait.ts";
 import { attemptsOf, compactAt, questionsAbout, writesOf } from "./data.ts";
 import { sendHttp, GrpcClient, type HttpRequest, SessionClient } from "./apis.ts";
 import { get } from "./http-requests.ts";
@@ -17,9 +18,10 @@ import {
   type ResourceDefinition,
 } from "./interfaces.ts";
 import { libraryNames } from "./library-names.ts";
-import { ReleasedMember, ReleasedProgram, stopped, until } from "./program.ts";
+import { ReleasedProgram, SLOW, startMember } from "./program.ts";
 import { recordAccess } from "./record-access.ts";
 import { recordHub } from "./record-hub.ts";
+import { recordJoining } from "./record-joining.ts";
 import { moveIntoCheckpoint, Recorder, revisionAt, ship, writeAll } from "./recorder.ts";
 import { Release } from "./release.ts";
 import { ADMIN, responseOfCommand, COMMANDS, ETCD, GATEWAY, REST, SESSION } from "./sessions.ts";
@@ -39,7 +41,7 @@ const commit = execFileSync("git", ["rev-parse", "HEAD"], { cwd: checkout, encod
 const recorded = existsSync(release.path("release.json")) ? release.json("release.json") : { commit };
 if ((recorded as { readonly commit: string }).commit !== commit)
   throw new Error(`${version} is already recorded and must not change. Raise the version in ${checkout}/package.json`);
-const work = mkdtempSync(join(tmpdir(), "concord-release-"));
+const work = temporaryFolder();
 const recorder = new Recorder(release);
 for (const name of ["data", "backups", "doors"]) {
   rmSync(release.path(name), { recursive: true, force: true });
@@ -66,15 +68,15 @@ async function recordData(): Promise<void> {
     await recorder.record(`data/${name}-attempts.jsonl`, url, attemptsOf(round), query);
   };
 
-  let member = await ReleasedMember.start(program, directory);
+  let member = await startMember(program, directory);
   await writeAll(member.url, writesOf(1));
   await moveIntoCheckpoint(member.url, directory);
   await describe(member.url, "stopped", 1, 0);
   const stoppedAt = await revisionAt(member.url);
-  await member.stop("SIGTERM");
+  await member.child.stop("SIGTERM");
   recorder.archive(directory, "data/stopped");
 
-  member = await ReleasedMember.start(program, directory);
+  member = await startMember(program, directory);
   const folder = release.path("backups/shipped");
   const stopShipping = await ship(program, folder, [`--endpoints=${member.url}`]);
   await writeAll(member.url, writesOf(2));
@@ -85,14 +87,14 @@ async function recordData(): Promise<void> {
   }
   const revision = await revisionAt(member.url);
   await stopShipping(revision);
-  await member.stop("SIGKILL");
+  await member.child.stop("SIGKILL");
   recorder.archive(directory, "data/killed");
   writeFileSync(release.path("data/revisions.json"), `${JSON.stringify({ stopped: stoppedAt, killed: revision })}\n`);
 }
 
 /** Records the responses of each API, and returns the machine version of a new cluster. */
 async function recordApis(): Promise<number> {
-  const member = await ReleasedMember.start(program, join(work, "doors"));
+  const member = await startMember(program, join(work, "doors"));
   const { url } = member;
   for (const name of ["rpc", "lock", "election"])
     cpSync(join(checkout, `node/api/etcd/${name}.proto`), release.path(`doors/${name}.proto`));
@@ -123,19 +125,19 @@ async function recordApis(): Promise<number> {
   };
   writeFileSync(release.path("names.json"), JSON.stringify(names));
   const { machineVersion } = (await http(get("/admin/v1/status"))).body as { readonly machineVersion: number };
-  await member.stop("SIGKILL");
+  await member.child.stop("SIGKILL");
   return machineVersion;
 }
 
 /** Checks the output of the programs in `program.md`, and lists all of the library's exports in `names.md`. */
 async function recordLibrary(): Promise<void> {
   const examples = [...release.text("program.md").matchAll(/^```ts\n([\s\S]*?)^```$/gm)];
-  for (const [at, [, code = ""]] of examples.entries()) {
+  for (const [, code = ""] of examples) {
     const expected = [...code.matchAll(/console\.log\(.*\); \/\/ (.+)$/gm)].map(([, line = ""]) => line);
     if (expected.length === 0) continue;
-    const { out, err } = await program.library(join(work, `program-${at}`), code);
+    const out = await program.library(code);
     if (out.trimEnd() !== expected.join("\n"))
-      throw new Error(`A program in program.md printed unexpected output: ${out}${err}`);
+      throw new Error(`A program in program.md printed unexpected output: ${out}`);
   }
   const title = `# Library exports in ${version}\n\nThis code compiles as long as all of them exist.\n`;
   const blocks = libraryNames(checkout).map((code) => `\n\`\`\`ts\n${code}\`\`\`\n`);
@@ -154,28 +156,28 @@ async function recordOperator(): Promise<void> {
     .filter(({ kind, spec }) => kind === "ConcordCluster" && !("bootstrap" in spec) && !("paused" in spec))
     .map(({ metadata, spec }) => ({ name: metadata.name, spec }));
   for (const { name, spec } of clusters) fake.createCluster(name, spec);
-  await until(() => Promise.resolve(clusters.every(({ name }) => fake.isReady(name))));
+  await until(() => clusters.every(({ name }) => fake.isReady(name)), SLOW);
   const members = fake.server.storage.list("apps/statefulsets").flatMap(({ apiVersion, kind, metadata, spec }) => {
     const labels = metadata["labels"] as Readonly<Record<string, string>>;
     const object = { apiVersion, kind, metadata: { name: metadata.name, labels }, spec };
     return "concord.io/member" in labels ? [{ cluster: labels["concord.io/cluster"], object }] : [];
   });
   recorder.writeLines("operator.jsonl", members);
-  await stopped(operator, "SIGTERM");
+  await operator.stop("SIGTERM");
   await fake.close();
 }
 
-const HAND_WRITTEN = ["program.md", "resources.yaml", "node.yaml"];
-const HAND_WRITTEN_FOR_HUB = ["config.yaml", "connector.js", "secret.txt", "variables.json"];
+const HAND_WRITTEN = ["program.md", "resources.yaml", "node.yaml", "joining.yaml", "cluster-secret.txt"];
+const HAND_WRITTEN_FOR_HUB = ["config.yaml", "connector.js", "customers.csv", "secret.txt", "variables.json"];
 
 for (const name of [...HAND_WRITTEN, ...HAND_WRITTEN_FOR_HUB.map((each) => `hub/${each}`)]) takeOver(name);
 await recordLibrary();
 const machineVersion = await recordApis();
 await recordData();
 if (machineVersion >= 2) await recordAccess(program, recorder, join(work, "access"));
+await recordJoining(program, recorder, join(work, "joining"));
 await recordOperator();
 await recordHub(program, recorder, join(work, "hub"));
-rmSync(work, { recursive: true });
 writeFileSync(release.path("release.json"), JSON.stringify({ version, commit, machineVersion }));
 const prettier = ["--config", "tools/lint/prettier.json", "--write", release.path()];
 execFileSync("node_modules/.bin/prettier", prettier, {

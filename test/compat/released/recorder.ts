@@ -2,10 +2,11 @@ import { execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../../support/wait.ts";
 import { FILLER } from "./data.ts";
 import { sendHttp, type HttpRequest } from "./apis.ts";
 import { get, type Headers, post } from "./http-requests.ts";
-import { type ReleasedProgram, stopped, until } from "./program.ts";
+import { type ReleasedProgram, SLOW } from "./program.ts";
 import type { Release } from "./release.ts";
 import { type Exchange, Names } from "./replay.ts";
 
@@ -84,7 +85,7 @@ export async function moveIntoCheckpoint(url: string, directory: string, headers
   await until(async () => {
     await writeAll(url, [{ ...FILLER, headers: { ...FILLER.headers, ...headers } }]);
     return !isInLog();
-  });
+  }, SLOW);
 }
 
 /**
@@ -101,9 +102,9 @@ export async function ship(
 ): Promise<(revision: number) => Promise<void>> {
   const shipper = program.start(["snapshot", "ship", folder, "--metrics-address=127.0.0.1:0", ...flags, ...keyFlags]);
   const verify = () => program.concord(["snapshot", "verify", folder, "-o", "json", ...keyFlags]);
-  await until(async () => (await verify()).status === 0);
+  await until(async () => (await verify()).status === 0, SLOW);
   return async (revision) => {
-    await until(async () => (JSON.parse((await verify()).out) as { readonly revision: number }).revision === revision);
-    await stopped(shipper, "SIGTERM");
+    await until(async () => (JSON.parse((await verify()).out) as { readonly revision: number }).revision === revision, SLOW);
+    await shipper.stop("SIGTERM");
   };
 }

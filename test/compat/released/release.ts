@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Exchange } from "./replay.ts";
 
@@ -25,6 +25,11 @@ export class Release {
 
   path(...parts: readonly string[]): string {
     return join(FOLDER, this.version, ...parts);
+  }
+
+  /** Returns whether the record has this file. Earlier releases lack the files of later features. */
+  has(name: string): boolean {
+    return existsSync(this.path(name));
   }
 
   text(...parts: readonly string[]): string {

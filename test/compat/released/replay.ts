@@ -84,11 +84,11 @@ interface MemberStatus {
   readonly members: readonly { readonly peerUrls: readonly string[] }[];
 }
 
-/** These fields describe a member's momentary state or are text for people, so only their type is compared. */
+/** These fields describe a member's momentary state or its volume, or are text for people, so only their type counts. */
 const VARYING = new Set([
   ...["term", "raft_term", "raftTerm", "concord-term", "lastLogTerm", "stalenessMs", "concord-staleness-ms"],
   ...["commitIndex", "appliedIndex", "matchIndex", "lastLogIndex", "raftIndex", "raftAppliedIndex", "machineVersion"],
-  ...["databaseBytes", "databaseBytesInUse", "dbSize", "dbSizeInUse", "dbSizeQuota", "hash"],
+  ...["databaseBytes", "databaseBytesInUse", "dbSize", "dbSizeInUse", "dbSizeQuota", "quotaBytes", "hash"],
   ...["health", "pendingWrites", "timeMs", "detail", "next"],
 ]);
 /** A remaining TTL may differ by this fraction. */

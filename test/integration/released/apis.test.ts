@@ -5,7 +5,7 @@ import { httpNames, metricNames } from "../../compat/released/interfaces.ts";
 import { Release } from "../../compat/released/release.ts";
 import { changesSince, differences } from "../../compat/released/replay.ts";
 import { responseOfCommand, type CommandLine } from "../../compat/released/sessions.ts";
-import { TodaysMember } from "../../compat/released/todays-member.ts";
+import { startTodaysMember, type TodaysMember } from "../../compat/released/todays-member.ts";
 import { runCommand } from "../../support/command.ts";
 
 // These tests replay the recorded requests of each release and compare the responses. Revisions are compared too, so
@@ -42,7 +42,7 @@ test.each([
 describe.each(Release.all())("a program written for $version", (release) => {
   let member: TodaysMember;
   beforeAll(async () => {
-    member = await TodaysMember.start();
+    member = await startTodaysMember();
   });
   afterAll(() => member[Symbol.asyncDispose]());
 

@@ -2,10 +2,12 @@ import { expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { bearer, CONSUMED, PASSWORD, type Secrets } from "../../compat/released/access.ts";
 import { sendHttp, type HttpResponse, type HttpRequest } from "../../compat/released/apis.ts";
-import { type Headers, put } from "../../compat/released/http-requests.ts";
+import { get, type Headers, put } from "../../compat/released/http-requests.ts";
+import { joinFlags } from "../../compat/released/joining.ts";
 import { Release } from "../../compat/released/release.ts";
-import { changesSince } from "../../compat/released/replay.ts";
-import { TodaysMember } from "../../compat/released/todays-member.ts";
+import { changesIn, changesSince } from "../../compat/released/replay.ts";
+import { type CommandLine, responseOfCommand } from "../../compat/released/sessions.ts";
+import { startTodaysMember } from "../../compat/released/todays-member.ts";
 import { runCommand } from "../../support/command.ts";
 import { sized } from "../../support/depth.ts";
 
@@ -35,7 +37,7 @@ const statesOf = ({ machineVersion }: Release): readonly string[] =>
 test.each(releases.flatMap((release) => statesOf(release).map((state) => ({ release, state }))))(
   "opens the data of a $release.version member that was $state",
   async ({ release, state }) => {
-    await using member = await TodaysMember.start(unpack(release, state));
+    await using member = await startTodaysMember(unpack(release, state));
     expect(await changes(release, member.url, state)).toEqual([]);
     // Retries of recorded writes are recognized and not applied again.
     expect(await changes(release, member.url, `${state}-attempts`)).toEqual([]);
@@ -57,7 +59,7 @@ test.each(
     ];
   }),
 )("restores the backup $name from $release.version, $flags", async ({ release, name, state, flags }) => {
-  await using member = await TodaysMember.start(restore(release, name, flags));
+  await using member = await startTodaysMember(restore(release, name, flags));
   expect(await changes(release, member.url, state)).toEqual([]);
 });
 
@@ -75,7 +77,7 @@ test.each(
 )(
   "reads users, tenants, counters, indexes and durable watches in $name from $release.version",
   async ({ release, fill }) => {
-    await using member = await TodaysMember.start(fill);
+    await using member = await startTodaysMember(fill);
     const { root } = release.json("data/secrets.json") as Secrets;
     expect(await changes(release, member.url, "access", bearer(root))).toEqual([]);
 
@@ -91,5 +93,16 @@ test.each(
       if (resumed.push(...batch.changes.map(({ key }) => key)) >= 2) break;
     }
     expect(resumed).toEqual(["services/api", "services/cache"]);
+  },
+);
+
+test.each(releases.filter((release) => release.has("data/joined.json")))(
+  "a replica of $version returns to the cluster that it has founded, with its work queue",
+  async (release) => {
+    await using member = await startTodaysMember(unpack(release, "joined"), await joinFlags(release, false));
+    const { body } = await sendHttp(member.url, get("/admin/v1/status"));
+    expect(body).toMatchObject(release.json("data/joined.json") as object);
+    const run = async ({ argv }: CommandLine) => responseOfCommand(await runCommand(argv, { endpoints: member.url }));
+    expect(await changesIn(release.exchanges<CommandLine, object>("data/joined.jsonl"), run)).toEqual([]);
   },
 );

@@ -1,34 +1,36 @@
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { readConfigFile } from "../../../hub/cli/config-file.ts";
 import { HUB_COMMANDS, hubAdviceFor } from "../../../hub/cli/hub.ts";
+import { History } from "../../../hub/history/index.ts";
 import { startHub } from "../../../hub/server.ts";
 import { jsonLogger } from "../../../common/observability/log.ts";
-import { sendHttp } from "../../compat/released/apis.ts";
+import { type HttpResponse, sendHttp } from "../../compat/released/apis.ts";
 import { ROOT } from "../../compat/released/checkout.ts";
-import { get } from "../../compat/released/http-requests.ts";
+import { get, post } from "../../compat/released/http-requests.ts";
 import { HubClient, type HubRequest, type RunCommand } from "../../compat/released/hub-client.ts";
-import type { HubSecrets } from "../../compat/released/hub-data.ts";
-import { HubProgram } from "../../compat/released/hub-program.ts";
+import { type HubSecrets, nextTurn, SCHEDULED_MS } from "../../compat/released/hub-data.ts";
+import { startHubProgram } from "../../compat/released/hub-program.ts";
 import { HubService } from "../../compat/released/hub-service.ts";
 import { flagDefaults, httpNames, metricNames, protoNames } from "../../compat/released/interfaces.ts";
 import { ReleasedProgram } from "../../compat/released/program.ts";
 import { Release } from "../../compat/released/release.ts";
 import { changesIn } from "../../compat/released/replay.ts";
 import { runCommand } from "../../support/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
-/** Erasing bob left his name in a message of ann. Its removal is one more change of her history. */
-const isCorrected = (change: string) =>
-  /"\/v1\/people(\/ann\/messages)?".*: response\.body\.(items\.0\.)?(changed is 11, was (8|10)|copyTo\.\S+ is .*)$/.test(
-    change,
-  );
+/** Responses that were wrong or have been extended since, by release. */
+const CORRECTED: Readonly<Partial<Record<string, readonly RegExp[]>>> = {
+  "0.2.0": [
+    // Erasing bob left his name in a message of ann. Its removal is one more change of her history.
+    /"\/v1\/people(\/ann\/messages)?".*: response\.body\.(items\.0\.)?(changed is 11, was (8|10)|copyTo\.\S+ is .*)$/,
+    // The report of an import has one more note, which counts the messages without text.
+    /"import".*export\.zip.*: response\.out\.0\.notes\.length is 3, was 2$/,
+  ],
+};
 
-/** The report of an import has one more note, which counts the messages without text. */
-const hasNewNote = (change: string) =>
-  /"import".*export\.zip.*: response\.out\.0\.notes\.length is 3, was 2$/.test(change);
-
+/** Any version may add headers, as it may add fields. */
 function exposesMoreHeaders(change: string) {
   const [, today, recorded] = /access-control-expose-headers is "(.*)", was "(.*)"$/.exec(change) ?? [];
   return recorded?.split(", ").every((name) => today!.split(", ").includes(name)) === true;
@@ -39,19 +41,20 @@ function exposesMoreHeaders(change: string) {
 const run: RunCommand = (argv, env) =>
   runCommand(argv, { env, program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor } });
 
-function temporaryPath(): string {
-  const directory = mkdtempSync(join(tmpdir(), "concord-released-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  return join(directory, "hub");
-}
+const temporaryPath = (): string => join(temporaryFolder(), "hub");
 
 const missing = (then: readonly string[], now: readonly string[]): readonly string[] =>
   then.filter((name) => !now.includes(name));
 
-/** Takes the steps in docs/hub/backups.md. */
-async function restore(release: Release, dataDir: string): Promise<void> {
+/** Takes the steps in docs/hub/backups.md: with the command if the backup has a manifest, and else by hand. */
+async function restore(release: Release, archive: string, dataDir: string): Promise<void> {
   const backup = temporaryPath();
-  release.unpack("hub/backup", backup);
+  release.unpack(`hub/${archive}`, backup);
+  if (existsSync(join(backup, "manifest.jsonl.zst"))) {
+    const flags = [`--data-dir=${dataDir}`, `--encryption-key-file=${release.path("hub/encryption.key")}`];
+    expect(await run(["hub", "restore", backup, ...flags], {})).toMatchObject({ status: 0 });
+    return;
+  }
   const argv = ["snapshot", "restore", join(backup, "store.zst"), `--data-dir=${dataDir}/store`];
   expect(await runCommand(argv)).toMatchObject({ status: 0 });
   cpSync(join(backup, "history"), join(dataDir, "history"), { recursive: true });
@@ -83,7 +86,34 @@ async function openHub(release: Release, dataDir: string) {
   return { ...hub, dataDir, [Symbol.asyncDispose]: () => hub.close() };
 }
 
-describe.each(Release.all().filter((each) => existsSync(each.path("hub"))))("the hub of $version", (release) => {
+/** Releases the turns and the parked and scheduled messages that each round of the recording has left. */
+async function expectHeldWorkDone(client: HubClient, rounds: number, timeMs: number): Promise<void> {
+  const bodyOf = async (request: HubRequest) => ((await client.ask(request)) as HttpResponse).body;
+  const numbers = [1, 2].slice(0, rounds);
+  const turns: string[] = [];
+  while (turns.length < rounds) {
+    const { items } = (await bodyOf(nextTurn("bot"))) as { items: { messages: { text: string }[] }[] };
+    expect(items).toHaveLength(1);
+    turns.push(items[0]!.messages[0]!.text);
+  }
+  expect(turns.sort()).toEqual(numbers.map((round) => `Question ${round}`));
+
+  for (const round of numbers) {
+    const campaign = `sale-${round}`;
+    await client.ask(post("/v1/messages", { account: "promo", to: `gone-${round}`, text: "Sale", campaign }));
+    await client.ask(post(`/v1/campaigns/${campaign}/resume`));
+    await expect
+      .poll(() => bodyOf(get(`/v1/campaigns/${campaign}`)))
+      .toMatchObject({ counts: { accepted: 0, sent: 2, failed: 3 }, reasons: { opted_out: 2, unreachable: 1 } });
+  }
+
+  vi.setSystemTime(timeMs + SCHEDULED_MS);
+  await expect
+    .poll(() => bodyOf(get("/v1/people/sandbox:later/messages")))
+    .toMatchObject({ items: numbers.map(() => ({ status: "read" })) });
+}
+
+describe.each(Release.all().filter((each) => each.has("hub")))("the hub of $version", (release) => {
   test.each([
     { name: "a stopped hub", archive: "stopped", state: "stopped", waiting: ["Waiting 1"] },
     { name: "a killed hub", archive: "killed", state: "killed", waiting: ["Waiting 1", "Waiting 2"] },
@@ -93,7 +123,7 @@ describe.each(Release.all().filter((each) => existsSync(each.path("hub"))))("the
     vi.useFakeTimers({ toFake: ["Date"], now: timeMs, shouldAdvanceTime: true });
     onTestFinished(() => void vi.useRealTimers());
     const dataDir = temporaryPath();
-    if (archive === "backup") await restore(release, dataDir);
+    if (archive === "backup") await restore(release, archive, dataDir);
     else release.unpack(`hub/${archive}`, dataDir);
 
     await using service = await HubService.open();
@@ -110,25 +140,33 @@ describe.each(Release.all().filter((each) => existsSync(each.path("hub"))))("the
       new Set(service.seen(path).map(({ request }) => request.headers["webhook-id"])).size;
     await expect.poll(() => [...new Set(service.texts("/send"))]).toEqual(waiting);
     await expect.poll(() => [received("/events"), received("/failures")]).toEqual([waiting.length, waiting.length]);
+    if (release.version !== "0.2.0") await expectHeldWorkDone(client, waiting.length, timeMs);
   });
+
+  if (release.has("hub/cluster-backup.tar.gz"))
+    test("the backup of a history on a cluster is restored whole", async () => {
+      const dataDir = temporaryPath();
+      await restore(release, "cluster-backup", dataDir);
+      await using history = await History.open({ dataDir, partitions: 4 });
+      expect((await history.list("ann")).items).toMatchObject([{ text: "In the journal" }, { text: "In a file" }]);
+    });
 
   test("its settings work, and its requests, routes, fields, defaults and metrics are unchanged", async () => {
     await using _service = await HubService.open();
-    await using hub = await HubProgram.start(new ReleasedProgram(ROOT), release, temporaryPath());
-    using client = new HubClient(hub.address, release, run);
+    await using hub = await startHubProgram(new ReleasedProgram(ROOT), release, temporaryPath());
+    using client = new HubClient(hub, release, run);
     const names = release.json("hub/names.json") as Readonly<
       Record<"defaults" | "http" | "metrics", readonly string[]>
     >;
-    const bodyOf = async (path: string): Promise<unknown> => (await sendHttp(hub.address.url, get(path))).body;
+    const bodyOf = async (path: string): Promise<unknown> => (await sendHttp(hub.url, get(path))).body;
     expect(missing(names.http, httpNames((await bodyOf("/openapi.json")) as object))).toEqual([]);
     expect(missing(names.defaults, flagDefaults((await run(["hub", "--help"], {})).out))).toEqual([]);
 
     const exchanges = release.exchanges<HubRequest, unknown>("hub/requests.jsonl");
     expect(exchanges.length).toBeGreaterThan(80);
     const changes = await changesIn(exchanges, (request) => client.askWithPlaceholders(request));
-    expect(changes.filter((change) => ![isCorrected, exposesMoreHeaders, hasNewNote].some((is) => is(change)))).toEqual(
-      [],
-    );
+    const isCorrected = (change: string) => CORRECTED[release.version]?.some((each) => each.test(change)) === true;
+    expect(changes.filter((change) => !isCorrected(change) && !exposesMoreHeaders(change))).toEqual([]);
     expect(missing(names.metrics, metricNames((await bodyOf("/metrics")) as readonly string[]))).toEqual([]);
   });
 

@@ -1,6 +1,3 @@
-import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { loadAll } from "js-yaml";
 import { beforeAll, describe, expect, test } from "vitest";
 import { buildCrds } from "../../../operator/api/v1alpha1/crd.ts";
@@ -20,6 +17,7 @@ import {
 import { Release } from "../../compat/released/release.ts";
 import { FAIR, OperatorProcess } from "../../model/operator-process.ts";
 import { CLUSTER, World } from "../../model/operator-world.ts";
+import { Child } from "../../support/child.ts";
 import { runCommand } from "../../support/command.ts";
 import { Prng } from "../../support/prng.ts";
 
@@ -83,9 +81,7 @@ const PASSES_MAX = 400;
 const missing = (then: readonly string[], now: readonly string[]): readonly string[] =>
   then.filter((name) => !now.includes(name));
 
-const run = promisify(execFile);
-const CONCORD = fileURLToPath(new URL("../../../node/cli/concord.js", import.meta.url));
-const outputOf = async (...argv: readonly string[]) => (await run(process.execPath, [CONCORD, ...argv])).stdout;
+const outputOf = (...argv: readonly string[]) => Child.concord(argv).output();
 
 let commands: readonly string[];
 beforeAll(async () => {

@@ -1,16 +1,15 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { runCommand } from "../../support/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { startTestServer, type TestServer } from "../../support/test-server.ts";
 import { serverTls } from "../../support/server-tls.ts";
 
 // Flags, variables and files that worked with the first release keep working.
 
-const directory = mkdtempSync(join(tmpdir(), "concord-settings-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryFolder();
 
 function file(name: string, text: string): string {
   writeFileSync(join(directory, name), text);

@@ -1,4 +1,4 @@
-# Objects as people wrote them for 0.2.0, which added no kinds or fields. They stay as they are.
+# Objects as people wrote them for 0.3.0, which added no kinds or fields. They stay as they are.
 apiVersion: concord.io/v1alpha1
 kind: ConcordCluster
 metadata:

@@ -1,10 +1,11 @@
-# A configuration file of 0.2.0, with an account of each channel. It stays as it is.
+# A configuration file of 0.3.0, with an account of each channel. It stays as it is.
 accounts:
   bot:
     type: telegram
     token: "1234:token"
     apiUrl: &service http://127.0.0.1:21480
     localServer: true
+    businessChats: true
   shop:
     type: whatsapp
     phoneNumberId: 100000000000000001
@@ -12,6 +13,8 @@ accounts:
     headers: { x-team: support }
     perSecond: 20
     perSecondInConversation: 0.5
+    optOutWords: [stop, unsubscribe]
+    optInWords: [start]
   page: { type: messenger, pageId: 002, <<: *meta }
   photos: { type: instagram, userId: 3, <<: *meta }
   pagers: { type: pager, key: { file: secret.txt } }
@@ -19,4 +22,7 @@ endpoints:
   failures:
     url: http://127.0.0.1:21480/failures
     types: [message.failed]
+    conversations: [sandbox]
+    timeoutSeconds: 20
     secret: { file: secret.txt }
+  pager-bot: { pull: true, conversations: [pagers] }
