@@ -1,12 +1,17 @@
-import type { ChildProcess } from "node:child_process";
+import type { Serializable } from "node:child_process";
+import { Child } from "../support/child.ts";
 
-/** Resolves with the next message of a forked process, and rejects if the process exits first. */
-export async function responseOf<Response>(child: ChildProcess): Promise<Response> {
-  return new Promise((resolve, reject) => {
-    const onExit = (): void => reject(new Error("A measured process has exited. Its error is above"));
-    child.once("exit", onExit).once("message", (response) => {
-      child.off("exit", onExit);
-      resolve(response as Response);
-    });
-  });
+/** Starts a script that exchanges messages with this process, and shares its output. */
+export const startScript = (path: string, ...args: readonly string[]): Child =>
+  Child.node([path, ...args], { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+
+/** Sends a message to a script, and resolves with its response. */
+export function ask<Response>(child: Child, request: Serializable): Promise<Response> {
+  child.process.send(request);
+  return child.message();
+}
+
+/** Runs a script that prints its result as JSON. It may call `gc`. */
+export async function resultOf<Result>(path: string, ...args: readonly string[]): Promise<Result> {
+  return JSON.parse(await Child.node(["--expose-gc", path, ...args]).output()) as Result;
 }

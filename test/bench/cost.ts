@@ -1,12 +1,13 @@
-import { type ChildProcess, execFileSync, fork } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import type { Child } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { quantile } from "../support/quantile.ts";
-import { responseOf } from "./child.ts";
+import { ask, startScript } from "./child.ts";
 import type { CostRequest } from "./cost-subject.ts";
 
 // `npm run bench -- cost`: fails if an operation takes a fifth more CPU time than in the baseline commit. Both builds
@@ -22,63 +23,58 @@ const SLICE_US = 10_000;
 const WARM_UP_SLICES = 40;
 const SLICES = 40;
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const CACHE = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "concord/cost-baseline");
 
 const { values } = parseArgs({ options: { baseline: { type: "string", default: BASELINE } } });
-const directory = mkdtempSync(join(tmpdir(), "concord-cost-"));
-try {
-  const baseline = build(values.baseline);
-  let slower = await slowerOperations(baseline);
-  for (let attempt = 1; attempt < ATTEMPTS && slower.length > 0; attempt += 1)
-    slower = await slowerOperations(baseline, slower);
-  for (const name of slower) {
-    console.error(
-      `"${name}" costs more than in ${values.baseline}. Profile it, or move BASELINE in test/bench/cost.ts`,
-    );
-    process.exitCode = 1;
-  }
-} finally {
-  rmSync(directory, { recursive: true });
+const baseline = checkOut(values.baseline);
+let slower = await slowerOperations();
+for (let attempt = 1; attempt < ATTEMPTS && slower.length > 0; attempt += 1) slower = await slowerOperations(slower);
+for (const name of slower) {
+  console.error(`"${name}" costs more than in ${values.baseline}. Profile it, or move BASELINE in test/bench/cost.ts`);
+  process.exitCode = 1;
 }
 
-/** Builds a commit with the current dependencies, and returns its folder. */
-function build(commit: string): string {
-  const [checkout, archive] = [join(directory, "baseline"), join(directory, "baseline.tar")];
-  mkdirSync(checkout);
-  execFileSync("git", ["archive", `--output=${archive}`, commit], { cwd: ROOT });
-  execFileSync("tar", ["-xf", archive], { cwd: checkout });
+/** Returns a folder with a commit that is built with the current dependencies. The build is cached for both. */
+function checkOut(revision: string): string {
+  const git = (...args: string[]): Buffer => execFileSync("git", args, { cwd: ROOT, maxBuffer: 1 << 28 });
+  const commit = git("rev-parse", `${revision}^{commit}`).toString().trim();
+  const checkout = temporaryFolder();
+  execFileSync("tar", ["-x"], { cwd: checkout, input: git("archive", commit) });
   symlinkSync(join(ROOT, "node_modules"), join(checkout, "node_modules"));
-  execFileSync("npm", ["run", "--silent", "build:program"], { cwd: checkout });
+  const dependencies = git("hash-object", "package-lock.json").toString().slice(0, 12);
+  const [dist, cached] = [join(checkout, "dist"), join(CACHE, `${commit}-${dependencies}`)];
+  if (existsSync(cached)) cpSync(cached, dist, { recursive: true });
+  else {
+    execFileSync("npm", ["run", "--silent", "build:program"], { cwd: checkout });
+    // Other builds are of no more use, and the rename keeps an interrupted copy from being taken for a build.
+    rmSync(CACHE, { recursive: true, force: true });
+    cpSync(dist, `${cached}.partial`, { recursive: true });
+    renameSync(`${cached}.partial`, cached);
+  }
   return checkout;
 }
 
-async function slowerOperations(baseline: string, only?: readonly string[]): Promise<string[]> {
-  const start = (checkout: string): ChildProcess =>
-    fork(join(ROOT, "test/bench/cost-subject.ts"), [mkdtempSync(join(directory, "data-")), checkout]);
-  const children = [start(ROOT), start(baseline)] as const;
-  try {
-    const [names = []] = await Promise.all(children.map(responseOf<string[]>));
-    const slower: string[] = [];
-    for (const name of only ?? names) {
-      const ratio = await costRatio(name, ...children);
-      console.log(`${name.padEnd(16)}${ratio.toFixed(2)} times the CPU time of ${values.baseline}`);
-      if (ratio >= RATIO_MAX) slower.push(name);
-    }
-    return slower;
-  } finally {
-    const running = children.filter(({ connected }) => connected);
-    await Promise.all(running.map(async (child) => (child.disconnect(), once(child, "exit"))));
+async function slowerOperations(only?: readonly string[]): Promise<string[]> {
+  const start = (checkout: string): Child =>
+    startScript(join(import.meta.dirname, "cost-subject.ts"), temporaryFolder(), checkout);
+  await using current = start(ROOT);
+  await using earlier = start(baseline);
+  const [names] = await Promise.all([current.message<string[]>(), earlier.message()]);
+  const found: string[] = [];
+  for (const name of only ?? names) {
+    const ratio = await costRatio(name, current, earlier);
+    console.log(`${name.padEnd(16)}${ratio.toFixed(2)} times the CPU time of ${values.baseline}`);
+    if (ratio >= RATIO_MAX) found.push(name);
   }
+  return found;
 }
 
-async function costRatio(name: string, current: ChildProcess, baseline: ChildProcess): Promise<number> {
+async function costRatio(name: string, current: Child, earlier: Child): Promise<number> {
   let batches = 1;
-  const slice = async (child: ChildProcess): Promise<number> => {
-    child.send({ name, batches } satisfies CostRequest);
-    return responseOf<number>(child);
-  };
+  const slice = (child: Child): Promise<number> => ask(child, { name, batches } satisfies CostRequest);
   const ratios: number[] = [];
   for (let count = 0; count < WARM_UP_SLICES + SLICES; count += 1) {
-    const [currentUs, baselineUs] = [await slice(current), await slice(baseline)];
+    const [currentUs, baselineUs] = [await slice(current), await slice(earlier)];
     if (count >= WARM_UP_SLICES) ratios.push(currentUs / baselineUs);
     else batches = Math.ceil((batches * SLICE_US) / Math.max(currentUs, baselineUs, SLICE_US / 4));
   }

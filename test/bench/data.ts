@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { Concord } from "../../node/index.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { quantile } from "../support/quantile.ts";
 import { DataLoads, keyOf, RARE, valueOf } from "./data-loads.ts";
 import { etcdBinary } from "./etcd-binary.ts";
@@ -58,7 +57,7 @@ for (const [name, figure] of Object.entries(FIGURES)) {
 }
 
 async function measure(): Promise<Round> {
-  const dataDir = mkdtempSync(join(tmpdir(), "concord-bench-"));
+  const dataDir = temporaryFolder();
   const store = await Concord.open({ dataDir, quotaBytes: 8 * 2 ** 30 });
   try {
     const loads = new DataLoads(store, rows);

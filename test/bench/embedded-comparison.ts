@@ -1,11 +1,10 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { createRequire } from "node:module";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { temporaryFolder } from "../support/folder.ts";
 import { quantile } from "../support/quantile.ts";
-import { responseOf } from "./child.ts";
+import type { Child } from "../support/child.ts";
+import { ask, startScript } from "./child.ts";
 import type { Load, Measured, SubjectName } from "./embedded-subject.ts";
 
 export interface EmbeddedOptions {
@@ -34,17 +33,14 @@ export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<str
   const { keys, rounds, only = /^/, stores = /^/ } = options;
   const loads = Object.entries(loadsOf(options)).filter(([label]) => only.test(label));
   const names = installed().filter((name) => stores.test(name) && loads.some(([, load]) => takesPart(name, load)));
-  const directory = mkdtempSync(join(tmpdir(), "concord-embedded-"));
-  const subjects = new Map<SubjectName, ChildProcess>();
+  const directory = temporaryFolder();
+  const subjects = new Map<SubjectName, Child>();
   try {
     for (const name of names) {
-      const child = fork(new URL("./embedded-subject.ts", import.meta.url), [
-        name,
-        join(directory, name),
-        String(keys),
-      ]);
+      const script = join(import.meta.dirname, "embedded-subject.ts");
+      const child = startScript(script, name, join(directory, name), String(keys));
       subjects.set(name, child);
-      const { bytesForKey } = await responseOf<{ bytesForKey: number }>(child);
+      const { bytesForKey } = await child.message<{ bytesForKey: number }>();
       console.log(`${name}: ${Math.round(bytesForKey)} resident bytes per key after the fill`);
     }
     printRow("keys per second", "", ["median", "min", "max", "CPU µs", "Concord ÷"]);
@@ -52,8 +48,7 @@ export async function compareEmbedded(options: EmbeddedOptions): Promise<Map<str
     for (const [label, load] of loads) medians.set(label, report(label, await measure(subjects, load, rounds)));
     return medians;
   } finally {
-    const running = [...subjects.values()].filter(({ connected }) => connected);
-    await Promise.all(running.map((child) => (child.disconnect(), once(child, "exit"))));
+    await Promise.all([...subjects.values()].map((child) => child.stop()));
     rmSync(directory, { recursive: true });
   }
 }
@@ -76,7 +71,7 @@ function takesPart(name: SubjectName, load: Load): boolean {
 
 /** The stores take turns, so that a disturbance of the machine affects all of them. The first round warms them up. */
 async function measure(
-  subjects: ReadonlyMap<SubjectName, ChildProcess>,
+  subjects: ReadonlyMap<SubjectName, Child>,
   load: Load,
   rounds: number,
 ): Promise<Map<SubjectName, Measured[]>> {
@@ -84,8 +79,7 @@ async function measure(
   const measured = new Map(taking.map(([name]) => [name, [] as Measured[]]));
   for (let round = 0; round <= rounds; round += 1)
     for (const [name, child] of taking) {
-      child.send(load);
-      const result = await responseOf<Measured>(child);
+      const result = await ask<Measured>(child, load);
       if (round > 0) measured.get(name)?.push(result);
     }
   return measured;

@@ -1,5 +1,4 @@
-import { fork } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { startScript } from "./child.ts";
 import { type Boundary, type Load, type LoadResult, runLoad } from "./load.ts";
 
 type Report = Boundary | { readonly type: "result"; readonly result: LoadResult };
@@ -9,19 +8,12 @@ export async function generate(
   load: Load,
   onBoundary: (boundary: Boundary, generatorPid: number) => void = () => undefined,
 ): Promise<LoadResult> {
-  const child = fork(fileURLToPath(import.meta.url), [JSON.stringify(load)], { execArgv: [] });
-  return new Promise<LoadResult>((resolve, reject) => {
-    let result: LoadResult | undefined;
-    child.on("message", (report: Report) => {
-      if (report.type === "result") result = report.result;
-      else onBoundary(report, child.pid ?? 0);
-    });
-    child.once("error", reject);
-    child.once("exit", (code) => {
-      if (result === undefined) reject(new Error(`The load generator exited with status ${code} and no result`));
-      else resolve(result);
-    });
-  });
+  const child = startScript(import.meta.filename, JSON.stringify(load));
+  for (;;) {
+    const report = await child.message<Report>();
+    if (report.type === "result") return child.exited.then(() => report.result);
+    onBoundary(report, child.pid);
+  }
 }
 
 if (import.meta.main) {

@@ -1,8 +1,7 @@
-import { fork, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
+import type { Child } from "../support/child.ts";
+import { ask, startScript } from "./child.ts";
 import { GrpcConnection } from "./grpc-connection.ts";
 
 /** Pause between two reads. */
@@ -20,31 +19,26 @@ export interface Waits {
 
 /** A client that repeatedly reads one key and records its latency. It has its own process, so nothing delays it. */
 export class Probe {
-  readonly #child: ChildProcess;
+  readonly #child: Child;
 
-  private constructor(child: ChildProcess) {
-    this.#child = child;
+  private constructor(host: string) {
+    this.#child = startScript(import.meta.filename, host);
   }
 
   /** @param host - host:port of a member */
   static async start(host: string): Promise<Probe> {
-    const child = fork(fileURLToPath(import.meta.url), [host], { execArgv: [] });
-    const probe = new Probe(child);
+    const probe = new Probe(host);
     await probe.take();
     return probe;
   }
 
   /** Returns the figures since the previous call. */
-  async take(): Promise<Waits> {
-    this.#child.send("take");
-    const [waits] = (await once(this.#child, "message")) as [Waits];
-    return waits;
+  take(): Promise<Waits> {
+    return ask(this.#child, "take");
   }
 
   async stop(): Promise<void> {
-    const exit = once(this.#child, "exit");
-    this.#child.disconnect();
-    await exit;
+    await this.#child.stop();
   }
 }
 

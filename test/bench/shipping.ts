@@ -1,12 +1,12 @@
-import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { parseArgs, promisify } from "node:util";
-import { packagePath } from "../../common/package.ts";
+import { parseArgs } from "node:util";
+import { Child } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { freePort } from "../support/free-port.ts";
 import { ShipperProcess } from "../support/shipper-process.ts";
+import { until } from "../support/wait.ts";
 import { generate } from "./generator.ts";
 import { startConcord } from "./subjects.ts";
 
@@ -17,12 +17,12 @@ const VALUE_BYTES = 256;
 const POLL_MS = 250;
 const BEHIND_TARGET_SECONDS = 5;
 const RESTORE_TARGET_SECONDS = 30;
+const WAIT = { timeoutMs: 600_000, intervalMs: POLL_MS };
 
 const { values } = parseArgs({ options: { keys: { type: "string", default: "1000000" } } });
 const keys = Number(values.keys);
-const launcher = packagePath("node/cli/concord.js");
 const subject = await startConcord(3);
-const directory = mkdtempSync(join(tmpdir(), "concord-shipping-"));
+const directory = temporaryFolder();
 const folder = join(directory, "backup");
 const endpoints = subject.members.map(({ clientUrl }) => clientUrl);
 const address = `127.0.0.1:${await freePort()}`;
@@ -31,7 +31,7 @@ const start = (...flags: string[]): ShipperProcess =>
 
 let shipper = start();
 try {
-  await until(async () => (await metric("behind_seconds")) < Infinity);
+  await until(async () => (await metric("behind_seconds")) < Infinity, WAIT);
   const behind: number[] = [];
   const filling = { isOver: false };
   const looking = (async () => {
@@ -51,17 +51,16 @@ try {
   process.stdout.write(`${keys} keys with values of ${VALUE_BYTES} B, ${Math.round(keys / seconds)} puts/s\n`);
   report("backup lag", `${middle.toFixed(1)} s, ${most.toFixed(1)} s at most`, most <= BEHIND_TARGET_SECONDS);
 
-  await until(async () => (await metric("revision")) > keys);
+  await until(async () => (await metric("revision")) > keys, WAIT);
   await shipper.end("SIGTERM");
   await restore("restore with all writes after the full backup", Infinity);
   shipper = start("--whole-every", "1ms");
-  await until(() => Promise.resolve(shipper.messages.includes("Full backup taken")));
+  await until(() => shipper.messages.includes("Full backup taken"), WAIT);
   await shipper.end("SIGTERM");
   await restore("restore from a full backup", RESTORE_TARGET_SECONDS);
 } finally {
   await shipper.end("SIGKILL");
   await subject.stop();
-  rmSync(directory, { recursive: true, force: true });
 }
 
 async function metric(name: string): Promise<number> {
@@ -76,17 +75,13 @@ async function metric(name: string): Promise<number> {
 async function restore(what: string, targetSeconds: number): Promise<void> {
   const dataDir = join(directory, "restored");
   const began = performance.now();
-  const argv = [launcher, "snapshot", "restore", `${folder}/`, "--data-dir", dataDir, "-o", "json"];
-  const { stdout } = await promisify(execFile)(process.execPath, argv);
+  const argv = ["snapshot", "restore", `${folder}/`, "--data-dir", dataDir, "-o", "json"];
+  const stdout = await Child.concord(argv).output();
   const seconds = (performance.now() - began) / 1000;
   const restored = (JSON.parse(stdout) as { readonly keys: number }).keys;
   if (restored < keys) throw new Error(`${restored} keys were restored, expected ${keys}`);
   report(what, `${seconds.toFixed(1)} s`, seconds <= targetSeconds);
   rmSync(dataDir, { recursive: true });
-}
-
-async function until(isSo: () => Promise<boolean>): Promise<void> {
-  while (!(await isSo())) await delay(POLL_MS);
 }
 
 function report(what: string, text: string, isGood: boolean): void {

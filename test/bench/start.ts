@@ -1,13 +1,12 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { type LocalMember, memberArguments } from "../../node/cli/local-cluster.ts";
-import { packagePath } from "../../common/package.ts";
 import { freeMembers } from "../chaos/cluster.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import { Child, EXECUTABLE } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { until } from "../support/wait.ts";
 import { etcdBinary } from "./etcd-binary.ts";
 import { cpuSecondsOf } from "./system.ts";
 
@@ -29,7 +28,7 @@ interface Program {
   readonly put: (endpoint: string) => readonly string[];
 }
 
-const NODE = [process.execPath, packagePath("node/cli/concord.js")];
+const NODE = [process.execPath, EXECUTABLE];
 const etcd = etcdBinary(values.etcd);
 const programs: readonly Program[] = [
   {
@@ -71,12 +70,12 @@ print(["median (min to max)", ...names]);
 for (const [what, row] of rows) print([what, ...names.map((name) => spread(row.get(name) ?? []))]);
 
 async function measureMembers(program: Program, size: number, add: (what: string, ms: number) => void): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "start-bench-"));
+  const directory = temporaryFolder();
   const members = await freeMembers(directory, size);
   const from = performance.now();
   const children = members.map((member) => {
     const [file = "", ...argv] = program.member(member, members);
-    return spawn(file, argv, { stdio: "ignore" });
+    return new Child(file, argv, { stdio: "ignore" });
   });
   try {
     await Promise.all(members.map(async ({ clientUrl }) => written(clientUrl)));
@@ -84,41 +83,31 @@ async function measureMembers(program: Program, size: number, add: (what: string
     add(`${who}: until the first write, ms`, performance.now() - from);
     if (size > 1) return;
     const [child] = children;
-    add("a member: CPU time until then, ms", 1000 * cpuSecondsOf(child?.pid ?? 0));
+    add("a member: CPU time until then, ms", 1000 * cpuSecondsOf(child!.pid));
     const put = program.put(members[0]?.clientUrl ?? "");
     add("first put, ms", await commandMs(put));
     add("next put, ms", await commandMs(put));
     const stopped = performance.now();
-    const exit = once(child!, "exit");
-    child?.kill("SIGTERM");
-    await exit;
+    await child!.stop("SIGTERM");
     add("a member: stop, ms", performance.now() - stopped);
   } finally {
-    for (const child of children) if (child.exitCode === null) child.kill("SIGKILL");
-    await Promise.all(children.map(async (child) => child.exitCode ?? child.signalCode ?? once(child, "exit")));
+    await Promise.all(children.map((child) => child.stop()));
     rmSync(directory, { recursive: true, force: true });
   }
 }
 
 /** Resolves when a member has accepted a write. */
 async function written(clientUrl: string): Promise<void> {
-  for (;;) {
+  await until(async () => {
     const client = new EtcdClient(clientUrl);
-    try {
-      await client.put("first", "", 1_000);
-      return;
-    } catch {
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    } finally {
-      client.close();
-    }
-  }
+    await client.put("first", "", 1_000).finally(() => client.close());
+    return true;
+  });
 }
 
 async function commandMs([file = "", ...argv]: readonly string[]): Promise<number> {
   const from = performance.now();
-  const [status] = (await once(spawn(file, argv, { stdio: "ignore" }), "exit")) as [number | null];
-  if (status !== 0) throw new Error(`${file} ${argv.join(" ")} exited with status ${status}`);
+  await new Child(file, argv, { stdio: "ignore" }).output();
   return performance.now() - from;
 }
 

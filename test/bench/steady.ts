@@ -1,12 +1,11 @@
-import { execFile } from "node:child_process";
 import { EventEmitter, once } from "node:events";
-import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setInterval } from "node:timers/promises";
-import { parseArgs, promisify } from "node:util";
-import { packagePath } from "../../common/package.ts";
+import { parseArgs } from "node:util";
 import { EtcdClient } from "../chaos/etcd-client.ts";
+import { Child } from "../support/child.ts";
 import { sum } from "../support/quantile.ts";
 import { DATA, MEMBERS } from "./comparison.ts";
 import { generate } from "./generator.ts";
@@ -44,7 +43,7 @@ const [measureMs, keys, backupEveryMs] = [
   1000 * positive("backup-every-seconds"),
 ];
 
-const directory = mkdtempSync(join(values["backup-directory"], "concord-steady-"));
+const backupFile = join(values["backup-directory"], `concord-steady-${process.pid}`);
 const subject = await startConcord(MEMBERS);
 /** The mean memory and disk use of the members, in MiB, for each second. */
 const samples: { readonly memory: number; readonly disk: number }[] = [];
@@ -66,7 +65,7 @@ try {
   report(perSecond, p99Ms);
 } finally {
   await subject.stop();
-  rmSync(directory, { recursive: true, force: true });
+  rmSync(backupFile, { force: true });
 }
 
 function positive(name: "minutes" | "keys" | "backup-every-seconds"): number {
@@ -98,11 +97,10 @@ async function compactRegularly(host: string, signal: AbortSignal): Promise<void
 }
 
 async function backUp(host: string): Promise<void> {
-  const [file, startedMs] = [join(directory, "backup"), performance.now()];
-  const save = ["snapshot", "save", file, `--endpoints=http://${host}`];
-  await promisify(execFile)(process.execPath, [packagePath("node/cli/concord.js"), ...save]);
+  const startedMs = performance.now();
+  await Child.concord(["snapshot", "save", backupFile, `--endpoints=http://${host}`]).output();
   backupSeconds.push((performance.now() - startedMs) / 1000);
-  rmSync(file);
+  rmSync(backupFile);
 }
 
 function sample(): void {

@@ -1,8 +1,6 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
-import { fileURLToPath } from "node:url";
+import type { Child } from "../support/child.ts";
 import { sum } from "../support/quantile.ts";
-import { responseOf } from "./child.ts";
+import { ask, startScript } from "./child.ts";
 import type { Credentials } from "./grpc-connection.ts";
 import { openMany } from "./load.ts";
 import { WatchConnection } from "./watch-connection.ts";
@@ -16,22 +14,20 @@ export interface Received {
 
 /** Clients that each watch all keys of the load over their own connection. They share one separate process. */
 export class Watchers {
-  readonly #child: ChildProcess;
+  readonly #child: Child;
   #taken: Promise<unknown> = Promise.resolve();
 
-  private constructor(child: ChildProcess) {
+  private constructor(child: Child) {
     this.#child = child;
   }
 
   get pid(): number {
-    return this.#child.pid ?? 0;
+    return this.#child.pid;
   }
 
   /** @param host - host:port of a member. Resolves when all watches have begun. */
   static async start(host: string, count: number, credentials: Credentials = {}): Promise<Watchers> {
-    const child = fork(fileURLToPath(import.meta.url), [host, String(count), JSON.stringify(credentials)], {
-      execArgv: [],
-    });
+    const child = startScript(import.meta.filename, host, String(count), JSON.stringify(credentials));
     const watchers = new Watchers(child);
     await watchers.take();
     return watchers;
@@ -39,18 +35,13 @@ export class Watchers {
 
   /** Calls are queued, so that each gets its own response. */
   async take(): Promise<Received> {
-    const taken = this.#taken.then(async () => {
-      this.#child.send("take");
-      return responseOf<Received>(this.#child);
-    });
+    const taken = this.#taken.then(() => ask<Received>(this.#child, "take"));
     this.#taken = taken;
     return taken;
   }
 
   async stop(): Promise<void> {
-    const exit = once(this.#child, "exit");
-    this.#child.disconnect();
-    await exit;
+    await this.#child.stop();
   }
 }
 

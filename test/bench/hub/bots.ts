@@ -1,9 +1,9 @@
-import { fork } from "node:child_process";
-import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { cpuSecondsOf } from "../system.ts";
+import { ask, startScript } from "../child.ts";
+import { until } from "../../support/wait.ts";
 import type { Durations } from "./channels.ts";
 import type { Figures } from "./subjects.ts";
 import { inFlight, openLoop, percentiles, timed } from "./timing.ts";
@@ -13,6 +13,7 @@ import { BareClient, serveBare } from "./wire.ts";
 // Measures one bot process that answers people on WhatsApp through `hub.receive`.
 
 export const HANDLERS = ["no reply", "a reply", "the history and a streamed reply"] as const;
+const DRAIN = { timeoutMs: 600_000, intervalMs: 20 };
 export const BOT_TIME = "CPU time of the bot per turn (µs)";
 export const HUB_TURN_TIME = "CPU time of the hub per turn (µs)";
 
@@ -31,13 +32,12 @@ export async function bots(
   await using hub = await HubProcess.open(dataDir);
   await addAccount(hub, mock.url, 0);
   await hub.json("PUT", "endpoints/bot", { pull: true });
-  const bot = fork(join(import.meta.dirname, "bot.ts"), [hub.url, hub.authorization.slice(7), handler]);
-  using _ = { [Symbol.dispose]: () => void bot.kill() };
-  await once(bot, "message");
-  const toggleBot = async () => (bot.send(""), new Map((await once(bot, "message"))[0] as [number, number][]));
+  await using bot = startScript(join(import.meta.dirname, "bot.ts"), hub.url, hub.authorization.slice(7), handler);
+  await bot.message();
+  const toggleBot = async () => new Map(await ask<[number, number][]>(bot, ""));
   const drained = async (): Promise<void> => {
     for (const path of ["endpoints/bot", `accounts/${accountName(0)}`])
-      while ((await hub.json<{ waiting: number }>("GET", path)).waiting > 0) await delay(20);
+      await until(async () => (await hub.json<{ waiting: number }>("GET", path)).waiting === 0, DRAIN);
   };
 
   using client = new BareClient(hub.port);
@@ -47,9 +47,9 @@ export async function bots(
   /** Lets every person write while the bot is stopped, and then measures how it answers them all. */
   const round = async (): Promise<Figures> => {
     await inFlight(64, (index) => index < people, post);
-    const before = [bot.pid!, hub.pid].map(cpuSecondsOf);
+    const before = [bot.pid, hub.pid].map(cpuSecondsOf);
     const ms = await timed(() => toggleBot().then(drained));
-    const [ofBot, ofHub] = [bot.pid!, hub.pid].map((pid, at) => (1e6 * (cpuSecondsOf(pid) - before[at]!)) / people);
+    const [ofBot, ofHub] = [bot.pid, hub.pid].map((pid, at) => (1e6 * (cpuSecondsOf(pid) - before[at]!)) / people);
     await toggleBot();
     return { "turns/s": (1000 * people) / ms, [BOT_TIME]: ofBot!, [HUB_TURN_TIME]: ofHub! };
   };
@@ -63,9 +63,9 @@ export async function bots(
   await drained();
   // The garbage collector works for some seconds after the load.
   await delay(1000 * seconds);
-  const idleFrom = cpuSecondsOf(bot.pid!);
+  const idleFrom = cpuSecondsOf(bot.pid);
   await delay(1000 * steadySeconds);
-  const idleMs = 1000 * (cpuSecondsOf(bot.pid!) - idleFrom);
+  const idleMs = 1000 * (cpuSecondsOf(bot.pid) - idleFrom);
   const starts = await toggleBot();
   const untilTurn = (from: "dueMs" | "endMs") =>
     steady.map((hook, at) => Math.max(0, starts.get(first + at)! - offsetMs - hook[from]));

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
+import { startScript } from "../child.ts";
 import { inFlight } from "./timing.ts";
 
 // Opens followers. Each has a connection and a person of its own.
@@ -52,10 +52,9 @@ export async function follow({ port, authorization, protocol, first, count }: Cr
 
 /** Follows from a new process, which has its own limit of open files. */
 export async function followFromProcess(crowd: Crowd): Promise<Disposable> {
-  const child = fork(import.meta.filename, [JSON.stringify(crowd)]);
-  const [outcome] = await Promise.race([once(child, "message"), once(child, "exit")]);
-  assert.equal(outcome, "following");
-  return child;
+  const child = startScript(import.meta.filename, JSON.stringify(crowd));
+  await child.message();
+  return child.process;
 }
 
 if (import.meta.main) {

@@ -1,17 +1,15 @@
-import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { availableParallelism, loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs, promisify } from "node:util";
+import { parseArgs } from "node:util";
+import { temporaryFolder } from "../../support/folder.ts";
 import { hasKafka } from "../../support/kafka.ts";
+import { resultOf } from "../child.ts";
 import { across, FIRST_QUERY, REPEATED_QUERY } from "./across.ts";
 import { BOT_TIME, bots, HANDLERS, HUB_TURN_TIME } from "./bots.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
 import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
 import { clusterFollowers, growth, HUB_TIME, hubs, inactive, warmHubs } from "./cluster.ts";
-import { failover, LEADERS_CHANGED, SENDS_RESUMED } from "./failover.ts";
-import { DUCKDB, FIRST, firstSql } from "./first-sql.ts";
-import { type ExportFormat, importExport } from "./imports.ts";
 import type { Job } from "./library.ts";
 import { missingForQueue } from "./peers.ts";
 import { scheduled } from "./scheduled.ts";
@@ -31,17 +29,16 @@ const { values: options, positionals } = parseArgs({
     "steady-seconds": { type: "string" },
   },
 });
+process.env["TMPDIR"] = options.dir;
 const SIZES = options.quick
   ? {
       calls: 200,
       seconds: 1,
       messages: [5000, 40_000],
-      queried: [30_000],
       people: [50, 500],
       customers: [300, 3000],
       followers: 2000,
       mebibytes: 256,
-      exports: { ChatGPT: 20, WhatsApp: 1 },
       waiting: 5000,
       scheduled: [0, 10_000],
       cluster: { rate: 25, seconds: 2, warmUp: 200, people: 20_000 },
@@ -50,12 +47,10 @@ const SIZES = options.quick
       calls: 2000,
       seconds: 5,
       messages: [10_000, 1_000_000],
-      queried: [200_000, 1_000_000],
       people: [1000, 100_000],
       customers: [10_000, 100_000],
       followers: 50_000,
       mebibytes: 2048,
-      exports: { ChatGPT: 1000, WhatsApp: 50 },
       waiting: 100_000,
       scheduled: [0, 100_000, 1_000_000],
       cluster: { rate: 30, seconds: 10, warmUp: 3000, people: 1_000_000 },
@@ -98,18 +93,6 @@ const clusterSection = (measure: typeof growth, factor: number): Section => ({
     others.map((other) => ["CPU time vs. the first column", other[HUB_TIME], factor, first[HUB_TIME]]),
 });
 
-const importSection = (kind: ExportFormat): Section => ({
-  measure: () =>
-    columns(
-      [SIZES.exports[kind] / 10, SIZES.exports[kind]],
-      (megabytes) => `${format(megabytes)} MB`,
-      (megabytes) => inDirectory((directory) => importExport(directory, kind, megabytes)),
-    ),
-  checks: (small, large) => [
-    ["CPU time vs. a tenth of the size", large["CPU time of the import (s)"], 15, small["CPU time of the import (s)"]],
-  ],
-});
-
 const SECTIONS: Record<string, Section> = {
   append: {
     measure: () =>
@@ -136,11 +119,6 @@ const SECTIONS: Record<string, Section> = {
       ["newest 50 vs. SQLite's", small["newest 50, p50 (ms)"], 30, sqlite["newest 50, p50 (ms)"]],
       ["SQL after an append vs. the first", small["SQL after an append, p50 (ms)"], 0.25, small["SQL, first (ms)"]],
     ],
-  },
-  sql: {
-    measure: () =>
-      columns(SIZES.queried, format, (messages) => inDirectory((directory) => firstSql(directory, messages))),
-    checks: (figures) => [["first SQL vs. a new DuckDB process", figures[FIRST], 8, figures[DUCKDB]]],
   },
   people: {
     measure: () => scaled(SIZES.people, (subject, people) => run(subject, ["fill", "person"], { people })),
@@ -238,17 +216,10 @@ const SECTIONS: Record<string, Section> = {
     }),
     checks: (hub) => [["memory vs. the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes]],
   },
-  "import-chatgpt": importSection("ChatGPT"),
-  "import-whatsapp": importSection("WhatsApp"),
   growth: clusterSection(growth, 2),
   inactive: clusterSection(inactive, 5),
   hubs: clusterSection(hubs, 3),
   "warm-hubs": clusterSection(warmHubs, 3),
-  failover: {
-    needsKafka: true,
-    measure: () => inDirectory(failover),
-    checks: (...pauses) => pauses.map((each) => ["the gap vs. Kafka's", each[SENDS_RESUMED], 2, each[LEADERS_CHANGED]]),
-  },
   "cluster-followers": {
     needsKafka: true,
     measure: () =>
@@ -264,7 +235,7 @@ const SECTIONS: Record<string, Section> = {
 };
 
 async function inDirectory<Result>(measure: (directory: string) => Promise<Result>): Promise<Result> {
-  const directory = mkdtempSync(join(options.dir, "concord-bench-"));
+  const directory = temporaryFolder();
   try {
     return await measure(directory);
   } finally {
@@ -287,9 +258,7 @@ function run(subject: SubjectName, names: Job["name"][], sizes: Partial<Job> = {
         subject,
         directory,
       };
-      const script = join(import.meta.dirname, "library.ts");
-      const { stdout } = await promisify(execFile)(process.execPath, ["--expose-gc", script, JSON.stringify(job)]);
-      Object.assign(figures, JSON.parse(stdout));
+      Object.assign(figures, await resultOf(join(import.meta.dirname, "library.ts"), JSON.stringify(job)));
     }
     return figures;
   });

@@ -1,10 +1,9 @@
-import { type ChildProcess, fork, spawn } from "node:child_process";
-import { once } from "node:events";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { programPath } from "../../repository/programs.ts";
+import { Child } from "../../support/child.ts";
 import { freePort } from "../../support/free-port.ts";
-import { responseOf } from "../child.ts";
+import { startScript } from "../child.ts";
 
 // Starts the servers that the hub is compared with.
 
@@ -36,31 +35,19 @@ export async function startQueue(target: string, directory: string): Promise<Pee
   const port = String(await freePort());
   const settings = { bind: "127.0.0.1", port, dir: directory, appendonly: "yes", appendfsync: "always", save: "" };
   const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
-  const redis = endingWithUs(spawn("redis-server", flags, { stdio: ["ignore", "pipe", "inherit"] }));
-  await new Promise<void>((resolve, reject) => {
-    let log = "";
-    redis.once("exit", () => reject(new Error(`Redis exited before it was ready:\n${log}`)));
-    redis.stdout?.on("data", (chunk: Buffer) => {
-      if ((log += chunk.toString()).includes("Ready to accept connections")) resolve();
-    });
-  });
+  const redis = new Child("redis-server", flags);
+  await redis.printed(/Ready to accept connections/);
   return startServer("peer-server.ts", [target, port], [redis]);
 }
 
-async function startServer(script: string, words: string[], helpers: readonly ChildProcess[]): Promise<Peer> {
-  const server = endingWithUs(fork(join(import.meta.dirname, script), words));
+async function startServer(script: string, words: string[], helpers: readonly Child[]): Promise<Peer> {
+  const server = startScript(join(import.meta.dirname, script), ...words);
   const processes = [server, ...helpers];
   return {
-    pids: processes.map(({ pid }) => pid!),
-    port: await responseOf<number>(server),
+    pids: processes.map(({ pid }) => pid),
+    port: await server.message<number>(),
     async [Symbol.asyncDispose]() {
-      for (const child of processes) if (child.kill("SIGKILL")) await once(child, "exit");
+      for (const child of processes) await child[Symbol.asyncDispose]();
     },
   };
-}
-
-function endingWithUs(child: ChildProcess): ChildProcess {
-  const kill = (): void => void child.kill("SIGKILL");
-  process.once("exit", kill);
-  return child.once("exit", () => process.off("exit", kill));
 }

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import type { Page, PersonInfo } from "../../../hub/history/model/schema.ts";
 import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
+import { resultOf } from "../child.ts";
 import { displayNameOf, numberOf, population } from "./population.ts";
 import type { Figures } from "./subjects.ts";
 import { latencies, percentiles, timed } from "./timing.ts";
@@ -42,10 +41,8 @@ async function requests(dataDir: string, people: number): Promise<Figures> {
   };
 }
 
-async function job(name: "memory" | "share", dataDir: string, people: number): Promise<number> {
-  const argv = ["--expose-gc", join(import.meta.dirname, "people-jobs.ts"), name, dataDir, String(people)];
-  return Number((await promisify(execFile)(process.execPath, argv)).stdout);
-}
+const job = (name: "memory" | "share", dataDir: string, people: number): Promise<number> =>
+  resultOf(join(import.meta.dirname, "people-jobs.ts"), name, dataDir, String(people));
 
 /** @param scratch - an empty directory */
 export async function directory(scratch: string, people: number): Promise<Figures> {

@@ -1,24 +1,14 @@
-import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmdirSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { isMainThread, parentPort, Worker, workerData } from "node:worker_threads";
-import { packagePath } from "../../../common/package.ts";
+import { Child, EXECUTABLE } from "../../support/child.ts";
 import { runCommand } from "../../support/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { BATCHES, CASES, Client, type Target, type TokenKind, TOKENS } from "./greedy.ts";
 
 /**
@@ -30,7 +20,7 @@ const WAIT_MS_MAX = 250;
 const MEMORY_BYTES = 512 * 2 ** 20;
 
 interface Hub extends Target, AsyncDisposable {
-  readonly child: ChildProcess;
+  readonly child: Child;
   /** The token of the user who is measured. */
   readonly other: string;
 }
@@ -62,7 +52,7 @@ async function main(): Promise<void> {
     let hub: Hub | undefined;
     for (const [index, [token, api, name]] of CASES.entries()) {
       if (token !== kind || !new RegExp(values.only).test(`${token} ${api} ${name}`)) continue;
-      if (hub !== undefined && !isRunning(hub.child)) {
+      if (hub !== undefined && !hub.child.isRunning) {
         await hub[Symbol.asyncDispose]();
         hub = undefined;
       }
@@ -74,9 +64,7 @@ async function main(): Promise<void> {
   }
 }
 
-function isRunning({ exitCode, signalCode }: ChildProcess): boolean {
-  return exitCode === null && signalCode === null;
-}
+
 
 async function call(port: number, token: string, line: string, body?: unknown): Promise<string> {
   const [method = "", path = ""] = line.split(" ");
@@ -91,7 +79,7 @@ async function call(port: number, token: string, line: string, body?: unknown): 
 
 async function startHub(kind: TokenKind, cgroup: string | undefined): Promise<Hub> {
   await using parts = new AsyncDisposableStack();
-  const dataDir = parts.adopt(mkdtempSync(join(tmpdir(), "hub-")), (path) => rmSync(path, { recursive: true }));
+  const dataDir = parts.adopt(temporaryFolder(), (path) => rmSync(path, { recursive: true }));
   const group = cgroup && join(cgroup, `concord-hub-${process.pid}`);
   if (group) {
     mkdirSync(group);
@@ -101,26 +89,14 @@ async function startHub(kind: TokenKind, cgroup: string | undefined): Promise<Hu
     writeFileSync(join(group, limit ?? "memory.max"), String(MEMORY_BYTES));
   }
   const flags = ["--listen=127.0.0.1:0", "--listen-grpc=127.0.0.1:0", "--person-rate=0", `--data-dir=${dataDir}`];
-  const program = [
-    process.execPath,
-    "--import",
-    join(import.meta.dirname, "stalls.ts"),
-    packagePath("node/cli/concord.js"),
-  ];
+  const program = [process.execPath, "--import", join(import.meta.dirname, "stalls.ts"), EXECUTABLE];
   // Node.js sizes its heap by the limit that it finds at startup, so the process joins its group before that.
   const enter = ["-c", 'echo $$ > "$0" && exec "$@"', group ? join(group, "cgroup.procs") : "/dev/null"];
-  const child = spawn("sh", [...enter, ...program, "hub", ...flags], {
-    stdio: ["ignore", "pipe", "ignore", "ipc"],
-    env: { MALLOC_ARENA_MAX: "2", ...process.env },
-  });
-  const exited = once(child, "exit");
-  parts.defer(async () => {
-    child.kill("SIGKILL");
-    await exited;
-  });
-  let output = "";
-  child.stdout!.on("data", (text: Buffer) => output.includes("Try it") || (output += text.toString()));
-  while (!output.includes("Try it") && isRunning(child)) await sleep(20);
+  const env = { MALLOC_ARENA_MAX: "2", ...process.env };
+  const child = parts.use(
+    new Child("sh", [...enter, ...program, "hub", ...flags], { env, stdio: ["ignore", "pipe", "ignore", "ipc"] }),
+  );
+  const { input: output } = await child.printed(/Try it/);
   const [port = 0, grpcPort = 0] = [/ready at .*:(\d+)/, /gRPC is at .*:(\d+)/].map((line) =>
     Number(line.exec(output)?.[1]),
   );
@@ -181,21 +157,16 @@ async function measure(
   loadMs: number,
 ): Promise<string> {
   const longestStep = async (): Promise<number> => {
-    if (!isRunning(child)) return NaN;
-    child.send("report", () => undefined);
-    const ended = new AbortController();
-    const [stepMs] = (await Promise.race(["message", "exit"].map((name) => once(child, name, ended)))) as [
-      number | null,
-    ];
-    ended.abort();
-    return stepMs ?? NaN;
+    if (!child.isRunning) return NaN;
+    child.process.send("report", () => undefined);
+    return child.message<number>().catch(() => NaN);
   };
   await longestStep();
   const target: Target = { port, grpcPort, token, writer, file };
   const worker = new Worker(new URL(import.meta.url), { workerData: { index, target } });
   await once(worker, "message");
   let [waitMs, connectMs, peak, failure] = [0, 0, 0, ""];
-  using _sampler = setInterval(() => (peak = Math.max(peak, residentBytes(child.pid ?? 0))), 50);
+  using _sampler = setInterval(() => (peak = Math.max(peak, residentBytes(child.pid))), 50);
   const longestOf = async (endMs: number, gapMs: number, send: (round: number) => Promise<unknown>) => {
     let longestMs = 0;
     for (let round = 0; performance.now() < endMs; round++) {
