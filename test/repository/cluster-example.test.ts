@@ -1,16 +1,14 @@
-import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { promisify } from "node:util";
 import { load as parseYaml } from "js-yaml";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { Concord, type JoinOptions } from "../../node/index.ts";
 import type { NodeInfo } from "../../node/runtime/node-api.ts";
 import { ExampleLoad, send } from "../e2e/support/example-load.ts";
 import { canIsolate } from "../integration/discovery/networks.ts";
+import { Child, EXECUTABLE } from "../support/child.ts";
 import { runCommand } from "../support/command.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { freePort } from "../support/free-port.ts";
 import { ROOT, shellBlock, textOf } from "./documents.ts";
 
@@ -18,7 +16,6 @@ import { ROOT, shellBlock, textOf } from "./documents.ts";
 
 const PAGE = "docs/operate/joining.md";
 const SECRET = "the secret of the manual's tests";
-const CONCORD = join(ROOT, "node/cli/concord.js");
 
 test.each(["serve.ts", "kubernetes.yaml", "compose.yaml", "pm2.json"])(
   "the manual shows examples/cluster/%s",
@@ -27,36 +24,25 @@ test.each(["serve.ts", "kubernetes.yaml", "compose.yaml", "pm2.json"])(
   },
 );
 
-function temporaryFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "concord-recipe-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
-
 const freePorts = (count: number): Promise<number[]> => Promise.all(Array.from({ length: count }, freePort));
 
 /** A program in a process group of its own, which ends with the test. */
-class Program {
-  readonly process: ChildProcess;
-  readonly closed: Promise<unknown[]>;
-  output = "";
-
+class Program extends Child {
   constructor([program = "", ...args]: readonly string[], cwd: string, env: Readonly<Record<string, string>> = {}) {
-    this.process = spawn(program, args, { cwd, env: { ...process.env, ...env }, detached: true });
-    for (const stream of [this.process.stdout, this.process.stderr])
-      stream?.on("data", (chunk: Buffer) => (this.output += chunk.toString()));
-    this.closed = once(this.process, "close");
-    onTestFailed(() => console.error(this.output));
+    super(program, args, { cwd, env: { ...process.env, ...env }, detached: true });
+    onTestFailed(() => console.error(this.out + this.err));
     onTestFinished(() => this.crash());
   }
 
   async crash(): Promise<void> {
-    const { pid, stdout } = this.process;
     // Children keep the output open after their parent has exited.
-    if (pid !== undefined && stdout?.readable === true) process.kill(-pid, "SIGKILL");
-    await this.closed;
+    if (this.pid !== 0 && this.process.stdout?.readable === true) process.kill(-this.pid, "SIGKILL");
+    await this.exited;
   }
 }
+
+/** Each probe is a request to processes that are starting. */
+const SELDOM = { interval: 200 };
 
 const votersOf = ({ members }: Pick<NodeInfo, "members">): string[] =>
   members.filter(({ learner }) => !learner).map(({ name }) => name);
@@ -68,7 +54,7 @@ test("node:cluster reloads without a failed request, and keeps its data through 
   const voters = async (): Promise<string[]> => votersOf(JSON.parse((await send(`${url}/status`)).body) as NodeInfo);
   const start = async (): Promise<Program> => {
     const primary = new Program([process.execPath, join(ROOT, "examples/cluster/primary.ts")], folder, env);
-    await expect.poll(() => primary.output).toContain("Started");
+    await primary.printed(/Started/);
     return primary;
   };
 
@@ -77,18 +63,18 @@ test("node:cluster reloads without a failed request, and keeps its data through 
   const load = new ExampleLoad(url, 100);
   onTestFinished(() => load.stop());
   first.process.kill("SIGHUP");
-  await expect.poll(() => first.output).toContain("Reloaded");
+  await first.printed(/Reloaded/);
   await load.stop();
   expect(load.errors).toEqual({});
   expect(load.figures.acknowledged).toBeGreaterThan(0);
-  await expect.poll(voters).toHaveLength(3);
+  await expect.poll(voters, SELDOM).toHaveLength(3);
   expect(await voters()).not.toEqual(before);
 
   await first.crash();
   const second = await start();
   expect(await load.lost()).toEqual([]);
   second.process.kill("SIGTERM");
-  expect(await second.closed).toEqual([0, null]);
+  expect(await second.exited).toMatchObject({ status: 0 });
 });
 
 /**
@@ -126,8 +112,8 @@ test.runIf(canIsolate())("the Compose service keeps its data when all addresses 
     const HOSTS = Array.from({ length: deploy.replicas }, (_, at) => firstHost + at).join(" ");
     const env = { ...environment, HOSTS, DRAIN_MS: "0" };
     const project = new Program([...shell, program, join(ROOT, "examples/cluster", script)], folder, env);
-    expect(await project.closed).toEqual([0, null]);
-    return project.output;
+    expect(await project.exited).toMatchObject({ status: 0 });
+    return project.out;
   };
   expect(await up(10)).toContain("found []");
   expect(await up(20)).toContain("found [on]");
@@ -137,9 +123,9 @@ test.runIf(canIsolate())("the Compose service keeps its data when all addresses 
 async function runBlock(text: string, cwd: string, clientUrl = ""): Promise<void> {
   const script = shellBlock(PAGE, text);
   const bin = temporaryFolder();
-  symlinkSync(CONCORD, join(bin, "concord"));
+  symlinkSync(EXECUTABLE, join(bin, "concord"));
   const env = { ...process.env, PATH: bin + delimiter + (process.env["PATH"] ?? "") };
-  await promisify(execFile)("sh", ["-ec", script.replace("http://127.0.0.1:2379", clientUrl)], { cwd, env });
+  await new Child("sh", ["-ec", script.replace("http://127.0.0.1:2379", clientUrl)], { cwd, env }).output();
 }
 
 test("the manual's commands recover `concord node` from a survivor's disk", async () => {
@@ -151,10 +137,10 @@ test("the manual's commands recover `concord node` from a survivor's disk", asyn
     const flags = [`--join=${seeds}`, "--size=3", "--cluster-secret-file=secret", "--data-dir=data"];
     flags.push(`--listen-peer-urls=https://127.0.0.1:${peerPorts[at]}`);
     flags.push(`--listen-client-urls=http://127.0.0.1:${clientPorts[at]}`);
-    return new Program([process.execPath, CONCORD, "node", ...flags], folder);
+    return new Program([process.execPath, EXECUTABLE, "node", ...flags], folder);
   };
   const healthy = () =>
-    expect.poll(async () => (await command(0, "status")).out).toContain("3 of 3 members are healthy");
+    expect.poll(async () => (await command(0, "status")).out, SELDOM).toContain("3 of 3 members are healthy");
 
   const folder = temporaryFolder();
   const replicas = [start(0, folder), start(1), start(2)];

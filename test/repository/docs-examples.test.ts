@@ -1,9 +1,12 @@
-import { spawn, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { stripTypeScriptTypes } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { Child } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { buildTypes, TSC } from "./built-types.ts";
 import {
   commandLines,
   commentExamples,
@@ -32,10 +35,11 @@ const PACKAGE = JSON.parse(textOf("package.json")) as {
 
 /**
  * The package's entry points, by the name a program imports, and the source each is built from. Examples are checked
- * against the sources, and run with the bundled library, which `fresh-program.ts` keeps current.
+ * against the built types, and run with the bundled library, which `fresh-program.ts` keeps current.
  */
 const ENTRIES = Object.entries(PACKAGE.exports).map(([subpath, { types, node, default: other }]) => ({
   subpath,
+  types,
   bundle: node ?? other,
   name: PACKAGE.name + subpath.slice(1),
   source: types.replace(/^\.\/dist\//, "").replace(/\.d\.ts$/, ".ts"),
@@ -65,8 +69,7 @@ test("every example is a fenced TypeScript block that starts with its imports", 
   expect(EXAMPLES.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "node/index.ts"]));
 });
 
-const directory = mkdtempSync(join(tmpdir(), "concord-examples-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = temporaryFolder();
 
 // Examples may use other packages, such as AI frameworks. Node.js finds them in the parent of a program's folder.
 symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
@@ -83,11 +86,11 @@ function typeErrors(examples: readonly Example[]): readonly string[] {
     rewriteRelativeImportExtensions: false,
     allowImportingTsExtensions: true,
     noUnusedLocals: false,
-    paths: Object.fromEntries(ENTRIES.map(({ name, source }) => [name, [join(ROOT, source)]])),
+    paths: Object.fromEntries(ENTRIES.map(({ name, types }) => [name, [join(ROOT, types)]])),
   };
   const config = { extends: join(ROOT, "tsconfig.json"), compilerOptions, include: ["example-*.mts"] };
   writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(config));
-  const tsc = [join(ROOT, "node_modules/typescript-7/bin/tsc"), "--pretty", "false"];
+  const tsc = [TSC, "--pretty", "false"];
   const { stdout } = spawnSync(process.execPath, tsc, { cwd: directory, encoding: "utf8" });
   return (stdout.match(/^\S.*/gm) ?? []).map((error) =>
     error.replace(/^example-(\d+)\.mts\((\d+),\d+\):/, (_, at: string, line: string) => {
@@ -97,8 +100,9 @@ function typeErrors(examples: readonly Example[]): readonly string[] {
   );
 }
 
-test("examples compile", () => {
-  // A wrong example proves that errors are detected. It shares the run, because reading the sources takes seconds.
+test("examples compile", async () => {
+  await buildTypes();
+  // A wrong example proves that errors are detected.
   const wrong = { path: "README.md", line: 1, code: 'import { Concord } from "concord-kv";\nawait Concord.open(7);\n' };
   expect(typeErrors([...EXAMPLES, wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
 });
@@ -121,23 +125,6 @@ function programDirectory(name: string): string {
   return program;
 }
 
-interface Run {
-  readonly status: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-function run(cwd: string, args: readonly string[]): Promise<Run> {
-  const child = spawn(process.execPath, args, { cwd, stdio: ["ignore", "pipe", "pipe"] });
-  const text = { stdout: "", stderr: "" };
-  child.stdout.on("data", (chunk: Buffer) => (text.stdout += chunk.toString()));
-  child.stderr.on("data", (chunk: Buffer) => (text.stderr += chunk.toString()));
-  return new Promise((resolve, reject) => {
-    child.on("error", reject);
-    child.on("close", (status) => resolve({ status, ...text }));
-  });
-}
-
 const RUNNABLE = EXAMPLES.filter((example) => expectedOutput(example).length > 0);
 
 test("the examples in the README and the entry point state their output", () => {
@@ -151,16 +138,18 @@ test.each(["queries", "watches", "conditional-writes", "diff-and-revert"])(
   },
 );
 
-// Each example takes a process of its own, so those of the manual count as slow tests.
+// Releases repeat the programs of earlier ones.
+const DISTINCT = RUNNABLE.filter(({ code }, at) => RUNNABLE.findIndex((each) => each.code === code) === at);
 
-test.each(RUNNABLE.map((example, at) => [titleOf(example), example, at] as const))(
+test.each(DISTINCT.map((example, at) => [titleOf(example), example, at] as const))(
   "%s exits cleanly and prints the stated output",
   async (_, example, at) => {
     const program = programDirectory(String(at));
-    writeFileSync(join(program, "example.mts"), example.code);
-    const { status, stdout, stderr } = await run(program, ["example.mts"]);
-    expect(stderr).toBe("");
-    expect(stdout.trimEnd().split("\n")).toEqual(expectedOutput(example));
+    // Loading the type stripper in each process would take longer than most examples.
+    writeFileSync(join(program, "example.mjs"), stripTypeScriptTypes(example.code));
+    const { status, out, err } = await Child.node(["example.mjs"], { cwd: program, input: "" }).exited;
+    expect(err).toBe("");
+    expect(out.trimEnd().split("\n")).toEqual(expectedOutput(example));
     expect(status).toBe(0);
   },
 );

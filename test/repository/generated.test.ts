@@ -11,12 +11,14 @@ const root = new URL("../..", import.meta.url).pathname;
 const CRD_BYTES_MAX = 100 * 1024;
 
 describe("generated files", () => {
-  it.each(generatedFiles())("%s is up to date (`npm run generate`)", (path, text) => {
+  const files = generatedFiles();
+
+  it.each(files)("%s is up to date (`npm run generate`)", (path, text) => {
     expect(readFileSync(join(root, path), "utf8")).toBe(text);
   });
 
   it("of the manual have short lines", () => {
-    const pages = generatedFiles().filter(([path]) => path.startsWith("docs/"));
+    const pages = files.filter(([path]) => path.startsWith("docs/"));
     const long = pages.flatMap(([path, text]) =>
       text.split("\n").flatMap((line) => (line.length > 120 ? [path, line] : [])),
     );

@@ -1,14 +1,14 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Ajv } from "ajv";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it } from "vitest";
 import { ROUTES } from "../../hub/api/routes.ts";
 import { readConfigFile } from "../../hub/cli/config-file.ts";
 import { BUILT_IN } from "../../hub/connectors/index.ts";
 import { STORE_SETTINGS } from "../../hub/history/open.ts";
 import { VERSION } from "../../common/package.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import {
   ANNOTATIONS,
   commonOptions,
@@ -259,15 +259,9 @@ describe("the default values", () => {
 });
 
 describe.skipIf(helm === undefined)("the chart", () => {
-  function temporaryDirectory(): string {
-    const directory = mkdtempSync(join(tmpdir(), "hub-chart-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
-    return directory;
-  }
-
   /** Runs the container's command with a `concord` that prints its arguments. */
   function argumentsOf(o: Objects, podIp: string): string[] {
-    const directory = temporaryDirectory();
+    const directory = temporaryFolder();
     writeFileSync(join(directory, "concord"), '#!/bin/sh\nprintf "%s\\n" "$@"', { mode: 0o755 });
     const [program = "", ...args] = [o.container("command"), o.container("args")].flat() as string[];
     const env = { POD_IP: podIp, PATH: `${directory}:${process.env["PATH"]}` };
@@ -305,7 +299,7 @@ describe.skipIf(helm === undefined)("the chart", () => {
     const accounts = { shop: { ...shop, token: ref("a", "token"), headers: { "X-Key": ref("a", "key") } } };
     const endpoints = { app: { url: "https://example.com/?a=1&b=<2>", secret: ref("b", "token") } };
     const o = new Objects(render(`--set-json=${JSON.stringify({ accounts, endpoints })}`));
-    const directory = temporaryDirectory();
+    const directory = temporaryFolder();
     for (const [path, source] of Object.entries(filesOf(o))) {
       mkdirSync(dirname(join(directory, path)), { recursive: true });
       writeFileSync(join(directory, path), `${source?.key} of ${source?.name}`);

@@ -1,6 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { loadAll } from "js-yaml";
 import { describe, expect, it } from "vitest";
@@ -8,6 +7,7 @@ import { buildCrds } from "../../operator/api/v1alpha1/crd.ts";
 import { buildDeletionProtection } from "../../operator/api/v1alpha1/deletion-protection.ts";
 import { buildServiceVersion } from "../../tools/generate/olm.ts";
 import { buildManifest, IMAGE } from "../../tools/generate/manifest.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { programPath } from "./programs.ts";
 
 const CHARTS = new URL("../../charts", import.meta.url).pathname;
@@ -36,8 +36,7 @@ describe.skipIf(kubectl === undefined)("the kustomization", () => {
   });
 
   it("is a base whose namespace and image an overlay can set", () => {
-    const overlay = mkdtempSync(join(tmpdir(), "concord-overlay-"));
-    try {
+    const overlay = temporaryFolder();
       const [name = ""] = IMAGE.split(":");
       const kustomization = {
         resources: [relative(overlay, CHARTS)],
@@ -53,9 +52,6 @@ describe.skipIf(kubectl === undefined)("the kustomization", () => {
       ]);
       expect(new Set(namespaces)).toEqual(new Set(["kv"]));
       expect(JSON.stringify(objects)).toContain(`"${name}:9"`);
-    } finally {
-      rmSync(overlay, { recursive: true });
-    }
   });
 });
 

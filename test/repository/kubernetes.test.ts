@@ -1,13 +1,13 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { commandLine } from "../../tools/kubernetes/command.ts";
 import { imageName, localDestination, parseImage } from "../../tools/kubernetes/image.ts";
 import { parseOptions } from "../../tools/kubernetes/options.ts";
 import { checkOwnership, planRemoval, type Resource, type Survey } from "../../tools/kubernetes/plan.ts";
 import { type Pod, progressOf, type Workload } from "../../tools/kubernetes/progress.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { ROOT } from "./documents.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
@@ -174,13 +174,13 @@ describe("the script", () => {
   const MACHINE = { kubectl: kubectl(), helm: "echo v3.14.0+g3fc9f4b", docker: "true", k3d: "true" };
 
   function runWith(changes: Record<string, string | undefined>, ...args: string[]): { stdout: string; stderr: string } {
-    const folder = mkdtempSync(join(tmpdir(), "concord-path-"));
-    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const folder = temporaryFolder();
     for (const [name, body] of Object.entries<string | undefined>({ ...MACHINE, ...changes })) {
       if (body !== undefined) writeFileSync(join(folder, name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
     }
     const script = join(ROOT, "tools/kubernetes/kubernetes.ts");
-    const result = spawnSync(process.execPath, [script, ...args], { env: { PATH: folder }, encoding: "utf8" });
+    const env = { PATH: folder, NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] };
+    const result = spawnSync(process.execPath, [script, ...args], { env, encoding: "utf8" });
     expect(result.status).toBe(1);
     return result;
   }

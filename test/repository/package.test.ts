@@ -1,15 +1,15 @@
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { createInterface } from "node:readline";
 import { runInNewContext } from "node:vm";
 import { gzipSync } from "node:zlib";
 import { minifySync } from "rolldown/utils";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { Child } from "../support/child.ts";
 import { IS_DEEP } from "../support/depth.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { buildTypes, TSC } from "./built-types.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
 import { OUTSIDE } from "../../tools/build/bundle.ts";
 import { NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
@@ -77,8 +77,7 @@ test("the hub's client for browsers uses nothing of Node.js, and is below 20 KB"
 });
 
 test("the embedded store runs in memory without its package, and names the package when it needs its files", () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-bundle-"));
-  try {
+  const directory = temporaryFolder();
     cpSync(LIBRARY, directory, { recursive: true });
     writeFileSync(join(directory, "package.json"), '{"type": "module"}');
     const program = `
@@ -91,9 +90,6 @@ test("the embedded store runs in memory without its package, and names the packa
     const options = { cwd: directory, encoding: "utf8", timeout: 120_000 } as const;
     const output = execFileSync(process.execPath, ["program.js"], options);
     expect(output).toMatch(/^true\n.*install the package where the bundle runs/);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
 });
 
 /** A minimal user of the package. */
@@ -134,7 +130,7 @@ await history.close();
 `;
 
 describe("outside the checkout", () => {
-  let directory: string;
+  const directory = temporaryFolder();
   const run = (folder: string, command: string, ...argv: readonly string[]): string =>
     execFileSync(command, argv, {
       cwd: join(directory, folder),
@@ -142,30 +138,15 @@ describe("outside the checkout", () => {
       env: { ...process.env, NODE_ENV: "", CONCORD_TEST_DEPTH: "" },
     });
 
-  beforeAll(() => {
-    directory = mkdtempSync(join(tmpdir(), "concord-package-"));
-  });
-
-  afterAll(() => rmSync(directory, { recursive: true, force: true }));
-
   /** The hub reads its console and its .proto files from the package. */
   async function expectHubWorks(folder: string): Promise<void> {
     const argv = ["hub", "--listen=127.0.0.1:0", "--listen-grpc=127.0.0.1:0", "--log-level=error"];
-    const hub = spawn("node_modules/.bin/concord", argv, {
-      cwd: join(directory, folder),
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    const exited = once(hub, "exit");
-    try {
-      const [line = ""] = (await Promise.race([once(createInterface(hub.stdout), "line"), exited])) as string[];
-      const url = /ready at (.+)/.exec(line)![1]!;
-      expect((await fetch(`${url}/console/`)).status).toBe(200);
-      const send = ["hub", "send", "sandbox", "ann", "Hello", "--wait", `--url=${url}`];
-      expect(run(folder, "node_modules/.bin/concord", ...send)).toMatch(/sandbox:ann: (sent|read)/);
-    } finally {
-      hub.kill();
-      await exited;
-    }
+    const hub = new Child("node_modules/.bin/concord", argv, { cwd: join(directory, folder) });
+    const [, url] = await hub.printed(/ready at (.+)\n/);
+    expect((await fetch(`${url}/console/`)).status).toBe(200);
+    const send = ["hub", "send", "sandbox", "ann", "Hello", "--wait", `--url=${url}`];
+    expect(run(folder, "node_modules/.bin/concord", ...send)).toMatch(/sandbox:ann: (sent|read)/);
+    await hub.stop("SIGTERM");
   }
 
   async function expectWorks(folder: string): Promise<void> {
@@ -180,7 +161,7 @@ describe("outside the checkout", () => {
     expect(run(folder, process.execPath, "history.mjs")).toBe("Where is Oslo?\n");
     writeFileSync(join(directory, folder, "typed.mts"), TYPED_PROGRAM);
     const types = ["--types", "node", "--typeRoots", join(ROOT, "node_modules/@types")];
-    const tsc = [join(ROOT, "node_modules/typescript-7/bin/tsc"), "--noEmit", "--strict", "--module", "nodenext"];
+    const tsc = [TSC, "--noEmit", "--strict", "--module", "nodenext"];
     expect(run(folder, process.execPath, ...tsc, ...types, "typed.mts")).toBe("");
     const installed = readdirSync(join(directory, folder, "node_modules")).filter((name) => !name.startsWith("."));
     expect(installed.length).toBeLessThan(20);
@@ -196,11 +177,11 @@ describe("outside the checkout", () => {
   function install(folder: string, ...source: readonly string[]): void {
     mkdirSync(join(directory, folder));
     writeFileSync(join(directory, folder, "package.json"), "{}");
-    run(folder, "npm", "install", "--no-audit", "--no-fund", ...source);
+    run(folder, "npm", "install", "--no-audit", "--no-fund", "--prefer-offline", ...source);
   }
 
   test("the package works when installed from an archive", async () => {
-    run(".", "npm", "run", "--prefix", ROOT, "build:types");
+    await buildTypes();
     // npm 10 ignores `--ignore-scripts` here, and a build would replace the files that other tests are running.
     const archive = run(
       ".",

@@ -1,9 +1,8 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
@@ -13,6 +12,7 @@ import { buildSbom } from "../../tools/build/sbom.ts";
 import { checkPublishing, publish } from "../../tools/release/npm.ts";
 import { pullProblems } from "../../tools/release/pulls.ts";
 import { distTag, releaseNotes, versionProblems } from "../../tools/release/version.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { ROOT } from "./documents.ts";
 
 test("the package, the charts, the manifest and the changelog have the same version", () => {
@@ -66,8 +66,7 @@ async function mockRegistry(respond: (request: IncomingMessage, body: string) =>
 }
 
 test("a prerelease is checked, published by a trusted workflow, and skipped when the job is repeated", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-publish-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   const manifest = { name: "example", version: "0.3.0-rc.1" };
   mkdirSync(join(directory, "package"));
   writeFileSync(join(directory, "package/package.json"), JSON.stringify(manifest));
