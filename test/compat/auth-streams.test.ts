@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { startConcord } from "../bench/subjects.ts";
 import { Side } from "./comparison.ts";
 
@@ -33,12 +33,12 @@ test("clientv3 resumes a watch and a keep-alive after auth is enabled or its log
     const renewed = renewals.output();
     await root(`put k ${value}`);
     events += `PUT\nk\n${value}\n`;
-    await vi.waitFor(() => expect(watch.output()).toBe(events), WAIT);
+    await expect.poll(() => watch.output(), WAIT).toBe(events);
     if (value !== "open")
-      await vi.waitFor(() => expect(renewals.output().slice(renewed.length)).toContain("keepalived"), WAIT);
+      await expect.poll(() => renewals.output().slice(renewed.length), WAIT).toContain("keepalived");
   };
   await expectResumed("open");
-  for (const each of [anonymous, renewals]) await vi.waitFor(() => expect(each.output()).not.toBe(""), WAIT);
+  for (const each of [anonymous, renewals]) await expect.poll(() => each.output(), WAIT).not.toBe("");
 
   await root("auth enable");
   await expectResumed("enabled");

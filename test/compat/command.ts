@@ -1,5 +1,4 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
+import { Child } from "../support/child.ts";
 
 export interface CommandOptions {
   readonly stdin?: string;
@@ -31,35 +30,29 @@ export async function runCommand(
   args: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandResult> {
-  const child = spawn(path, args, { stdio: ["pipe", "pipe", "pipe"] });
-  options.signal?.addEventListener("abort", () => child.kill("SIGINT"));
-  const stdout: Buffer[] = [];
+  const child = new Child(path, args, { timeout: TIMEOUT_MS, killSignal: "SIGKILL" });
+  const [stdin, stdout] = [child.process.stdin!, child.process.stdout!];
+  options.signal?.addEventListener("abort", () => child.process.kill("SIGINT"));
   const seen: { until?: string } = {};
-  let stderr = "";
   let { reply } = options;
-  const timer = setTimeout(() => child.kill("SIGKILL"), TIMEOUT_MS);
-  child.stdout.on("data", (chunk: Buffer) => {
-    stdout.push(chunk);
-    const text = Buffer.concat(stdout).toString();
+  // Latin-1 keeps the bytes of binary output.
+  stdout.setEncoding("latin1").on("data", () => {
+    const text = Buffer.from(child.out, "latin1").toString();
     options.onOutput?.(text);
     if (reply?.to.test(text) === true) {
-      child.stdin.write(reply.text);
+      stdin.write(reply.text);
       reply = undefined;
     }
     const match = options.until?.exec(text);
     if (seen.until !== undefined || match === undefined || match === null) return;
     seen.until = text.slice(0, match.index + match[0].length);
-    child.kill("SIGINT");
+    child.process.kill("SIGINT");
   });
-  child.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
-  // A program may exit without reading its input.
-  child.stdin.on("error", () => undefined);
   // An interactive program exits when its input ends, so the input stays open while output is expected.
-  if (options.until === undefined) child.stdin.end(options.stdin ?? "");
-  else child.stdin.write(options.stdin ?? "");
-  const [status, signal] = (await once(child, "close")) as [number | null, NodeJS.Signals | null];
-  clearTimeout(timer);
-  const output = seen.until === undefined ? Buffer.concat(stdout) : Buffer.from(seen.until);
+  if (options.until === undefined) stdin.end(options.stdin ?? "");
+  else stdin.write(options.stdin ?? "");
+  const { status, signal, out, err: stderr } = await child.exited;
+  const output = seen.until === undefined ? Buffer.from(out, "latin1") : Buffer.from(seen.until);
   const result = { stdout: output, stderr, status: seen.until === undefined ? status : null };
   if (signal === "SIGKILL" || (options.until !== undefined && seen.until === undefined)) {
     throw new Error(

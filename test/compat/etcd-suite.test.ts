@@ -1,10 +1,10 @@
-import { execFile, execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { ETCD_API_VERSION } from "../../node/api/etcd/version.ts";
-import { packagePath } from "../../common/package.ts";
+import { Child, EXECUTABLE } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { etcdBinary } from "./binaries.ts";
 
 // Runs etcd's own tests of auth, users, roles and membership, unchanged, with `concord node` in place of `etcd`. Go
@@ -36,14 +36,13 @@ const { Dir: sources } = JSON.parse(go("mod", "download", "-json", MODULE)) as {
 let programs: string;
 
 beforeAll(() => {
-  programs = mkdtempSync(join(tmpdir(), "concord-etcd-suite-"));
+  programs = temporaryFolder({ onDisk: true });
   const packages = PACKAGES.map((name) => `${MODULE}/${name}`);
   go("test", "-c", "-tags=e2e", "-vet=off", "-trimpath", LINKER_FLAGS, "-o", programs, ...packages);
-  const script = `#!/bin/sh\nexec "${process.execPath}" "${packagePath("node/cli/concord.js")}" node "$@"\n`;
+  const script = `#!/bin/sh\nexec "${process.execPath}" "${EXECUTABLE}" node "$@"\n`;
   writeFileSync(join(programs, "etcd"), script, { mode: 0o755 });
   for (const name of ["etcdctl", "etcdutl"] as const) symlinkSync(etcdBinary(name), join(programs, name));
 }, BUILD_TIMEOUT_MS);
-afterAll(() => rmSync(programs, { recursive: true, force: true }));
 
 describe.each(PACKAGES)("etcd's tests/%s", (folder) => {
   for (const name of [...testsIn(join(sources, folder)), ...(MEMBERSHIP[folder] ?? [])]) {
@@ -68,12 +67,10 @@ function testsIn(directory: string): string[] {
 }
 
 /** Runs each test in its own process, because a panic would abort the others. */
-function run(folder: string, name: string): Promise<string> {
+async function run(folder: string, name: string): Promise<string> {
   const args = [`-bin-dir=${programs}`, `-test.run=^${name}$`, "-test.v", "-test.timeout=110s"];
   // The tests log their whole environment, which may contain secrets.
   const env = { PATH: process.env["PATH"], TMPDIR: programs };
-  const options = { cwd: join(sources, folder), env, maxBuffer: 1 << 28 };
-  return new Promise((resolve) => {
-    execFile(join(programs, `${folder}.test`), args, options, (_error, out, err) => resolve(out + err));
-  });
+  const { out, err } = await new Child(join(programs, `${folder}.test`), args, { cwd: join(sources, folder), env }).exited;
+  return out + err;
 }

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IKeyValue, type Lock } from "etcd3";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { ProcessCluster } from "../chaos/cluster.ts";
 import { LeaderKills } from "./kills.ts";
 
@@ -161,7 +161,7 @@ describe("while leaders are killed", () => {
     }
     await killing;
     await retry(async () => etcd.put("watch/end").value("").exec());
-    await vi.waitFor(() => expect(seen.at(-1)?.key).toBe("watch/end"), WAIT);
+    await expect.poll(() => seen.at(-1)?.key, WAIT).toBe("watch/end");
     await watcher.cancel();
     const revisions = seen.map(({ revision }) => revision);
     expect(revisions).toEqual([...new Set(revisions)].sort((a, b) => a - b));
@@ -192,12 +192,12 @@ describe("while leaders are killed", () => {
         for (let round = 0; round < 5; round += 1) await count();
       }),
     );
-    await vi.waitFor(() => expect(counted).toBeGreaterThan(1), WAIT);
+    await expect.poll(() => counted, WAIT).toBeGreaterThan(1);
     await kills.kill();
     await all;
     expect(await retry(async () => etcd.get("locked").number())).toBe(20);
     const held = await retry(async () => acquire("held"));
-    await vi.waitFor(async () => expect(acquire("held")).rejects.toThrow(EtcdLockFailedError), WAIT);
+    await expect.poll(() => acquire("held").catch((error: unknown) => error), WAIT).toBeInstanceOf(EtcdLockFailedError);
     await retry(async () => held.release());
   });
 
@@ -211,14 +211,14 @@ describe("while leaders are killed", () => {
     const errors: unknown[] = [];
     for (const each of [first, second, observer]) each.on("error", (error: unknown) => errors.push(error));
     // A campaign and an observer give up when a call fails. Only their watches survive a change of leader.
-    await vi.waitFor(async () => expect(await openWatches()).toBe(2), WAIT);
+    await expect.poll(() => openWatches(), WAIT).toBe(2);
     await kills.kill();
     await kills.healthy();
     await retry(async () => first.proclaim("still the first"));
-    await vi.waitFor(() => expect(observer.leader()).toBe("still the first"), WAIT);
+    await expect.poll(() => observer.leader(), WAIT).toBe("still the first");
     await first.resign();
-    await vi.waitFor(async () => expect(await election.leader()).toBe("second"), WAIT);
-    await vi.waitFor(() => expect(observer.leader()).toBe("second"), WAIT);
+    await expect.poll(() => election.leader(), WAIT).toBe("second");
+    await expect.poll(() => observer.leader(), WAIT).toBe("second");
     await observer.cancel();
     await second.resign();
     expect(errors).toEqual([]);
@@ -242,7 +242,7 @@ describe("while leaders are killed", () => {
         }
       }),
     );
-    await vi.waitFor(() => expect(done).toBeGreaterThan(10), WAIT);
+    await expect.poll(() => done, WAIT).toBeGreaterThan(10);
     await kills.kill();
     await all;
     const added = (await retry(async () => etcd.get("stm").json())) as string[];

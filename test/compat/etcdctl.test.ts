@@ -1,8 +1,7 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { startConcord, startEtcd } from "../bench/subjects.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { etcdBinary } from "./binaries.ts";
 import { runCommand } from "./command.ts";
 import { compare, type Compared, Side } from "./comparison.ts";
@@ -61,7 +60,7 @@ test.each(["etcd", "concord"])("etcdctl make-mirror copies from %s", async (from
   const to = target.subject.members[0]?.clientUrl ?? "";
   const mirror = source.etcdctl(`make-mirror --prefix=mirror/ --dest-prefix=copy/ ${to}`, { signal: ends.signal });
   const copied = async (rows: string): Promise<void> =>
-    vi.waitFor(async () => expect(await words(target, "get copy/ --prefix")).toBe(rows), WAIT);
+    expect.poll(() => words(target, "get copy/ --prefix"), WAIT).toBe(rows);
   await copied("copy/1\none\n");
   await source.etcdctl("put mirror/2 two");
   await source.etcdctl("del mirror/1");
@@ -72,10 +71,9 @@ test.each(["etcd", "concord"])("etcdctl make-mirror copies from %s", async (from
 });
 
 test("etcdctl saves a snapshot of both, and etcdutl rejects Concord's", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-compat-"));
+  const directory = temporaryFolder({ onDisk: true });
   const file = (side: Side): string => join(directory, side.subject.name);
   const status = async (side: Side) => runCommand(etcdBinary("etcdutl"), ["snapshot", "status", file(side)]);
-  try {
     for (const side of [etcd, concord]) await side.etcdctl("put snapshot", { stdin: "x".repeat(100_000) });
     for (const side of [etcd, concord])
       expect(await words(side, `snapshot save ${file(side)}`)).toMatch(
@@ -85,9 +83,6 @@ test("etcdctl saves a snapshot of both, and etcdutl rejects Concord's", async ()
     const rejected = await status(concord);
     expect(rejected.status).toBe(1);
     expect(rejected.stderr).toContain("invalid database");
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
 });
 
 function report(all: readonly Compared[]): string {

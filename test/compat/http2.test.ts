@@ -1,10 +1,10 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { ProcessCluster } from "../chaos/cluster.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const MODULE = fileURLToPath(new URL("./h2spec", import.meta.url));
 const PROGRAM = "github.com/summerwind/h2spec/cmd/h2spec";
@@ -19,7 +19,7 @@ const KNOWN_FAILURES = [
 ];
 
 test("the HTTP/2 server passes h2spec", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-h2spec-"));
+  const directory = temporaryFolder({ onDisk: true });
   const [program, report] = [join(directory, "h2spec"), join(directory, "report.xml")];
   const cluster = await ProcessCluster.start(1);
   try {
@@ -39,6 +39,5 @@ test("the HTTP/2 server passes h2spec", async () => {
     expect(named("<skipped")).toEqual([]);
   } finally {
     await cluster.stop();
-    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -1,7 +1,6 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { ProcessCluster } from "../chaos/cluster.ts";
+import { Child } from "../support/child.ts";
 
 /** Kills leaders on request. A killed member restarts immediately, and the next kill waits for a healthy cluster. */
 export class LeaderKills {
@@ -52,11 +51,10 @@ export async function runWithKills(
 ): Promise<{ readonly output: readonly string[]; readonly status: number | null }> {
   const cluster = await ProcessCluster.start();
   const kills = new LeaderKills(cluster);
-  const child = spawn(program, args(cluster.endpoints), { stdio: ["pipe", "pipe", "inherit"] });
-  const closed = once(child, "close");
+  const child = new Child(program, args(cluster.endpoints), { stdio: ["pipe", "pipe", "inherit"] });
   const output: string[] = [];
   try {
-    for await (const line of createInterface(child.stdout)) {
+    for await (const line of createInterface(child.process.stdout!)) {
       if (line === "HEALTHY") await kills.healthy();
       else if (line === "KILL") await kills.kill();
       else if (line === "RESTART") await kills.restart();
@@ -64,12 +62,11 @@ export async function runWithKills(
         output.push(line);
         continue;
       }
-      child.stdin.write("\n");
+      child.process.stdin!.write("\n");
     }
-    await closed;
+    return { output, status: (await child.exited).status };
   } finally {
-    child.kill("SIGKILL");
+    await child[Symbol.asyncDispose]();
     await cluster.stop();
   }
-  return { output, status: child.exitCode };
 }

@@ -1,14 +1,14 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
 import { startEtcd, type Subject } from "../bench/subjects.ts";
 import { ProcessCluster } from "../chaos/cluster.ts";
+import { Child } from "../support/child.ts";
 import { runCommand } from "../support/command.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { freePort } from "../support/free-port.ts";
+import { until } from "../support/wait.ts";
 import { etcdBinary } from "./binaries.ts";
 import { runCommand as runProgram } from "./command.ts";
 
@@ -21,13 +21,12 @@ let file: string;
 const open: { stop(): Promise<void> }[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-migrate-"));
+  directory = temporaryFolder({ onDisk: true });
   file = join(directory, "etcd.backup");
 });
 
 afterEach(async () => {
   await Promise.all(open.splice(0).map((each) => each.stop()));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function etcd(): Promise<Subject & { readonly url: string }> {
@@ -85,7 +84,7 @@ async function restored(size: number, ...flags: readonly string[]): Promise<stri
   open.push(cluster);
   // `healthy` is not used, because its writes would change the revision.
   for (const url of cluster.endpoints)
-    await vi.waitFor(async () => expect((await fetch(`${url}/readyz`)).status).toBe(200), WAIT);
+    await expect.poll(async () => (await fetch(`${url}/readyz`)).status, WAIT).toBe(200);
   return cluster.members[0]!.clientUrl;
 }
 
@@ -194,7 +193,7 @@ test("connects with a TLS client certificate, and with a user and password", asy
   const files = { cacert: ca.certificate, cert: certificate, key: privateKey };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
   const [url, peer] = [`https://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
-  const child = spawn(
+  const child = new Child(
     etcdBinary("etcd"),
     [
       ...[`--listen-client-urls=${url}`, `--advertise-client-urls=${url}`, `--listen-peer-urls=${peer}`],
@@ -204,14 +203,9 @@ test("connects with a TLS client certificate, and with a user and password", asy
     ],
     { stdio: "ignore" },
   );
-  const stop = async (): Promise<void> => {
-    const exit = once(child, "exit");
-    child.kill("SIGKILL");
-    await exit;
-  };
-  open.push({ stop });
+  open.push({ stop: () => child[Symbol.asyncDispose]() });
   const tls = Object.keys(files).map((name) => `--${name}=${join(directory, name)}`);
-  await vi.waitFor(async () => etcdctl(url, `${tls.join(" ")} endpoint health`), WAIT);
+  await until(() => etcdctl(url, `${tls.join(" ")} endpoint health`).then(() => true), { intervalMs: 50 });
   // A user name is ignored while auth is off, as with etcdctl.
   expect(await save(url, ...tls, "--user=root:se:cret")).toMatchObject({ status: 0 });
   await etcdctl(url, `${tls.join(" ")} put k v`);

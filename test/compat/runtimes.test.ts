@@ -1,7 +1,6 @@
 import { once } from "node:events";
-import { cpSync, globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, globSync, readFileSync, rmSync } from "node:fs";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { gzipSync } from "node:zlib";
 import express from "express";
@@ -9,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { packagePath } from "../../common/package.ts";
 import { Concord } from "../../node/index.ts";
 import { launchBrowser } from "../console/support/browser.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { freePort } from "../support/free-port.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { startTestServer } from "../support/test-server.ts";
@@ -41,7 +41,7 @@ const TIMEOUT_MS = 1_800_000;
 const table: Record<string, Partial<Record<Subject, string>>> = {};
 const servers = new AsyncDisposableStack();
 /** Nothing is installed in this folder or above it. */
-const bare = servers.adopt(mkdtempSync(join(tmpdir(), "concord-bare-")), (path) => rmSync(path, { recursive: true }));
+const bare = temporaryFolder({ onDisk: true });
 let settings: string;
 let hubSettings: string;
 let pagesUrl: string;
@@ -144,7 +144,7 @@ row("Jest, fake timers", ["embedded store"], async () => {
 /** A bundle of the clients runs on Node.js 20 without any package. One of the store needs its package's files. */
 async function runBundle(subject: Subject, folder: string, file: string): Promise<void> {
   const isEmbedded = subject === "embedded store";
-  const place = isEmbedded ? join(folder, "out") : mkdtempSync(join(bare, "bundle-"));
+  const place = isEmbedded ? join(folder, "out") : temporaryFolder({ onDisk: true });
   if (!isEmbedded) cpSync(join(folder, "out"), place, { recursive: true });
   expect(await run(place, [node(isEmbedded ? 24 : 20), file])).toBe("ok");
 }
@@ -258,7 +258,7 @@ row("Next.js, standalone", ALL, async (subject) => {
   // This is the line of docs/develop/bundlers.md. The application is one folder below its packages.
   const outputFileTracingIncludes = { "/*": ["../node_modules/concord-kv/**"] };
   standaloneBuild ??= buildNext("next-standalone", { output: "standalone", outputFileTracingIncludes });
-  const place = mkdtempSync(join(bare, "standalone-"));
+  const place = temporaryFolder({ onDisk: true });
   cpSync(join(await standaloneBuild, ".next/standalone"), place, { recursive: true, verbatimSymlinks: true });
   const [server = ""] = globSync("{.,*}/next-standalone/server.js", { cwd: place });
   const address = { HOSTNAME: "127.0.0.1", PORT: String(nextPort) };
@@ -303,7 +303,7 @@ const INSTALLS = {
 };
 for (const [name, command] of Object.entries(INSTALLS))
   row(`${name} on Node.js 20`, ALL, async (subject) => {
-    const folder = createFolder(mkdtempSync(join(bare, "install-")), {
+    const folder = createFolder(temporaryFolder({ onDisk: true }), {
       // Yarn looks up this optional package's binaries for all platforms, which a mirror may lack.
       "package.json": JSON.stringify(name === "Yarn" ? { resolutions: { "node-unix-socket": "file:./empty" } } : {}),
       "empty/package.json": '{"name": "node-unix-socket", "version": "0.2.7"}',

@@ -1,9 +1,9 @@
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setup } from "../../tools/test/fresh-program.ts";
+import { Child } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { type Product, PRODUCTS, startMock, startServer } from "./servers.ts";
 
 /**
@@ -36,11 +36,8 @@ async function main(names: readonly string[]): Promise<number> {
 
 /** Runs Schemathesis with the settings in `<product>.toml` and the hooks in `<product>.py`. */
 async function check(product: Product, mockUrl: string): Promise<void> {
-  await using cleanup = new AsyncDisposableStack();
-  const folder = cleanup.adopt(mkdtempSync(join(tmpdir(), "concord-contract-")), (path) =>
-    rmSync(path, { recursive: true }),
-  );
-  const server = cleanup.use(await startServer(product, folder));
+  const folder = temporaryFolder();
+  await using server = await startServer(product, folder);
   const reports = process.env["CONCORD_TEST_REPORTS"];
   const parameters = [
     ...["--config-file", join(HERE, `${product}.toml`), "run", server.documentUrl, "--no-color"],
@@ -60,14 +57,11 @@ async function check(product: Product, mockUrl: string): Promise<void> {
     CONTRACT_MOCK_URL: mockUrl,
     CONTRACT_FOLDER: folder,
   };
-  const child = spawn(join(VENV, "bin/schemathesis"), parameters, { cwd: folder, env });
+  const { status, out, err } = await new Child(join(VENV, "bin/schemathesis"), parameters, { cwd: folder, env }).exited;
   // Both products run at once, so each one's output is printed as a whole.
-  const output: Buffer[] = [];
-  for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => output.push(chunk));
-  await once(child, "close");
-  console.log(`The ${product}\n\n${Buffer.concat(output).toString()}`);
+  console.log(`The ${product}\n\n${out}${err}`);
   await server.ready();
-  if (child.exitCode !== 0) throw new Error(`Schemathesis found faults in the ${product}. See its output above`);
+  if (status !== 0) throw new Error(`Schemathesis found faults in the ${product}. See its output above`);
 }
 
 /** Installs the versions in requirements.txt into a virtual environment. */

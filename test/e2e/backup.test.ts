@@ -5,7 +5,7 @@ import { expect } from "vitest";
 import { shipperName } from "../../operator/resources/names.ts";
 import { type Condition, metricsOf, TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
-import { apply, get, kubectl, list, until } from "./support/kubectl.ts";
+import { apply, get, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { inject, numberOf } from "./support/faults.ts";
 import { startPrivateStore } from "./support/private-store.ts";
 import { scenario, Stage } from "./support/scenario.ts";
@@ -52,7 +52,7 @@ async function succeededOf(name: string, namespace = NAMESPACE): Promise<Conditi
 }
 
 async function backupEnds(name: string, namespace = NAMESPACE): Promise<Condition> {
-  return until(`backup ${name} to end`, 120_000, async () => {
+  return pollFor(`backup ${name} to end`, 120_000, async () => {
     const condition = await succeededOf(name, namespace);
     return condition === undefined || condition.status === "Unknown" ? undefined : condition;
   });
@@ -103,14 +103,14 @@ scenario("an in-place point-in-time restore undoes a mistake", { needs: "s3" }, 
     revision: number;
   };
   await commands.run("del", "precious");
-  await until("the mistake to be in the backup too", 30_000, async () => (await shippedRevision()) > revision);
+  await pollFor("the mistake to be in the backup too", 30_000, async () => (await shippedRevision()) > revision);
   const before = await cluster.status();
   const restore = { toRevision: revision, confirmClusterID: before.clusterID };
   await cluster.order("undo", { restore });
   await cluster.waitReady();
   expect((await cluster.status()).clusterID).not.toBe(before.clusterID);
   // The same Secret and Service work once the new endpoints have propagated.
-  const value = await until("the cluster at its old address", 30_000, () => commands.run("get", "precious"));
+  const value = await pollFor("the cluster at its old address", 30_000, () => commands.run("get", "precious"));
   expect(value.trim()).toBe("still here");
   return stage.underLoad(cluster, (load) => load.writes(200));
 });
@@ -124,7 +124,7 @@ scenario("deleting a backup deletes its data in the bucket", { needs: "s3" }, as
   await kubectl("-n", NAMESPACE, "delete", "concordbackup", "to-bucket", "--wait", "--timeout=60s");
   const restore = { destination: s3("s3"), path };
   await apply(object("ConcordCluster", "from-nothing", { replicas: 1, bootstrap: { restore } }));
-  await until("the operator to say that there is nothing", 60_000, async () => {
+  await pollFor("the operator to say that there is nothing", 60_000, async () => {
     const progressing = await stage.cluster("from-nothing").condition("Progressing");
     return progressing?.message.includes("the object does not exist");
   });
@@ -137,7 +137,7 @@ scenario("a backup uses a ServiceAccount's role, at an object store with a priva
   const untrusted = { bucket, prefix: "e2e", endpoint: store.endpoint, serviceAccountName };
   const sinceMs = Date.now();
   await apply(object("ConcordBackup", "without-ca", { destination: { s3: untrusted } }));
-  const reported = await until("the backup to report the certificate", 120_000, async () => {
+  const reported = await pollFor("the backup to report the certificate", 120_000, async () => {
     const { message = "" } = (await succeededOf("without-ca")) ?? {};
     return message.includes("caSecretRef") && message;
   });
@@ -173,7 +173,7 @@ scenario("an encrypted backup needs its key, which the status names", { level: "
       verify: true,
     }),
   );
-  await until("the missing Secret to be named", 90_000, async () => {
+  await pollFor("the missing Secret to be named", 90_000, async () => {
     const conditions = [await succeededOf("sealed"), await source.condition("ContinuousBackup")];
     return conditions.every((condition) => condition?.message.includes('secret "seal" not found') === true);
   });
@@ -187,7 +187,7 @@ scenario("an encrypted backup needs its key, which the status names", { level: "
     replicas: 1,
     bootstrap: { restore: { backupRef, sealKeySecretRef: { name: "seal-other" } } },
   });
-  const reported = await until("the missing key to be named", 90_000, async () => {
+  const reported = await pollFor("the missing key to be named", 90_000, async () => {
     const { message = "" } = (await locked.condition("Progressing")) ?? {};
     return /is encrypted with the key [0-9a-f]{16}/.test(message) && message;
   });
@@ -232,11 +232,11 @@ async function livesOnce(value: string): Promise<{ readonly single: string; read
     const schedule = await get(namespace, "concordbackupschedule", "minutely");
     return schedule?.status?.["lastSuccessfulBackup"] as string | undefined;
   };
-  const first = await until("the first backup", 120_000, newest);
-  const last = await until("the next backup", 150_000, async () => ((await newest()) === first ? undefined : newest()));
-  await until("the first one to go", 60_000, async () => (await get(namespace, "concordbackup", first)) === undefined);
+  const first = await pollFor("the first backup", 120_000, newest);
+  const last = await pollFor("the next backup", 150_000, async () => ((await newest()) === first ? undefined : newest()));
+  await pollFor("the first one to go", 60_000, async () => (await get(namespace, "concordbackup", first)) === undefined);
   await twin.conditionBecomes("ContinuousBackup", "True", "Shipping");
-  await until("the log to be in the bucket", 60_000, async () => (await shippedRevision(namespace)) >= revision);
+  await pollFor("the log to be in the bucket", 60_000, async () => (await shippedRevision(namespace)) >= revision);
   const { continuousBackup } = (await twin.object()).status as { continuousBackup?: { path: string } };
   const paths = { single: await pathOf(last, namespace), continuous: continuousBackup?.path ?? "" };
   await kubectl("delete", "namespace", namespace, "--wait", "--timeout=100s");
@@ -275,9 +275,9 @@ scenario(
     await pod.run("put", "precious", "here");
     // Restore times have a resolution of one second.
     const toTime = new Date(Math.ceil(Date.now() / 1000) * 1000).toISOString();
-    await until("the next second", 5_000, () => Promise.resolve(Date.now() > Date.parse(toTime) + 1000));
+    await pollFor("the next second", 5_000, () => Promise.resolve(Date.now() > Date.parse(toTime) + 1000));
     await pod.run("del", "precious");
-    await until("the mistake to be in the backup too", 60_000, async () => {
+    await pollFor("the mistake to be in the backup too", 60_000, async () => {
       const metrics = await metricsOf(NAMESPACE, `${lost.name}-shipper-0`);
       return Number(/^concord_ship_revision (\d+)$/m.exec(metrics)?.[1] ?? 0) > 2;
     });
@@ -286,7 +286,7 @@ scenario(
     const path = restore.path.replace("default/", `e2e/${NAMESPACE}/`);
     const spec = { replicas: 1, bootstrap: { restore: { ...restore, destination: s3("s3"), path, toTime } } };
     await lost.create({ ...spec, bootstrap: { restore: { ...spec.bootstrap.restore, path: `no/${path}` } } });
-    await until("the wrong path to be reported", 60_000, async () =>
+    await pollFor("the wrong path to be reported", 60_000, async () =>
       (await lost.condition("Progressing"))?.message.includes("cannot be restored"),
     );
     await expect(lost.patch({ bootstrap: null })).rejects.toThrow("would start empty");
@@ -306,7 +306,7 @@ scenario(
   { needs: "s3" },
   async () => {
     const reports = (why: string) =>
-      until(`"${why}" to be reported`, 180_000, async () =>
+      pollFor(`"${why}" to be reported`, 180_000, async () =>
         (await cluster.condition("ContinuousBackup"))?.message.includes(why),
       );
     await cluster.patch({ continuousBackup: { destination: s3("missing") } });
@@ -330,11 +330,11 @@ scenario(
     const node = (await nodeOf()) ?? "";
     await inject("node", "crash", numberOf(node));
     try {
-      await until("the node to be named", 120_000, async () => {
+      await pollFor("the node to be named", 120_000, async () => {
         const condition = await cluster.condition("ContinuousBackup");
         return condition?.status === "False" && condition.message.includes(node);
       });
-      await until("another node", 180_000, async () => ![node, undefined].includes(await nodeOf()));
+      await pollFor("another node", 180_000, async () => ![node, undefined].includes(await nodeOf()));
       await cluster.conditionBecomes("ContinuousBackup", "True", "Shipping");
     } finally {
       await inject("node", "start", numberOf(node));
@@ -352,7 +352,7 @@ scenario(
     expect(await backupEnds("wrong-key")).toMatchObject({ status: "False" });
     expect((await succeededOf("wrong-key"))?.message).toContain("SignatureDoesNotMatch");
     await apply(object("ConcordBackup", "no-secret", { destination: s3("missing") }));
-    await until("the missing Secret to be named", 60_000, async () => {
+    await pollFor("the missing Secret to be named", 60_000, async () => {
       return (await succeededOf("no-secret"))?.message.includes('secret "missing" not found');
     });
     const nowhere = s3("s3", "http://127.0.0.1:9");
@@ -368,9 +368,9 @@ scenario("a backup whose Job keeps dying is retried and then fails", { level: "f
   const pods = () => list(NAMESPACE, "pods", "batch.kubernetes.io/job-name=hopeless");
   const nowhere = s3("s3", "http://127.0.0.1:9");
   await apply(object("ConcordBackup", "hopeless", { destination: nowhere, backoffLimit: 1 }));
-  const first = await until("the pod of its Job", 60_000, async () => (await pods())[0]);
+  const first = await pollFor("the pod of its Job", 60_000, async () => (await pods())[0]);
   await kubectl("-n", NAMESPACE, "delete", "pod", first.metadata.name, "--grace-period=0", "--force");
-  await until("another pod", 60_000, async () =>
+  await pollFor("another pod", 60_000, async () =>
     (await pods()).some(({ metadata }) => metadata.uid !== first.metadata.uid),
   );
   expect(await backupEnds("hopeless")).toMatchObject({ status: "False" });
@@ -382,7 +382,7 @@ scenario("a backup survives a leader change and a killed Job", { level: "full" }
   return stage.underLoad(cluster, async () => {
     await apply(object("ConcordBackup", "restless", { destination: volume }));
     const selector = "batch.kubernetes.io/job-name=restless";
-    const pod = await until("the pod of its Job", 60_000, async () => (await list(NAMESPACE, "pods", selector))[0]);
+    const pod = await pollFor("the pod of its Job", 60_000, async () => (await list(NAMESPACE, "pods", selector))[0]);
     const leader = await cluster.leaderPod();
     await kubectl("-n", NAMESPACE, "delete", "pod", pod.metadata.name, leader, "--grace-period=0", "--force");
     expect(await backupEnds("restless")).toMatchObject({ status: "True" });
@@ -400,7 +400,7 @@ scenario("a cluster that lost its quorum recovers from a backup", { level: "full
     await kubectl("-n", NAMESPACE, "delete", "pvc", volumeClaimName, "--wait=false");
     await kubectl("-n", NAMESPACE, "delete", "pod", `${name}-0`, "--grace-period=0", "--force");
   }
-  await until("all volumes to be gone", 60_000, async () => {
+  await pollFor("all volumes to be gone", 60_000, async () => {
     const names = (await list(NAMESPACE, "persistentvolumeclaims")).map(({ metadata }) => metadata.name);
     return (before.members ?? []).every(({ volumeClaimName }) => !names.includes(volumeClaimName));
   });
@@ -408,7 +408,7 @@ scenario("a cluster that lost its quorum recovers from a backup", { level: "full
   await cluster.conditionBecomes("Stalled", "True", "KeepQuorum");
   await cluster.order("again", { restore: { backupRef: { name: "last" }, confirmClusterID: before.clusterID } });
   await cluster.waitReady();
-  const value = await until("the cluster at its old address", 30_000, () => commands.run("get", "saved"));
+  const value = await pollFor("the cluster at its old address", 30_000, () => commands.run("get", "saved"));
   expect(value.trim()).toBe("v");
   return stage.underLoad(cluster, (load) => load.writes(200));
 });
@@ -417,9 +417,9 @@ scenario("a schedule prunes backups according to its retention", {}, async () =>
   const schedule = { schedule: "* * * * *", immediate: true, retention: { keepLast: 1 }, destination: volume };
   await apply(object("ConcordBackupSchedule", "minutely", schedule));
   const made = () => list(NAMESPACE, "concordbackups", "concord.io/schedule=minutely");
-  const first = await until("the first backup", 60_000, async () => (await made())[0]?.metadata.name);
+  const first = await pollFor("the first backup", 60_000, async () => (await made())[0]?.metadata.name);
   expect(await backupEnds(first)).toMatchObject({ status: "True" });
-  await until("the next one to replace it", 150_000, async () => {
+  await pollFor("the next one to replace it", 150_000, async () => {
     const names = (await made()).map(({ metadata }) => metadata.name);
     return names.length === 1 && names[0] !== first && (await succeededOf(names[0] ?? ""))?.status === "True";
   });

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { loadAll } from "js-yaml";
 import { expect } from "vitest";
 import { issueCertificate, type KeyPair } from "../../common/certificates/pki.ts";
-import { apply, get, kubectl, type KubeObject, list, until } from "./support/kubectl.ts";
+import { apply, get, kubectl, type KubeObject, list, pollFor } from "./support/kubectl.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
 /** These scenarios change the certificates of one cluster under load. */
@@ -31,7 +31,7 @@ scenario("members serve a new subject alternative name without a restart", {}, a
   const figures = await stage.underLoad(cluster, async () => {
     await cluster.patch({ tls: { client: { extraSubjectAltNames: ["kv.e2e.example"] } } });
     const address = (await cluster.pods())[0]?.status.podIP ?? "";
-    await until("the members to serve it", REFRESH_MS, () => servesName(address, "kv.e2e.example"), 3000);
+    await pollFor("the members to serve it", REFRESH_MS, () => servesName(address, "kv.e2e.example"), 3000);
   });
   expect(figures).toMatchObject({ failed: 0, restarts: 0 });
   return figures;
@@ -67,7 +67,7 @@ scenario("the example delivers a certificate to an application in another namesp
     // The application is created first, so its pod has to wait for the Secret.
     await apply(secret, { ...pod, spec: { ...pod.spec, containers: [client] } });
     await apply(demo);
-    await until(
+    await pollFor(
       "the client to get its response",
       180_000,
       async () => (await get(namespaces[1] ?? "", "pod", pod.metadata.name))?.status?.["phase"] === "Succeeded",
@@ -90,7 +90,7 @@ scenario("a cluster starts trusting the user's own CA", { level: "full" }, async
     data: ca,
   });
   await cluster.patch({ tls: { client: { caSecretRef: { name: "company" } } } });
-  await until("it to be trusted", 60_000, async () => (await dataOf("demo-client-ca"))["next.crt"] === ca["tls.crt"]);
+  await pollFor("it to be trusted", 60_000, async () => (await dataOf("demo-client-ca"))["next.crt"] === ca["tls.crt"]);
   await cluster.waitReady();
   return undefined;
 });
@@ -132,7 +132,7 @@ scenario(
       await kubectl("-n", stage.namespace, ...patch);
     }
     await kubectl("-n", stage.namespace, "delete", "pod", ...members.map(({ name }) => `${name}-0`), "--wait");
-    await until("the members to start with what has ended", 120_000, async () => {
+    await pollFor("the members to start with what has ended", 120_000, async () => {
       const pods = await cluster.pods();
       return pods.length === members.length && pods.every(({ status }) => status.podIP !== undefined);
     });
@@ -147,7 +147,7 @@ scenario("a cluster switches to requiring client certificates", { level: "full" 
     for (const clientAuthentication of ["Optional", "Required"]) {
       const before = await cluster.incarnations();
       await cluster.patch({ tls: { client: { clientAuthentication } } });
-      await until("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
+      await pollFor("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
       await cluster.waitReady();
     }
   });

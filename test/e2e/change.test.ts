@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { annotated } from "./support/cluster.ts";
-import { apply, kubectl, list, until } from "./support/kubectl.ts";
+import { apply, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
 /** These scenarios change the size and pod template of one running cluster. They run in order, most under load. */
@@ -40,7 +40,7 @@ scenario("a cluster scales through 1, 3, 5, 3 and 1 members", { level: "full" },
 scenario("a scale-up can be reverted before the new member is promoted", { level: "full" }, () =>
   stage.underLoad(cluster, async () => {
     await scale(5);
-    await until("two more members to be made", 60_000, async () => (await cluster.status()).members?.length === 5);
+    await pollFor("two more members to be made", 60_000, async () => (await cluster.status()).members?.length === 5);
     await scale(3);
     await cluster.waitReady();
     expect((await cluster.status()).members).toHaveLength(3);
@@ -66,7 +66,7 @@ scenario("a changed setting restarts the members one by one, the leader last", {
   const order: string[] = [];
   const figures = await stage.underLoad(cluster, async () => {
     await cluster.patch({ config: { snapshotEntries: 5000 } });
-    await until("all members to be restarted", 240_000, async () => {
+    await pollFor("all members to be restarted", 240_000, async () => {
       for (const pod of await cluster.restartedSince(before)) if (!order.includes(pod)) order.push(pod);
       return order.length === 3;
     });
@@ -95,7 +95,7 @@ scenario("a rollout stops at the first crashing member, and can be reverted", {}
   const before = await cluster.incarnations();
   return stage.underLoad(cluster, async () => {
     await cluster.patch({ config: { extra: [{ name: "no-such-flag", value: "1" }] } });
-    await until("the first member to fail", 120_000, async () => {
+    await pollFor("the first member to fail", 120_000, async () => {
       const pods = await cluster.pods();
       return pods.some(({ status }) => (status.containerStatuses?.[0]?.restartCount ?? 0) >= 2);
     });
@@ -111,7 +111,7 @@ scenario("a second edit during a rollout is applied", { level: "full" }, async (
   const before = await cluster.incarnations();
   return stage.underLoad(cluster, async () => {
     await cluster.patch(annotated("first"));
-    await until("the first restart", 120_000, async () => (await cluster.restartedSince(before)).length > 0);
+    await pollFor("the first restart", 120_000, async () => (await cluster.restartedSince(before)).length > 0);
     await cluster.patch(annotated("second"));
     await cluster.waitReady(300_000);
     for (const pod of await cluster.pods()) {
@@ -124,7 +124,7 @@ scenario("an upgrade to a missing image can be reverted", { level: "full" }, asy
   const before = await cluster.incarnations();
   return stage.underLoad(cluster, async (load) => {
     await cluster.patch({ image: { tag: "no-such-tag" } });
-    await until("the first member to miss its image", 120_000, async () => {
+    await pollFor("the first member to miss its image", 120_000, async () => {
       const pods = await list(stage.namespace, "pods", "concord.io/cluster=demo");
       return JSON.stringify(pods).includes("ErrImage");
     });
@@ -160,7 +160,7 @@ scenario("a webhook that rewrites the image causes no restart loop", { level: "f
   try {
     const before = await cluster.incarnations();
     await cluster.patch(annotated("rewritten"));
-    await until("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
+    await pollFor("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
     await cluster.waitReady();
     const after = await cluster.incarnations();
     expect(JSON.stringify(await cluster.pods())).toContain('"image":"docker.io/library/');
@@ -178,7 +178,7 @@ scenario("the restart annotation restarts the members", { level: "full" }, async
   return stage.underLoad(cluster, async () => {
     const restart = ["annotate", `concordcluster/${cluster.name}`, "concord.io/restarted-at=now", "--overwrite"];
     await kubectl("-n", stage.namespace, ...restart);
-    await until("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
+    await pollFor("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
     await cluster.waitReady();
   });
 });
@@ -224,7 +224,7 @@ scenario("a maintenance window defers a rollout", { level: "full" }, async () =>
   await cluster.conditionBecomes("UpdatePending", "True", "OutsideMaintenanceWindow");
   expect(await cluster.restartedSince(before)).toEqual([]);
   await cluster.patch({ maintenanceWindows: [{ schedule: "* * * * *", durationSeconds: 3600 }] });
-  await until("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
+  await pollFor("all to restart", 240_000, async () => (await cluster.restartedSince(before)).length === 3);
   await cluster.waitReady();
   return undefined;
 });

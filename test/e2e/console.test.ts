@@ -1,34 +1,24 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { expect, onTestFinished } from "vitest";
+import { Child, EXECUTABLE } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { SessionTester } from "../support/session-tester.ts";
-import { kubectl, until } from "./support/kubectl.ts";
+import { kubectl, pollFor } from "./support/kubectl.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
-const CONCORD = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
 const stage = new Stage("concord-e2e-console");
 
 /** Runs this checkout's built kubectl plugin until the scenario ends, and returns the console's URL. */
 async function startConsole(cluster: string): Promise<string> {
-  const plugins = mkdtempSync(join(tmpdir(), "concord-plugin-"));
-  symlinkSync(CONCORD, join(plugins, "kubectl-concord"));
-  const child = spawn("kubectl", ["concord", "console", cluster, "-n", stage.namespace, "--no-open"], {
+  const plugins = temporaryFolder();
+  symlinkSync(EXECUTABLE, join(plugins, "kubectl-concord"));
+  const child = new Child("kubectl", ["concord", "console", cluster, "-n", stage.namespace, "--no-open"], {
     env: { ...process.env, PATH: `${plugins}${delimiter}${process.env["PATH"] ?? ""}` },
     stdio: ["ignore", "pipe", "inherit"],
   });
-  const ended = once(child, "exit");
-  onTestFinished(async () => {
-    child.kill();
-    await ended;
-    rmSync(plugins, { recursive: true });
-  });
-  const [printed] = (await Promise.race([once(child.stdout, "data"), ended])) as unknown[];
-  const [url] = /http:\S+/.exec(String(printed)) ?? [];
-  if (url === undefined) throw new Error(`kubectl concord console has printed no address: ${String(printed)}`);
+  onTestFinished(async () => void (await child.stop("SIGTERM")));
+  const [url] = await child.printed(/http:\S+(?=\s)/);
   return url;
 }
 
@@ -49,7 +39,7 @@ scenario("the console works over port-forwards, also after the pods are replaced
 
   await kubectl("-n", stage.namespace, "delete", "pod", "-l", `concord.io/cluster=${cluster.name}`);
   await session.closed;
-  await until(
+  await pollFor(
     "a write through new pods",
     180_000,
     async () => (await fetch(`${base}/api/v1/kv/a`, { method: "PUT", body: "1" })).ok,

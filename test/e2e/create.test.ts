@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { CommandPod } from "./support/command-pod.ts";
-import { apply, get, kubectl, list, until } from "./support/kubectl.ts";
+import { apply, get, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
 const stage = new Stage("concord-e2e-create");
@@ -35,7 +35,7 @@ scenario(
     const cluster = stage.cluster("seed");
     await cluster.create({ replicas: 3 });
     const wait = kubectl("-n", stage.namespace, "wait", "concord/seed", "--for=condition=Ready", "--timeout=180s");
-    const { clusterID, founding } = await until("the founder to be chosen", 120_000, async () => {
+    const { clusterID, founding } = await pollFor("the founder to be chosen", 120_000, async () => {
       const status = await cluster.status();
       return status.founding === undefined ? undefined : status;
     });
@@ -69,7 +69,7 @@ scenario("a wrong image is reported and can be corrected", { level: "full" }, as
   const cluster = stage.cluster("typo");
   await cluster.create({ replicas: 1, image: { tag: "no-such-tag" } });
   // The kubelet waits for the registry first.
-  await until("the pod to name the reason", 180_000, async () => {
+  await pollFor("the pod to name the reason", 180_000, async () => {
     const [pod] = await list(stage.namespace, "pods", "concord.io/cluster=typo");
     return JSON.stringify(pod?.status ?? {}).includes("ErrImage");
   });
@@ -113,7 +113,7 @@ scenario("a cluster waits for a missing Secret", {}, async () => {
 scenario("a cluster waits for a missing storage class", { level: "full" }, async () => {
   const cluster = stage.cluster("unplaced");
   await cluster.create({ replicas: 1, storage: { storageClassName: "concord-e2e-later" } });
-  await until("its claim to wait", 60_000, async () => {
+  await pollFor("its claim to wait", 60_000, async () => {
     const claims = await list(stage.namespace, "persistentvolumeclaims", "concord.io/cluster=unplaced");
     return claims[0]?.status?.["phase"] === "Pending";
   });

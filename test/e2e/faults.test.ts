@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import type { TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
-import { kubectl, list, until } from "./support/kubectl.ts";
+import { kubectl, list, pollFor } from "./support/kubectl.ts";
 import { inject, numberOf } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
 import { type Figures, scenario, Stage } from "./support/scenario.ts";
@@ -24,7 +24,7 @@ async function nodeOfOne(): Promise<string> {
 
 /** Waits until another member has replaced this one in the same cluster. */
 async function isReplaced(before: Awaited<ReturnType<TestCluster["status"]>>, id: string | undefined): Promise<void> {
-  const after = await until("another member in its place", 300_000, async () => {
+  const after = await pollFor("another member in its place", 300_000, async () => {
     const status = await cluster.status();
     const ids = status.members?.map((member) => member.id) ?? [];
     return ids.length === 3 && !ids.includes(id) && !ids.includes(undefined) ? status : undefined;
@@ -141,14 +141,14 @@ scenario("a partitioned leader is replaced", { level: "full", needs: "faults" },
     await inject("partition", numberOf(node), ...others);
     try {
       await load.writes(200);
-      await until("the old leader to be reported as unreachable", 60_000, async () =>
+      await pollFor("the old leader to be reported as unreachable", 60_000, async () =>
         (await cluster.status()).members?.some(({ name, state }) => `${name}-0` === leader && state === "Unreachable"),
       );
     } finally {
       await inject("heal");
     }
     // This check comes after the partition heals, since the operator may be on the old leader's side.
-    await until("another leader in the status", 90_000, async () => {
+    await pollFor("another leader in the status", 90_000, async () => {
       const { leader: current } = await cluster.status();
       return current !== undefined && `${current}-0` !== leader;
     });
@@ -254,7 +254,7 @@ scenario("a cluster tolerates hours of clock skew between members", { level: "fu
       // A leader with a skewed clock must not expire the key early.
       if (performance.now() - startedAt < 25_000) expect((await commands.run("get", "short")).trim()).toBe("v");
     }
-    await until("the row to end", 60_000, async () => (await commands.run("get", "short", "--count")).trim() === "0");
+    await pollFor("the row to end", 60_000, async () => (await commands.run("get", "short", "--count")).trim() === "0");
     expect(performance.now() - startedAt).toBeGreaterThan(30_000);
   });
   await cluster.patch({ podTemplate: null });
@@ -277,7 +277,7 @@ scenario("a lost quorum is recovered from a survivor, and a wrong confirmation i
     await kubectl("-n", stage.namespace, "delete", "pvc", volumeClaimName, "--wait=false");
     await kill(`${name}-0`);
   }
-  await until("two volumes to be gone", 60_000, async () => {
+  await pollFor("two volumes to be gone", 60_000, async () => {
     const claims = await list(stage.namespace, "persistentvolumeclaims", "concord.io/cluster=demo");
     return lost.every(({ volumeClaimName }) => claims.every(({ metadata }) => metadata.name !== volumeClaimName));
   });

@@ -3,7 +3,7 @@ import { expect } from "vitest";
 import { continuousLocation } from "../../operator/resources/shipper.ts";
 import { TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
-import { apply, kubectl, list, until } from "./support/kubectl.ts";
+import { apply, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { inject, numberOf } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
 import { type Figures, scenario, Stage } from "./support/scenario.ts";
@@ -136,7 +136,7 @@ scenario("first day: restore to the second before a mistake", { level: "full", n
   });
   const destination = { s3: { bucket, prefix: "day-one", endpoint, credentialsSecretRef: { name: "s3" } } };
   await cluster.patch({ continuousBackup: { destination } });
-  await until("the backup to be up to date", 120_000, async () => {
+  await pollFor("the backup to be up to date", 120_000, async () => {
     return (await cluster.condition("ContinuousBackup"))?.status === "True";
   });
   const commands = await CommandPod.start(NAMESPACE, cluster.name, stage.image);

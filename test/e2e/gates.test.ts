@@ -1,6 +1,6 @@
 import { expect } from "vitest";
 import { annotated } from "./support/cluster.ts";
-import { kubectl, until } from "./support/kubectl.ts";
+import { kubectl, pollFor } from "./support/kubectl.ts";
 import { inject } from "./support/faults.ts";
 import type { Load } from "./support/load.ts";
 import { type Figures, scenario, Stage } from "./support/scenario.ts";
@@ -23,7 +23,7 @@ async function withoutFollower(work: (member: string, load: Load) => Promise<voi
     await kubectl("cordon", node);
     try {
       await kubectl("-n", stage.namespace, "delete", "pod", `${member}-0`, "--wait=false");
-      await until("the member to be missed", 60_000, async () =>
+      await pollFor("the member to be missed", 60_000, async () =>
         (await cluster.status()).members?.some(({ name, state }) => name === member && state !== "Ready"),
       );
       await work(member, load);
@@ -38,7 +38,7 @@ scenario("a rollout waits while a member is down", { level: "full" }, async () =
   const before = await cluster.incarnations();
   const figures = await withoutFollower(async (member, load) => {
     await cluster.patch(annotated("while one is down"));
-    await until("the one that is down to have the new template", 60_000, async () =>
+    await pollFor("the one that is down to have the new template", 60_000, async () =>
       (await cluster.pods()).some(({ metadata }) => JSON.stringify(metadata).includes("while one is down")),
     );
     await load.writes(500);
@@ -113,7 +113,7 @@ scenario(
         ["1.7.0", "upgrade to 1.6 first"],
       ] as const) {
         await cluster.patch({ image: { tag } });
-        await until(`${tag} to be rejected`, 60_000, async () => {
+        await pollFor(`${tag} to be rejected`, 60_000, async () => {
           const stalled = await cluster.condition("Stalled");
           return stalled?.reason === "SupportedVersion" && stalled.message.includes(why);
         });

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { expect } from "vitest";
 import type { PodObject } from "./support/cluster.ts";
 import type { HubLoadResult } from "./support/hub-load-generator.ts";
-import { apply, kubectl, list, run, until } from "./support/kubectl.ts";
+import { apply, kubectl, list, pollFor, run } from "./support/kubectl.ts";
 import { Load } from "./support/load.ts";
 import { installChart } from "./support/operator.ts";
 import { scenario, Stage } from "./support/scenario.ts";
@@ -77,7 +77,7 @@ scenario("hubs scale from 2 to 4 to 2, and are upgraded under load", { needs: "s
   const change = async (changed: { replicaCount: number; accounts?: object }): Promise<string[]> => {
     await install({ ...values, ...changed });
     await here("rollout", "status", "deployment/concord-hub", "--timeout=100s");
-    const pods = await until(`${changed.replicaCount} hubs that share the partitions`, 60_000, async () => {
+    const pods = await pollFor(`${changed.replicaCount} hubs that share the partitions`, 60_000, async () => {
       const all = await hubs();
       if (all.length !== changed.replicaCount) return false;
       const owned = await Promise.all(all.map(ownedPartitions));

@@ -1,8 +1,8 @@
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { temporaryFolder } from "../support/folder.ts";
 import { kubectl, run } from "./support/kubectl.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
 
@@ -43,7 +43,7 @@ describe("installing", () => {
   });
 
   test("upgrading the chart upgrades the CRDs and installs new ones", async () => {
-    const older = mkdtempSync(join(tmpdir(), "concord-chart-"));
+    const older = temporaryFolder();
     const definition = [
       "get",
       "crd",
@@ -52,7 +52,6 @@ describe("installing", () => {
       "jsonpath={..spec.properties.replicas.maximum}",
     ];
     const missing = "concordbackups.concord.io";
-    try {
       cpSync(CHART, older, { recursive: true });
       const file = join(older, "templates/crds.yaml");
       const crds = readFileSync(file, "utf8").replace("maximum: 7", "maximum: 5").split(/^---$/m);
@@ -66,9 +65,6 @@ describe("installing", () => {
       expect(await kubectl("get", "crd", missing, "-o", "name")).toContain(missing);
       await run("helm", ["uninstall", name, "--namespace", NAMESPACE]);
       expect(await kubectl("get", "crd", missing, "-o", "name")).toContain(missing);
-    } finally {
-      rmSync(older, { recursive: true });
-    }
   });
 
   test("a release can take over CRDs that kubectl applied", async () => {

@@ -1,12 +1,12 @@
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect } from "vitest";
 import type { NodeInfo } from "../../node/runtime/node-api.ts";
 import { ROOT, shellBlock } from "../repository/documents.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import type { PodObject } from "./support/cluster.ts";
 import { inject, numberOf } from "./support/faults.ts";
-import { kubectl, list, run, until } from "./support/kubectl.ts";
+import { kubectl, list, pollFor, run } from "./support/kubectl.ts";
 import { Load, type LoadResult } from "./support/load.ts";
 import { type Figures, scenario } from "./support/scenario.ts";
 
@@ -26,9 +26,8 @@ afterAll(() => kubectl("delete", "namespace", NAMESPACE, "--wait=false", "--igno
 
 /** Builds the example's Dockerfile, with this checkout's library as the installed package. */
 async function buildImage(): Promise<void> {
-  const context = mkdtempSync(join(tmpdir(), "concord-example-"));
+  const context = temporaryFolder();
   const copy = (from: string, to: string): void => cpSync(join(ROOT, from), join(context, to), { recursive: true });
-  try {
     cpSync(EXAMPLE, context, { recursive: true });
     for (const path of ["package.json", "dist/library", "dist/program", "node/cli/concord.js"])
       copy(path, `node_modules/concord-kv/${path}`);
@@ -39,9 +38,6 @@ async function buildImage(): Promise<void> {
     }[];
     for (const { location } of native) copy(location, location);
     await inject("image", IMAGE, context);
-  } finally {
-    rmSync(context, { recursive: true, force: true });
-  }
 }
 
 let deployed: Promise<void> | undefined;
@@ -58,7 +54,7 @@ async function deploy(): Promise<void> {
 /** Waits until exactly the pods that run are members, with three voters, and returns the leader's view. */
 async function settled(replicas: number, crashedNode?: string): Promise<NodeInfo> {
   await here("rollout", "status", "deployment/app", "--timeout=100s");
-  return until(`${replicas} members, of which 3 vote`, 90_000, async () => {
+  return pollFor(`${replicas} members, of which 3 vote`, 90_000, async () => {
     const running = (await pods()).filter(({ spec }) => spec.nodeName !== crashedNode);
     expect(running.map(({ status }) => status.containerStatuses?.[0]?.restartCount)).toEqual(Array(replicas).fill(0));
     const views = await Promise.all(running.map(({ metadata }) => statusOf(metadata.name)));
@@ -128,7 +124,7 @@ scenario(
     const crashedAt = Date.now();
     await inject("node", "crash", numberOf(node));
     try {
-      await until("a pod in place of the lost one", 90_000, async () => (await pods()).length === 4);
+      await pollFor("a pod in place of the lost one", 90_000, async () => (await pods()).length === 4);
       const after = await settled(3, node);
       const tookMs = Date.now() - crashedAt;
       expect(after.clusterId).toBe(before.clusterId);
@@ -155,7 +151,7 @@ scenario(
     };
     await request(`{ method: "PUT", body: "on" }`);
     await here("delete", "pod", ...lost, "--grace-period=1");
-    await until("the loss of the leader", 60_000, async () => (await statusOf(survivor)).leaderId === "");
+    await pollFor("the loss of the leader", 60_000, async () => (await statusOf(survivor)).leaderId === "");
 
     const startedAt = Date.now();
     await shell(`SURVIVOR=${survivor}\n${shellBlock(PAGE, "kubectl debug")}`);

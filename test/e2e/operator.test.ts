@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import type { TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
-import { apply, get, kubectl, list, until } from "./support/kubectl.ts";
+import { apply, get, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
@@ -27,9 +27,9 @@ scenario("a deleted Service, an orphaned pod and an edited StatefulSet are repai
     await kubectl("-n", stage.namespace, "delete", "statefulset", set, "--cascade=orphan");
     await kubectl("-n", stage.namespace, "annotate", "service", "demo-peers", "example.com/theirs=1");
     for (const name of services) {
-      await until(`Service ${name}`, 60_000, () => get(stage.namespace, "service", name));
+      await pollFor(`Service ${name}`, 60_000, () => get(stage.namespace, "service", name));
     }
-    const { uid } = await until(
+    const { uid } = await pollFor(
       "the StatefulSet",
       60_000,
       async () => (await get(stage.namespace, "sts", set))?.metadata,
@@ -44,7 +44,7 @@ scenario("a deleted Service, an orphaned pod and an edited StatefulSet are repai
       "-p",
       '{"spec":{"revisionHistoryLimit":9}}',
     );
-    await until("the field to be back", 60_000, async () => {
+    await pollFor("the field to be back", 60_000, async () => {
       return (await get(stage.namespace, "sts", set))?.spec?.["revisionHistoryLimit"] === 2;
     });
     await cluster.waitReady();
@@ -93,7 +93,7 @@ scenario("uninstalling the chart keeps the CRDs and the data", { level: "full" }
     await stage.operator().uninstall();
     await load.writes(200);
     await kubectl("-n", stage.namespace, "delete", "concordcluster", other.name, "--wait", "--timeout=30s");
-    await until("its pods to end", 60_000, async () => (await other.pods()).length === 0);
+    await pollFor("its pods to end", 60_000, async () => (await other.pods()).length === 0);
     await stage.installOperator();
     await cluster.waitReady();
   });
@@ -117,7 +117,7 @@ scenario("upgrading and rolling back the operator restarts no member", { level: 
 
 scenario("the operator writes nothing in a steady state", {}, async () => {
   // The previous scenario's last transitions have to settle first.
-  const settled = await until("two equal looks", 180_000, async () => {
+  const settled = await pollFor("two equal looks", 180_000, async () => {
     const first = await cluster.versions();
     await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
     const second = await cluster.versions();
@@ -133,7 +133,7 @@ scenario("deleting a cluster with the Delete policy deletes its volumes", { leve
   await other.create({ replicas: 1, storage: { retentionPolicy: { whenDeleted: "Delete" } } });
   await other.waitReady();
   await kubectl("-n", stage.namespace, "delete", "concordcluster", other.name, "--wait");
-  await until("its volume to go", 60_000, async () => {
+  await pollFor("its volume to go", 60_000, async () => {
     return (await list(stage.namespace, "persistentvolumeclaims", "concord.io/cluster=gone")).length === 0;
   });
   return undefined;
@@ -141,7 +141,7 @@ scenario("deleting a cluster with the Delete policy deletes its volumes", { leve
 
 /** A claim reports the new capacity only after its file system has grown. */
 const haveGrown = ({ name }: TestCluster, expected: string): Promise<unknown> =>
-  until(`the three volumes of ${name} to have grown`, 600_000, async () => {
+  pollFor(`the three volumes of ${name} to have grown`, 600_000, async () => {
     const claims = await list(stage.namespace, "persistentvolumeclaims", `concord.io/cluster=${name}`);
     const sizes = claims.map(({ status }) => (status?.["capacity"] as { storage?: string } | undefined)?.storage);
     return sizes.length === 3 && sizes.every((size) => size === expected);
@@ -240,8 +240,8 @@ scenario("deleting a cluster during a rollout keeps its volumes", {}, async () =
   await cluster.patch({ config: { snapshotEntries: 6000 } });
   await cluster.conditionBecomes("Progressing", "True", "RollingUpdate");
   await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name, "--wait");
-  await until("the pods to end", 120_000, async () => (await cluster.pods()).length === 0);
-  await until("the children to be collected", 60_000, async () => {
+  await pollFor("the pods to end", 120_000, async () => (await cluster.pods()).length === 0);
+  await pollFor("the children to be collected", 60_000, async () => {
     const kinds = "statefulsets,services,secrets,configmaps,poddisruptionbudgets";
     return (await list(stage.namespace, kinds, "concord.io/cluster=demo")).length === 0;
   });
@@ -263,7 +263,7 @@ scenario(
       ({ metadata }) => metadata.name,
     );
     await kubectl("delete", "crd", "concordclusters.concord.io", "--timeout=60s");
-    await until("its pods to end", 60_000, async () => (await kept.pods()).length === 0);
+    await pollFor("its pods to end", 60_000, async () => (await kept.pods()).length === 0);
     await stage.installOperator();
     await kept.create({ replicas: 1, bootstrap: { restore: { volumeClaimNames: claims } } });
     await kept.waitReady();
@@ -290,7 +290,7 @@ scenario("a cluster does not block the deletion of its namespace", {}, async () 
       destination: { volume: { claimName: "missing" } },
     }),
   );
-  await until("the first pod", 60_000, async () => (await list(namespace, "pods")).length > 0);
+  await pollFor("the first pod", 60_000, async () => (await list(namespace, "pods")).length > 0);
   await kubectl("delete", "namespace", namespace, "--wait", "--timeout=120s");
   return undefined;
 });

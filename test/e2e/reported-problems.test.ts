@@ -1,7 +1,7 @@
 import { expect } from "vitest";
 import type { TestCluster } from "./support/cluster.ts";
 import { CommandPod } from "./support/command-pod.ts";
-import { apply, kubectl, list, until } from "./support/kubectl.ts";
+import { apply, kubectl, list, pollFor } from "./support/kubectl.ts";
 import { inject, numberOf } from "./support/faults.ts";
 import { OPERATOR_NAMESPACE } from "./support/operator.ts";
 import { type Figures, scenario, Stage } from "./support/scenario.ts";
@@ -13,7 +13,7 @@ const REPORTED_MS_MAX = 30_000;
 /** Waits until `kubectl get` shows the cause. */
 async function reported(cluster: TestCluster, cause: RegExp, sinceMs: number, timeoutMs = 90_000): Promise<Figures> {
   let last = "";
-  const message = await until(`the status to say ${String(cause)}`, timeoutMs, async () => {
+  const message = await pollFor(`the status to say ${String(cause)}`, timeoutMs, async () => {
     const ready = await cluster.condition("Ready");
     last = `${ready?.status ?? ""} ${ready?.reason ?? ""}: ${ready?.message ?? ""}`;
     return ready?.status !== "True" && cause.test(last) ? last : undefined;
@@ -85,7 +85,7 @@ scenario("the status reports a full store, which recovers when its quota is rais
   const figures = await reported(cluster, /NoSpace: Writes are rejected: .*quotaBackendBytes/, Date.now());
   await cluster.patch({ config: { quotaBackendBytes: 67_108_864 } });
   await cluster.waitReady();
-  await until("writes again", 30_000, async () => (await commands.run("put", "a", "b")) !== "");
+  await pollFor("writes again", 30_000, async () => (await commands.run("put", "a", "b")) !== "");
   await kubectl("-n", stage.namespace, "delete", "concordcluster", cluster.name);
   return figures;
 });
@@ -113,7 +113,7 @@ scenario("the status reports how many zones may fail", { level: "full", needs: "
   const tolerates = async (zones: readonly string[], count: number): Promise<void> => {
     for (const [at, node] of nodes.entries())
       await kubectl("label", "--overwrite", "node", node, `${label}=${zones[at]}`);
-    await until(
+    await pollFor(
       `a tolerance of ${count}`,
       90_000,
       async () => (await cluster.status()).quorum?.zoneFaultTolerance === count,
@@ -182,7 +182,7 @@ scenario(
         added =
           (await list("default", "nodes")).map(({ metadata }) => metadata.name).find((name) => !nodes.includes(name)) ??
           "";
-        await until("the members to be apart again", 300_000, async () => {
+        await pollFor("the members to be apart again", 300_000, async () => {
           const { members = [] } = await cluster.status();
           const voters = members.filter(({ role, state }) => role !== "None" && state === "Ready");
           const pods = (await cluster.pods()).filter((pod) =>
@@ -193,7 +193,7 @@ scenario(
         figures = { ...figures, tookMs: Date.now() - sinceMs };
         await writes.writes(100);
       });
-      await until(
+      await pollFor(
         "the status to say so",
         120_000,
         async () => (await cluster.condition("Degraded"))?.status === "False",
@@ -238,7 +238,7 @@ scenario("a namespace's admin can see and change only its own clusters", {}, asy
       (response) => response.trim(),
       (error: unknown) => (String(error).includes("no\n") ? "no" : String(error)),
     );
-  await until("the roles to be taken up", 30_000, async () => (await can("get", stage.namespace)) === "yes");
+  await pollFor("the roles to be taken up", 30_000, async () => (await can("get", stage.namespace)) === "yes");
   expect(await can("create", stage.namespace)).toBe("yes");
   expect(await can("get", "default")).toBe("no");
   return undefined;

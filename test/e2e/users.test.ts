@@ -1,6 +1,6 @@
 import { expect, onTestFinished } from "vitest";
 import { CommandPod } from "./support/command-pod.ts";
-import { apply, kubectl, until } from "./support/kubectl.ts";
+import { apply, kubectl, pollFor } from "./support/kubectl.ts";
 import { scenario, Stage } from "./support/scenario.ts";
 
 const MINIMAL = new URL("../../operator/examples/minimal.yaml", import.meta.url).pathname;
@@ -46,7 +46,7 @@ scenario("auth is on by default, and a token is rotated under load", { level: "f
       `unset CONCORD_CERT CONCORD_KEY; echo ${token} >/tmp/token; concord get ${key} --count --token-file /tmp/token 2>&1 || true`,
     );
   const ends = (token: string): Promise<unknown> =>
-    until(
+    pollFor(
       "the token to be refused",
       90_000,
       async () => (await respond(token, "load/")).includes("CONCORD_TOKEN_INVALID"),
@@ -57,7 +57,7 @@ scenario("auth is on by default, and a token is rotated under load", { level: "f
 
   const rotate = async (): Promise<void> => {
     await applyUser({ token: { rotationPeriodSeconds: 60 } });
-    await until("another token", 90_000, async () => (await currentToken()) !== first);
+    await pollFor("another token", 90_000, async () => (await currentToken()) !== first);
     await applyUser({ token: { overlapSeconds: 30 } });
     expect((await respond(first, "load/")).trim()).toBe("0");
     // The kubelet refreshes the Secrets of a pod that changes, and otherwise only after a minute or two.
@@ -125,7 +125,7 @@ scenario("a tenant's ServiceAccount in another namespace writes up to the limit"
   await expect(pod.run("get", "private")).rejects.toThrow("CONCORD_PERMISSION_DENIED");
 
   await applyTenant({ namespaces: [] });
-  await until("the token to be refused", 60_000, async () =>
+  await pollFor("the token to be refused", 60_000, async () =>
     (await pod.shell("concord get shop/1 2>&1 || true")).includes("CONCORD_TOKEN_INVALID"),
   );
   await reaches("Ready=False");

@@ -1,18 +1,15 @@
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
-import { createInterface } from "node:readline";
-import { promisify } from "node:util";
 import { packagePath, VERSION } from "../../../common/package.ts";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const KEPT = process.env["CONCORD_TEST_RUNTIMES"];
 const TOOL_TIMEOUT_MS = 900_000;
 const PROGRAM_TIMEOUT_MS = 60_000;
 
 /** This folder is outside the checkout, so that no program can find a development dependency. */
-export const WORKSPACE = KEPT ?? mkdtempSync(join(tmpdir(), "concord-runtimes-"));
+export const WORKSPACE = KEPT ?? temporaryFolder({ onDisk: true });
 /** An application that has both packages installed. */
 export const APP = join(WORKSPACE, "app");
 export const archive = (name: string): string => join(WORKSPACE, `${name}-${VERSION}.tgz`);
@@ -36,15 +33,9 @@ function environment(major: number): NodeJS.ProcessEnv {
 
 /** Runs a command with this version of Node.js on the PATH, and returns all its output. It rejects if that fails. */
 export async function run(cwd: string, [command = "", ...argv]: readonly string[], major = 24): Promise<string> {
-  try {
-    const timeout = /^main\.[cm]js$/.test(argv.at(-1) ?? "") ? PROGRAM_TIMEOUT_MS : TOOL_TIMEOUT_MS;
-    const options = { cwd, env: environment(major), timeout };
-    const { stdout, stderr } = await promisify(execFile)(command, argv, options);
-    return (stdout + stderr).trim();
-  } catch (error) {
-    const { message, stdout = "" } = error as Error & { stdout?: string };
-    throw new Error(`${message}\n${stdout}`, { cause: error });
-  }
+  const timeout = /^main\.[cm]js$/.test(argv.at(-1) ?? "") ? PROGRAM_TIMEOUT_MS : TOOL_TIMEOUT_MS;
+  const child = new Child(command, argv, { cwd, env: environment(major), timeout });
+  return ((await child.output()) + child.err).trim();
 }
 
 /** Starts a server, and resolves with the first group of the first line that matches `ready`. */
@@ -55,22 +46,10 @@ export async function serve(
   variables: NodeJS.ProcessEnv = {},
 ): Promise<AsyncDisposable & { readonly url: string }> {
   const env = { ...environment(24), ...variables };
-  const child = spawn(command, argv, { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
-  const exited = once(child, "exit");
-  const url = await new Promise<string>((resolve, reject) => {
-    createInterface(child.stdout).on("line", (line) => {
-      const found = ready.exec(line)?.[1];
-      if (found !== undefined) resolve(found);
-    });
-    exited.then(() => reject(new Error(`${command} ${argv.join(" ")} has exited`)), reject);
-  });
-  return {
-    url,
-    async [Symbol.asyncDispose]() {
-      child.kill("SIGKILL");
-      await exited;
-    },
-  };
+  const child = new Child(command, argv, { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
+  // The lookahead waits for the end of the line, which may arrive in pieces.
+  const [, url = ""] = await child.printed(new RegExp(`(?:${ready.source})(?=.*\\n)`, "m"));
+  return { url, [Symbol.asyncDispose]: () => child[Symbol.asyncDispose]() };
 }
 
 /** Creates a folder with these files and the checks, in place of an earlier one. */

@@ -1,12 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { ConfigurationSource } from "../../../node/config/source.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -33,7 +31,7 @@ async function signInWithToken(page: Page, token: string): Promise<void> {
 }
 
 async function singleMember(): Promise<{ url: string; admin: AdminClient } & AsyncDisposable> {
-  const data = mkdtempSync(join(tmpdir(), "concord-single-"));
+  const data = temporaryFolder();
   const [url, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
   const flags = [`--data-dir=${data}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peer}`];
   const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), SILENT_LOGGER);
@@ -46,7 +44,6 @@ async function singleMember(): Promise<{ url: string; admin: AdminClient } & Asy
     async [Symbol.asyncDispose]() {
       await admin.close();
       await server.stop();
-      rmSync(data, { recursive: true, force: true });
     },
   };
 }

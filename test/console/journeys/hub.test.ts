@@ -1,10 +1,7 @@
-import { exec } from "node:child_process";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import type { Page } from "playwright-core";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { TurnPage } from "../../../hub/delivery/turn-schema.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { findings } from "../support/axe.ts";
@@ -13,6 +10,8 @@ import { button, failEvents, field, hubWithService, SECRET, signInToHub } from "
 import { sees, tabTo, useBrowser } from "../support/journey.ts";
 import { listening, proxyBelow } from "../support/proxy.ts";
 import { goTo } from "../support/tabs.ts";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const openProfile = useBrowser();
 const log = (page: Page) => page.getByRole("log");
@@ -26,10 +25,9 @@ async function signedIn({ url, token }: { url: string; token: string }, view: st
 }
 
 test("hub: a new user signs in behind a path prefix, chats with the keyboard, and runs the command", async () => {
-  const cwd = await mkdtemp(join(tmpdir(), "hub-"));
-  onTestFinished(() => rm(cwd, { recursive: true }));
+  const cwd = temporaryFolder();
   await using hub = await startTestHub({ dataDir: join(cwd, ".concord/hub") });
-  const run = async (page: Page) => promisify(exec)(await page.locator(".command code").innerText(), { cwd });
+  const run = async (page: Page) => new Child("sh", ["-c", await page.locator(".command code").innerText()], { cwd }).output();
   const url = `http://127.0.0.1:${await listening(proxyBelow("/tools/hub", hub))}/tools/hub`;
   const profile = await openProfile();
   const urls: string[] = [];
@@ -39,7 +37,7 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   await field(page, "Token").fill("cnc_wrong");
   await page.keyboard.press("Enter");
   await sees(page.getByRole("alert"), "The token is invalid");
-  await signInToHub(page, (await run(page)).stdout);
+  await signInToHub(page, await run(page));
 
   await tabTo(page, field(page, "Message"));
   await page.keyboard.press("Enter");

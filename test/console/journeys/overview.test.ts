@@ -1,14 +1,11 @@
-import { execFile } from "node:child_process";
-import { join } from "node:path";
-import { promisify } from "node:util";
 import type { Locator, Page } from "playwright-core";
 import { expect, test } from "vitest";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
 import { sees, tabTo, useBrowser, HEALTHY } from "../support/journey.ts";
 import { goTo, signIn, WAIT_MS } from "../support/tabs.ts";
+import { Child } from "../../support/child.ts";
 
 const openProfile = useBrowser();
-const CONCORD = join(import.meta.dirname, "../../../node/cli/concord.js");
 
 const region = (page: Page, name: string): Locator => page.getByRole("region", { name, exact: true });
 const banner = (page: Page): Locator => region(page, "Cluster status");
@@ -35,11 +32,7 @@ test("guides through the first steps by keyboard, and shows the key that the cop
   await page.keyboard.press("Enter");
   const copied = (): Promise<string> => page.evaluate(() => navigator.clipboard.readText());
   await expect.poll(copied, { timeout: WAIT_MS }).toMatch(/^concord /);
-  await promisify(execFile)(process.execPath, [
-    CONCORD,
-    ...(await copied()).split(" ").slice(1),
-    `--timeout=${WAIT_MS}`,
-  ]);
+  await Child.concord([...(await copied()).split(" ").slice(1), `--timeout=${WAIT_MS}`]).output();
   await sees(write, "greeting was written");
   expect((await cluster.client.read("greeting"))?.text()).toBe("Hello");
   await tabTo(page, write.getByRole("link", { name: "greeting" }));

@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { packagePath } from "../../../common/package.ts";
 import { connect } from "../../../hub/client/index.ts";
+import { Child } from "../../support/child.ts";
 import { send, startTestHub } from "../../support/hub/hub.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -31,16 +30,14 @@ async function startExample(tokenSeconds: number) {
   const proxy = await FaultProxy.open(() => server.port);
   const hub = await connect({ url: server.url, token: server.token });
   const env = { HUB_URL: proxy.url, HUB_TOKEN: server.token, PORT: `${port}`, TOKEN_SECONDS: `${tokenSeconds}` };
-  const example = spawn(process.execPath, [packagePath("examples/web-chat/server.ts")], {
-    env,
-    stdio: ["ignore", "pipe", "inherit"],
-  });
+  const example = Child.node([packagePath("examples/web-chat/server.ts")], { env });
   onTestFinished(async () => {
-    example.kill();
+    await example.stop();
     await Promise.all([hub.close(), proxy.close()]);
     await server[Symbol.asyncDispose]();
   });
-  expect(String(await once(example.stdout, "data"))).toContain(url);
+  await example.printed(/http:\S+\s/);
+  expect(example.out).toContain(url);
 
   const { context } = await openProfile();
   const tab = async () => {

@@ -1,5 +1,5 @@
 import { METRICS_PORT } from "../../../operator/resources/names.ts";
-import { apply, get, type KubeObject, kubectl, list, until } from "./kubectl.ts";
+import { apply, get, type KubeObject, kubectl, list, pollFor } from "./kubectl.ts";
 
 export interface Condition {
   readonly type: string;
@@ -93,7 +93,7 @@ export class TestCluster {
     const startedMs = Date.now();
     let last = "";
     try {
-      await until(`ConcordCluster ${this.name} to be Ready`, timeoutMs, async () => {
+      await pollFor(`ConcordCluster ${this.name} to be Ready`, timeoutMs, async () => {
         const object = await this.object();
         const status = (object.status ?? {}) as ClusterStatus;
         last = JSON.stringify(status.conditions);
@@ -113,7 +113,7 @@ export class TestCluster {
   }
 
   async conditionBecomes(type: string, status: string, reason: string, timeoutMs = 120_000): Promise<Condition> {
-    return until(`${type} to be ${status} with ${reason}`, timeoutMs, async () => {
+    return pollFor(`${type} to be ${status} with ${reason}`, timeoutMs, async () => {
       const condition = await this.condition(type);
       return condition?.status === status && condition.reason === reason ? condition : undefined;
     });
@@ -129,7 +129,7 @@ export class TestCluster {
     });
     let last: Condition | undefined;
     try {
-      await until(`ConcordOperation ${name} to end`, timeoutMs, async () => {
+      await pollFor(`ConcordOperation ${name} to end`, timeoutMs, async () => {
         const { status = {} } = (await get(this.namespace, "concordoperation", name)) ?? {};
         last = (status["conditions"] as readonly Condition[] | undefined)?.find(({ type }) => type === "Succeeded");
         return last !== undefined && last.status !== "Unknown";
@@ -162,7 +162,7 @@ export class TestCluster {
 
   /** Reads the members' metrics, because the status can name a former leader for up to a minute. */
   async leaderPod(): Promise<string> {
-    return until("one member to lead", 30_000, async () => {
+    return pollFor("one member to lead", 30_000, async () => {
       const names = (await this.pods()).map(({ metadata }) => metadata.name);
       const leaders = await Promise.all(names.map((name) => this.#isLeader(name)));
       const leading = names.filter((_, index) => leaders[index] === true);

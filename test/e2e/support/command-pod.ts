@@ -1,4 +1,4 @@
-import { apply, get, kubectl, until } from "./kubectl.ts";
+import { apply, get, kubectl, pollFor } from "./kubectl.ts";
 
 interface Connection {
   readonly env: Readonly<Record<string, string>>;
@@ -57,14 +57,14 @@ export class CommandPod {
         volumes: [{ name: "tls", ...connection.volume }],
       },
     });
-    await until(
+    await pollFor(
       `pod ${name} to run`,
       60_000,
       async () => (await get(namespace, "pod", name))?.status?.["phase"] === "Running",
     );
     const pod = new CommandPod(namespace, name);
     // A node's network learns of a ready cluster a moment later.
-    await until(`the Service of ${cluster} to respond`, 30_000, () =>
+    await pollFor(`the Service of ${cluster} to respond`, 30_000, () =>
       pod.run("get", connection.readableKey, "--count"),
     );
     return pod;

@@ -1,8 +1,5 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
-
-const execute = promisify(execFile);
-const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
+import { Child } from "../../support/child.ts";
+import { until } from "../../support/wait.ts";
 
 export interface RunOptions {
   readonly input?: string;
@@ -10,15 +7,8 @@ export interface RunOptions {
 }
 
 /** Runs a program and returns its standard output. If it fails, the error includes its output. */
-export async function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
-  const child = execute(program, [...args], { maxBuffer: OUTPUT_BYTES_MAX, timeout: options.timeoutMs ?? 120_000 });
-  child.child.stdin?.end(options.input ?? "");
-  try {
-    return (await child).stdout;
-  } catch (cause) {
-    const { stdout = "", stderr = "" } = cause as { stdout?: string; stderr?: string };
-    throw new Error(`${program} ${args.join(" ")} failed: ${stdout}${stderr}`, { cause });
-  }
+export function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
+  return new Child(program, args, { input: options.input ?? "", timeout: options.timeoutMs ?? 120_000 }).output();
 }
 
 export function kubectl(...args: string[]): Promise<string> {
@@ -68,25 +58,10 @@ export async function list<T extends KubeObject = KubeObject>(
   return (JSON.parse(text) as { items: T[] }).items;
 }
 
-/** Polls until the result is neither undefined nor false. */
-export async function until<T>(
+/** Calls `until` with an interval that suits probes which start kubectl. */
+export const pollFor = <T>(
   what: string,
   timeoutMs: number,
-  request: () => Promise<T | undefined | false>,
-  everyMs = 500,
-): Promise<T> {
-  const deadlineMs = Date.now() + timeoutMs;
-  let problem: unknown;
-  for (;;) {
-    try {
-      const response = await request();
-      if (response !== undefined && response !== false) return response;
-      problem = undefined;
-    } catch (error) {
-      problem = error;
-    }
-    if (Date.now() > deadlineMs)
-      throw new Error(`Timed out after ${timeoutMs} ms waiting for ${what}`, { cause: problem });
-    await new Promise((resolve) => setTimeout(resolve, everyMs));
-  }
-}
+  find: () => Promise<T | undefined | false>,
+  intervalMs = 500,
+): Promise<T> => until<T>(find, { what, timeoutMs, intervalMs });

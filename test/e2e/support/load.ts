@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
-import { apply, get, kubectl, until } from "./kubectl.ts";
+import { apply, get, kubectl, pollFor } from "./kubectl.ts";
 
 /** The generator's measurements since its first write. */
 export interface LoadFigures {
@@ -115,7 +115,7 @@ export class Load<Result = LoadResult> {
       },
     );
     const load = new Load<Result>(namespace, pod);
-    await until("acknowledged writes", 60_000, async () => (await load.figures()).acknowledged > 20);
+    await pollFor("acknowledged writes", 60_000, async () => (await load.figures()).acknowledged > 20);
     return load;
   }
 
@@ -128,7 +128,7 @@ export class Load<Result = LoadResult> {
   /** Waits until `count` more writes are acknowledged. */
   async writes(count: number): Promise<void> {
     const before = (await this.figures()).acknowledged;
-    await until(`${count} more acknowledged writes`, 120_000, async () => {
+    await pollFor(`${count} more acknowledged writes`, 120_000, async () => {
       return (await this.figures()).acknowledged >= before + count;
     });
   }
@@ -137,7 +137,7 @@ export class Load<Result = LoadResult> {
   async stop(): Promise<Result> {
     const write = "require('node:fs').writeFileSync('/tmp/stop', '')";
     await kubectl("-n", this.#namespace, "exec", this.#pod, "--", "node", "-e", write);
-    await until("the end of the load", 120_000, async () => {
+    await pollFor("the end of the load", 120_000, async () => {
       const pod = await get(this.#namespace, "pod", this.#pod);
       return ["Succeeded", "Failed"].includes((pod?.status?.["phase"] as string | undefined) ?? "");
     });

@@ -1,10 +1,9 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseImage } from "../../../tools/kubernetes/image.ts";
 import { imageFlags } from "../../../tools/kubernetes/plan.ts";
-import { kubectl, run, until } from "./kubectl.ts";
+import { Child } from "../../support/child.ts";
+import { kubectl, pollFor, run } from "./kubectl.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const RELEASE = "concord-operator";
@@ -59,36 +58,32 @@ async function helmInstall(image: string): Promise<InstalledOperator> {
 async function runHere(): Promise<InstalledOperator> {
   await kubectl("apply", "--server-side", "--force-conflicts", "-f", `${root}crds`);
   const log = createWriteStream(process.env["CONCORD_E2E_OPERATOR_LOG"] ?? "/dev/null");
-  let child: ChildProcess;
+  let child: Child;
   let stopping = false;
   // An operator that loses its lease exits, so it is restarted as a Deployment would do.
   const start = (): void => {
-    child = spawn(
-      process.execPath,
+    child = Child.concord(
       [
-        `${root}node/cli/concord.js`,
         "operator",
         ...["--image", imageUnderTest(), "--metrics-address", "127.0.0.1:0", "--log-level", "debug"],
         ...["--leader-election-namespace", "default"],
       ],
       { stdio: ["ignore", "pipe", "inherit"] },
     );
-    child.stdout?.pipe(log, { end: false });
-    child.once("exit", () => {
+    child.process.stdout?.pipe(log, { end: false });
+    void child.exited.then(() => {
       if (!stopping) setTimeout(start, 1000);
     });
   };
   start();
-  await until("the operator's lease", 30_000, async () => {
+  await pollFor("the operator's lease", 30_000, async () => {
     const holder = await kubectl("-n", "default", "get", "lease", RELEASE, "-o", "jsonpath={.spec.holderIdentity}");
     return holder !== "";
   });
   return {
     uninstall: async () => {
       stopping = true;
-      const exited = once(child, "exit");
-      child.kill("SIGTERM");
-      await exited;
+      await child.stop("SIGTERM");
       log.end();
     },
   };

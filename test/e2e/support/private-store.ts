@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createCa, issueCertificate } from "../../../common/certificates/pki.ts";
 import { CONTAINER_SECURITY, podSecurity } from "../../../operator/resources/pod-security.ts";
-import { apply, kubectl, run, until } from "./kubectl.ts";
+import { apply, kubectl, pollFor, run } from "./kubectl.ts";
 
 const NAME = "private-store";
 const PORT = 8443;
@@ -63,7 +63,7 @@ export async function startPrivateStore(
   await kubectl("-n", namespace, "wait", `pod/${NAME}`, "--for=condition=Ready", "--timeout=100s");
   // A pod that is created before the policy takes effect would look for the credentials of its machine.
   const input = JSON.stringify({ ...object("Pod", "trial"), spec: { ...spec, serviceAccountName: WRITER } });
-  await until("pods to get an identity", 60_000, async () =>
+  await pollFor("pods to get an identity", 60_000, async () =>
     (await run("kubectl", ["create", "--dry-run=server", "-o", "json", "-f", "-"], { input })).includes("AWS_ROLE_ARN"),
   );
   return {
