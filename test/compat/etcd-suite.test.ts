@@ -71,6 +71,7 @@ async function run(folder: string, name: string): Promise<string> {
   const args = [`-bin-dir=${programs}`, `-test.run=^${name}$`, "-test.v", "-test.timeout=110s"];
   // The tests log their whole environment, which may contain secrets.
   const env = { PATH: process.env["PATH"], TMPDIR: programs };
-  const { out, err } = await new Child(join(programs, `${folder}.test`), args, { cwd: join(sources, folder), env }).exited;
+  const { out, err } = await new Child(join(programs, `${folder}.test`), args, { cwd: join(sources, folder), env })
+    .exited;
   return out + err;
 }

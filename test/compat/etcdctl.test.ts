@@ -74,15 +74,15 @@ test("etcdctl saves a snapshot of both, and etcdutl rejects Concord's", async ()
   const directory = temporaryFolder({ onDisk: true });
   const file = (side: Side): string => join(directory, side.subject.name);
   const status = async (side: Side) => runCommand(etcdBinary("etcdutl"), ["snapshot", "status", file(side)]);
-    for (const side of [etcd, concord]) await side.etcdctl("put snapshot", { stdin: "x".repeat(100_000) });
-    for (const side of [etcd, concord])
-      expect(await words(side, `snapshot save ${file(side)}`)).toMatch(
-        /^Snapshot saved at .*\nServer version 3\.[67]\.0\n$/,
-      );
-    expect((await status(etcd)).status).toBe(0);
-    const rejected = await status(concord);
-    expect(rejected.status).toBe(1);
-    expect(rejected.stderr).toContain("invalid database");
+  for (const side of [etcd, concord]) await side.etcdctl("put snapshot", { stdin: "x".repeat(100_000) });
+  for (const side of [etcd, concord])
+    expect(await words(side, `snapshot save ${file(side)}`)).toMatch(
+      /^Snapshot saved at .*\nServer version 3\.[67]\.0\n$/,
+    );
+  expect((await status(etcd)).status).toBe(0);
+  const rejected = await status(concord);
+  expect(rejected.status).toBe(1);
+  expect(rejected.stderr).toContain("invalid database");
 });
 
 function report(all: readonly Compared[]): string {

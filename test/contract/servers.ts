@@ -30,7 +30,9 @@ export async function startServer(product: Product, folder: string): Promise<Ser
     env: { TMPDIR: folder },
     stdio: ["ignore", "ignore", "inherit"],
   });
-  const stop = async (): Promise<void> => void (await child.stop("SIGTERM"));
+  const stop = async (): Promise<void> => {
+    await child.stop("SIGTERM");
+  };
   const ready = async (): Promise<void> => {
     await until(async () => !child.isRunning || (await fetch(`${url}/readyz`)).ok, { what: url, intervalMs: 100 });
     if (!child.isRunning) throw new Error(`The ${product} has exited. See its log above`);

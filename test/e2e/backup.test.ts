@@ -233,8 +233,14 @@ async function livesOnce(value: string): Promise<{ readonly single: string; read
     return schedule?.status?.["lastSuccessfulBackup"] as string | undefined;
   };
   const first = await pollFor("the first backup", 120_000, newest);
-  const last = await pollFor("the next backup", 150_000, async () => ((await newest()) === first ? undefined : newest()));
-  await pollFor("the first one to go", 60_000, async () => (await get(namespace, "concordbackup", first)) === undefined);
+  const last = await pollFor("the next backup", 150_000, async () =>
+    (await newest()) === first ? undefined : newest(),
+  );
+  await pollFor(
+    "the first one to go",
+    60_000,
+    async () => (await get(namespace, "concordbackup", first)) === undefined,
+  );
   await twin.conditionBecomes("ContinuousBackup", "True", "Shipping");
   await pollFor("the log to be in the bucket", 60_000, async () => (await shippedRevision(namespace)) >= revision);
   const { continuousBackup } = (await twin.object()).status as { continuousBackup?: { path: string } };

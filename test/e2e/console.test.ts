@@ -17,7 +17,9 @@ async function startConsole(cluster: string): Promise<string> {
     env: { ...process.env, PATH: `${plugins}${delimiter}${process.env["PATH"] ?? ""}` },
     stdio: ["ignore", "pipe", "inherit"],
   });
-  onTestFinished(async () => void (await child.stop("SIGTERM")));
+  onTestFinished(async () => {
+    await child.stop("SIGTERM");
+  });
   const [url] = await child.printed(/http:\S+(?=\s)/);
   return url;
 }

@@ -52,19 +52,19 @@ describe("installing", () => {
       "jsonpath={..spec.properties.replicas.maximum}",
     ];
     const missing = "concordbackups.concord.io";
-      cpSync(CHART, older, { recursive: true });
-      const file = join(older, "templates/crds.yaml");
-      const crds = readFileSync(file, "utf8").replace("maximum: 7", "maximum: 5").split(/^---$/m);
-      writeFileSync(file, crds.filter((crd) => !crd.includes(`name: ${missing}`)).join("---"));
-      await kubectl("delete", "crd", missing, "--ignore-not-found");
-      const [name = "", , ...rest] = PLACE;
-      await run("helm", ["install", name, older, ...rest, ...TAKE_OVER]);
-      expect(await kubectl(...definition)).toBe("5");
-      await run("helm", ["upgrade", ...PLACE]);
-      expect(await kubectl(...definition)).toBe("7");
-      expect(await kubectl("get", "crd", missing, "-o", "name")).toContain(missing);
-      await run("helm", ["uninstall", name, "--namespace", NAMESPACE]);
-      expect(await kubectl("get", "crd", missing, "-o", "name")).toContain(missing);
+    cpSync(CHART, older, { recursive: true });
+    const file = join(older, "templates/crds.yaml");
+    const crds = readFileSync(file, "utf8").replace("maximum: 7", "maximum: 5").split(/^---$/m);
+    writeFileSync(file, crds.filter((crd) => !crd.includes(`name: ${missing}`)).join("---"));
+    await kubectl("delete", "crd", missing, "--ignore-not-found");
+    const [name = "", , ...rest] = PLACE;
+    await run("helm", ["install", name, older, ...rest, ...TAKE_OVER]);
+    expect(await kubectl(...definition)).toBe("5");
+    await run("helm", ["upgrade", ...PLACE]);
+    expect(await kubectl(...definition)).toBe("7");
+    expect(await kubectl("get", "crd", missing, "-o", "name")).toContain(missing);
+    await run("helm", ["uninstall", name, "--namespace", NAMESPACE]);
+    expect(await kubectl("get", "crd", missing, "-o", "name")).toContain(missing);
   });
 
   test("a release can take over CRDs that kubectl applied", async () => {

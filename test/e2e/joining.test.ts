@@ -28,16 +28,16 @@ afterAll(() => kubectl("delete", "namespace", NAMESPACE, "--wait=false", "--igno
 async function buildImage(): Promise<void> {
   const context = temporaryFolder();
   const copy = (from: string, to: string): void => cpSync(join(ROOT, from), join(context, to), { recursive: true });
-    cpSync(EXAMPLE, context, { recursive: true });
-    for (const path of ["package.json", "dist/library", "dist/program", "node/cli/concord.js"])
-      copy(path, `node_modules/concord-kv/${path}`);
-    mkdirSync(join(context, "node_modules/.bin"));
-    symlinkSync("../concord-kv/node/cli/concord.js", join(context, "node_modules/.bin/concord"));
-    const native = JSON.parse(await run("npm", ["query", "--prefix", ROOT, "#classic-level, #classic-level *"])) as {
-      location: string;
-    }[];
-    for (const { location } of native) copy(location, location);
-    await inject("image", IMAGE, context);
+  cpSync(EXAMPLE, context, { recursive: true });
+  for (const path of ["package.json", "dist/library", "dist/program", "node/cli/concord.js"])
+    copy(path, `node_modules/concord-kv/${path}`);
+  mkdirSync(join(context, "node_modules/.bin"));
+  symlinkSync("../concord-kv/node/cli/concord.js", join(context, "node_modules/.bin/concord"));
+  const native = JSON.parse(await run("npm", ["query", "--prefix", ROOT, "#classic-level, #classic-level *"])) as {
+    location: string;
+  }[];
+  for (const { location } of native) copy(location, location);
+  await inject("image", IMAGE, context);
 }
 
 let deployed: Promise<void> | undefined;

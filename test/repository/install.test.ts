@@ -37,21 +37,21 @@ describe.skipIf(kubectl === undefined)("the kustomization", () => {
 
   it("is a base whose namespace and image an overlay can set", () => {
     const overlay = temporaryFolder();
-      const [name = ""] = IMAGE.split(":");
-      const kustomization = {
-        resources: [relative(overlay, CHARTS)],
-        namespace: "kv",
-        images: [{ name, newTag: "9" }],
-      };
-      writeFileSync(join(overlay, "kustomization.yaml"), JSON.stringify(kustomization));
-      const objects = build(overlay);
-      const namespaces = objects.flatMap(({ kind, metadata, subjects = [] }) => [
-        ...(kind === "Namespace" ? [metadata.name] : []),
-        ...(metadata.namespace === undefined ? [] : [metadata.namespace]),
-        ...subjects.map(({ namespace }) => namespace),
-      ]);
-      expect(new Set(namespaces)).toEqual(new Set(["kv"]));
-      expect(JSON.stringify(objects)).toContain(`"${name}:9"`);
+    const [name = ""] = IMAGE.split(":");
+    const kustomization = {
+      resources: [relative(overlay, CHARTS)],
+      namespace: "kv",
+      images: [{ name, newTag: "9" }],
+    };
+    writeFileSync(join(overlay, "kustomization.yaml"), JSON.stringify(kustomization));
+    const objects = build(overlay);
+    const namespaces = objects.flatMap(({ kind, metadata, subjects = [] }) => [
+      ...(kind === "Namespace" ? [metadata.name] : []),
+      ...(metadata.namespace === undefined ? [] : [metadata.namespace]),
+      ...subjects.map(({ namespace }) => namespace),
+    ]);
+    expect(new Set(namespaces)).toEqual(new Set(["kv"]));
+    expect(JSON.stringify(objects)).toContain(`"${name}:9"`);
   });
 });
 

@@ -78,18 +78,18 @@ test("the hub's client for browsers uses nothing of Node.js, and is below 20 KB"
 
 test("the embedded store runs in memory without its package, and names the package when it needs its files", () => {
   const directory = temporaryFolder();
-    cpSync(LIBRARY, directory, { recursive: true });
-    writeFileSync(join(directory, "package.json"), '{"type": "module"}');
-    const program = `
+  cpSync(LIBRARY, directory, { recursive: true });
+  writeFileSync(join(directory, "package.json"), '{"type": "module"}');
+  const program = `
       import { Concord } from "./index.js";
       await using store = await Concord.open({ memory: true });
       console.log((await store.put("greeting", "hello")).revision > 0);
       await Concord.open({ dataDir: "data", readyTimeoutMs: 600_000 }).catch((error) => console.log(error.message));`;
-    writeFileSync(join(directory, "program.js"), program);
-    // A failed `open` must not keep the process alive until its timeout.
-    const options = { cwd: directory, encoding: "utf8", timeout: 120_000 } as const;
-    const output = execFileSync(process.execPath, ["program.js"], options);
-    expect(output).toMatch(/^true\n.*install the package where the bundle runs/);
+  writeFileSync(join(directory, "program.js"), program);
+  // A failed `open` must not keep the process alive until its timeout.
+  const options = { cwd: directory, encoding: "utf8", timeout: 120_000 } as const;
+  const output = execFileSync(process.execPath, ["program.js"], options);
+  expect(output).toMatch(/^true\n.*install the package where the bundle runs/);
 });
 
 /** A minimal user of the package. */

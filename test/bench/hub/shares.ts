@@ -64,8 +64,6 @@ async function main(): Promise<void> {
   }
 }
 
-
-
 async function call(port: number, token: string, line: string, body?: unknown): Promise<string> {
   const [method = "", path = ""] = line.split(" ");
   const response = await fetch(`http://127.0.0.1:${port}/v1${path}`, {

@@ -189,4 +189,13 @@ const COMMANDS: readonly HubRequest[] = [
   ["erase", "kim", "--alone", "--remove-opt-out"],
 ].map((words) => ({ argv: ["hub", ...words, "--output=json"] }));
 
-export const HUB_REQUESTS: readonly HubRequest[] = [...HISTORY, ...DELIVERY, ...PEOPLE, ...CAMPAIGNS, ...CHANGES, ...TURNS, ...GRPC, ...COMMANDS];
+export const HUB_REQUESTS: readonly HubRequest[] = [
+  ...HISTORY,
+  ...DELIVERY,
+  ...PEOPLE,
+  ...CAMPAIGNS,
+  ...CHANGES,
+  ...TURNS,
+  ...GRPC,
+  ...COMMANDS,
+];

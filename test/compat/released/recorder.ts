@@ -104,7 +104,10 @@ export async function ship(
   const verify = () => program.concord(["snapshot", "verify", folder, "-o", "json", ...keyFlags]);
   await until(async () => (await verify()).status === 0, SLOW);
   return async (revision) => {
-    await until(async () => (JSON.parse((await verify()).out) as { readonly revision: number }).revision === revision, SLOW);
+    await until(
+      async () => (JSON.parse((await verify()).out) as { readonly revision: number }).revision === revision,
+      SLOW,
+    );
     await shipper.stop("SIGTERM");
   };
 }

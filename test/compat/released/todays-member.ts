@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { ConfigurationSource } from "../../../node/config/source.ts";
 import { NodeServer } from "../../../node/server.ts";
+import { replicaName } from "../../../node/storage/replica-name.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { freePort } from "../../support/free-port.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
@@ -25,7 +26,11 @@ export async function startTodaysMember(
   const url = `http://127.0.0.1:${await freePort()}`;
   const argv = [`--data-dir=${directory}`, "--auto-compaction-retention=0", `--listen-client-urls=${url}`];
   argv.push(...(flags ?? (await staticFlags())));
-  const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(argv, {})), SILENT_LOGGER);
+  const chosenName = argv.some((flag) => flag.startsWith("--join=")) ? replicaName(directory) : undefined;
+  const server = new NodeServer(
+    new ConfigurationSource(() => loadConfiguration(argv, {}, { chosenName })),
+    SILENT_LOGGER,
+  );
   await server.start();
   await server.ready();
   return { url, [Symbol.asyncDispose]: () => server.stop() };

@@ -27,7 +27,8 @@ async function signedIn({ url, token }: { url: string; token: string }, view: st
 test("hub: a new user signs in behind a path prefix, chats with the keyboard, and runs the command", async () => {
   const cwd = temporaryFolder();
   await using hub = await startTestHub({ dataDir: join(cwd, ".concord/hub") });
-  const run = async (page: Page) => new Child("sh", ["-c", await page.locator(".command code").innerText()], { cwd }).output();
+  const run = async (page: Page) =>
+    new Child("sh", ["-c", await page.locator(".command code").innerText()], { cwd }).output();
   const url = `http://127.0.0.1:${await listening(proxyBelow("/tools/hub", hub))}/tools/hub`;
   const profile = await openProfile();
   const urls: string[] = [];
