@@ -1,21 +1,20 @@
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
+import { rmSync } from "node:fs";
 import { localMembers, type LocalMember, PORT_STEP, startMember } from "../../node/cli/local-cluster.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { reservePort } from "../support/free-port.ts";
+import { until } from "../support/wait.ts";
 import { EtcdClient, type EndpointStatus } from "./etcd-client.ts";
 
 /** `fetch` blocks some ports below 7,000, and port 10,080, as browsers do. */
 const PORT_MIN = 7_000;
 const PORT_RANGE = 3_000;
 const PORT_TRIES = 20;
-const POLL_MS = 20;
 const POLL_TIMEOUT_MS = 1_000;
 /** This only detects hangs, so it is long enough for a machine that is paused. */
-const HEALTHY_TIMEOUT_MS = 180_000;
+export const PATIENCE_MS = 180_000;
+const WAIT = { timeoutMs: PATIENCE_MS, intervalMs: 40 };
 
 /** How a process exited. */
 export interface Ended {
@@ -47,7 +46,7 @@ export class ProcessCluster {
     size = 3,
     prepare: (members: readonly LocalMember[]) => Promise<void> = () => Promise.resolve(),
   ): Promise<ProcessCluster> {
-    const directory = mkdtempSync(join(tmpdir(), "concord-chaos-"));
+    const directory = temporaryFolder();
     const cluster = new ProcessCluster(directory, await freeMembers(directory, size));
     await prepare(cluster.members);
     for (const member of cluster.members) cluster.run(member);
@@ -91,30 +90,28 @@ export class ProcessCluster {
 
   /** Waits for a member that reports itself as the leader. */
   async leader(): Promise<LocalMember> {
-    for (const deadline = performance.now() + HEALTHY_TIMEOUT_MS; performance.now() < deadline;) {
+    const find = async (): Promise<LocalMember | undefined> => {
       for (const member of this.members) {
         const status = await this.status(member);
         if (status !== undefined && status.leader === status.memberId) return member;
       }
-      await delay(POLL_MS);
-    }
-    throw new Error(`No leader within ${HEALTHY_TIMEOUT_MS} ms; logs in ${this.directory}`);
+      return undefined;
+    };
+    return until(find, { ...WAIT, what: `a leader in ${this.directory}` });
   }
 
   /** Waits until every member votes, follows the same leader, has caught up, and accepts writes. */
   async healthy(): Promise<void> {
-    let all: readonly (EndpointStatus | undefined)[] = [];
-    for (const deadline = performance.now() + HEALTHY_TIMEOUT_MS; performance.now() < deadline;) {
-      all = await Promise.all(this.members.map(async (member) => this.status(member)));
+    const check = async (): Promise<boolean> => {
+      const all = await Promise.all(this.members.map(async (member) => this.status(member)));
       const leader = all[0]?.leader ?? "0";
       const furthest = Math.max(...all.map((status) => status?.appliedIndex ?? 0));
       const agree = (status: EndpointStatus | undefined): boolean =>
         status !== undefined && status.leader === leader && !status.learner && status.appliedIndex > furthest - 5_000;
-      if (leader !== "0" && all.every(agree) && (await this.#writable())) return;
-      await delay(POLL_MS);
-    }
-    const last = JSON.stringify(all.map((status) => status ?? "no response"));
-    throw new Error(`Not healthy within ${HEALTHY_TIMEOUT_MS} ms: ${last}; logs in ${this.directory}`);
+      if (leader !== "0" && all.every(agree) && (await this.#writable())) return true;
+      throw new Error(JSON.stringify(all.map((status) => status ?? "no response")));
+    };
+    await until(check, { ...WAIT, what: `a healthy cluster in ${this.directory}` });
   }
 
   async #writable(): Promise<boolean> {
@@ -122,12 +119,15 @@ export class ProcessCluster {
     return (await Promise.allSettled(writes)).every(({ status }) => status === "fulfilled");
   }
 
+  async killAll(): Promise<void> {
+    const started = this.members.filter(({ name }) => this.#processes.has(name));
+    await Promise.all(started.map((member) => this.end(member, "SIGKILL")));
+  }
+
   /** Kills every process and, unless `keep` is set, removes the data. */
   async stop(keep = false): Promise<void> {
     for (const client of this.#clients.values()) client.close();
-    await Promise.all(
-      this.members.filter(({ name }) => this.#processes.has(name)).map(async (member) => this.end(member, "SIGKILL")),
-    );
+    await this.killAll();
     if (!keep) rmSync(this.directory, { recursive: true, force: true });
   }
 }

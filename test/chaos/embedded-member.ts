@@ -1,17 +1,14 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { EventEmitter, on, once } from "node:events";
+import { EventEmitter, on } from "node:events";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
+import { Child } from "../support/child.ts";
 import { freePort } from "../support/free-port.ts";
-import type { ProcessCluster } from "./cluster.ts";
-import { EtcdClient } from "./etcd-client.ts";
+import { until } from "../support/wait.ts";
+import { PATIENCE_MS, type ProcessCluster } from "./cluster.ts";
+import { clientAt } from "./etcd-client.ts";
 import type { WatchApi, WatchMessage } from "./watch-apis.ts";
 
 const REQUEST_TIMEOUT_MS = 5_000;
-const JOIN_TIMEOUT_MS = 180_000;
-const PAUSE_MS = 50;
 
 /** A message to the embedding program. */
 export type EmbeddedCommand =
@@ -35,7 +32,7 @@ export class EmbeddedMember implements WatchApi {
   readonly name = "in process";
   readonly #arguments: readonly string[];
   readonly #reports = new EventEmitter();
-  #child: ChildProcess | undefined;
+  #child: Child | undefined;
   #watches = 0;
 
   private constructor(programArguments: readonly string[]) {
@@ -52,30 +49,30 @@ export class EmbeddedMember implements WatchApi {
     const all = [...members, { name: "embedded", peerUrls: [peerUrl] }];
     const member = new EmbeddedMember([directory, JSON.stringify(all)]);
     member.run();
-    await added(cluster.endpoints[0] ?? "", peerUrl);
+    using client = clientAt(cluster.endpoints, 0);
+    // A cluster adds only a reachable member, so this retries until the program has opened its member.
+    const add = (): Promise<boolean> => client.addLearner(peerUrl, REQUEST_TIMEOUT_MS).then(() => true);
+    await until(add, { timeoutMs: PATIENCE_MS, intervalMs: 100 });
     return member;
   }
 
   run(): void {
-    const program = fileURLToPath(new URL("./embedded-program.ts", import.meta.url));
-    const child = fork(program, this.#arguments, { execArgv: [] });
-    child.on("message", (report: EmbeddedReport) => this.#reports.emit(String(report.watch), report));
-    // A message to a killed process is lost, which is intended.
-    child.on("error", () => undefined);
-    child.once("exit", () => this.#reports.emit("end"));
-    this.#child = child;
+    const args = [join(import.meta.dirname, "embedded-program.ts"), ...this.#arguments];
+    this.#child = Child.node(args, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+    this.#child.process.on("message", (report: EmbeddedReport) => this.#reports.emit(String(report.watch), report));
+    this.#child.process.once("exit", () => this.#reports.emit("end"));
+    // The listener has handled the messages, so they need not be kept.
+    void (async (child) => {
+      for (;;) await child.message();
+    })(this.#child).catch(() => undefined);
   }
 
   async kill(): Promise<void> {
-    const child = this.#child;
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const exit = once(child, "exit");
-    child.kill("SIGKILL");
-    await exit;
+    await this.#child?.stop();
   }
 
   async *open(from: number): AsyncIterable<WatchMessage> {
-    if (this.#child?.connected !== true) throw new Error("The program that embeds the member is not running");
+    if (this.#child?.process.connected !== true) throw new Error("The program that embeds the member is not running");
     const watch = this.#watches++;
     const ended = new AbortController();
     const end = (): void => ended.abort(new Error("The program that embeds the member exited"));
@@ -95,24 +92,6 @@ export class EmbeddedMember implements WatchApi {
   }
 
   #send(order: EmbeddedCommand): void {
-    if (this.#child?.connected === true) this.#child.send(order, () => undefined);
-  }
-}
-
-/** A cluster adds only a reachable member, so this retries until the program has opened its member. */
-async function added(endpoint: string, peerUrl: string): Promise<void> {
-  const client = new EtcdClient(endpoint);
-  try {
-    for (const deadline = performance.now() + JOIN_TIMEOUT_MS; ;) {
-      try {
-        await client.addLearner(peerUrl, REQUEST_TIMEOUT_MS);
-        return;
-      } catch (error) {
-        if (performance.now() > deadline) throw error;
-        await delay(PAUSE_MS);
-      }
-    }
-  } finally {
-    client.close();
+    if (this.#child?.process.connected === true) this.#child.process.send(order, () => undefined);
   }
 }

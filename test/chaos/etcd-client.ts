@@ -62,7 +62,7 @@ interface StatusResponse {
 const PAGE_KEYS = 10_000;
 
 /** An etcd API client for one endpoint, with its own connection and no retries. */
-export class EtcdClient {
+export class EtcdClient implements Disposable {
   readonly #client: Client;
 
   constructor(url: string) {
@@ -201,6 +201,10 @@ export class EtcdClient {
     this.#client.close();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   async unary<Response>(
     service: keyof typeof SERVICES,
     method: string,
@@ -224,6 +228,15 @@ export class EtcdClient {
       );
     });
   }
+}
+
+/** Connects to the endpoint that `attempt` selects, so that a client moves to the next member by counting. */
+export function clientAt(endpoints: readonly string[], attempt: number): EtcdClient {
+  return new EtcdClient(endpointOf(endpoints, attempt));
+}
+
+export function endpointOf(endpoints: readonly string[], attempt: number): string {
+  return endpoints[attempt % endpoints.length] ?? "";
 }
 
 function definitionOf(service: keyof typeof SERVICES, method: string): MethodDefinition<object, object> {

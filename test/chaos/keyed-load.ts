@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { EtcdClient } from "./etcd-client.ts";
+import { Load } from "./driver.ts";
+import { clientAt } from "./etcd-client.ts";
 import { KeyedClient, NumberedClient } from "./repeating-client.ts";
 
 const PAUSE_FAILED_MS = 25;
@@ -20,40 +21,27 @@ export interface KeyedResult {
  * Clients that retry every write until it succeeds, each write to a new key. Half of the clients use idempotency keys,
  * and the others number their writes.
  */
-export class KeyedLoad {
+export class KeyedLoad extends Load {
   readonly #endpoints: readonly string[];
   readonly #prefix: string;
   readonly #written = new Map<string, string>();
   readonly #differing: string[] = [];
-  readonly #clients: readonly Promise<void>[];
   #retries = 0;
-  #stopping = false;
 
   constructor(endpoints: readonly string[], clients: number, prefix: string) {
+    super();
     this.#endpoints = endpoints;
     this.#prefix = prefix;
-    this.#clients = Array.from({ length: clients }, async (_, number) => this.#run(number));
+    this.start(clients, (number) => this.#run(number));
   }
 
-  /** Waits until `count` more writes have succeeded. */
-  async advance(count: number, timeoutMs: number): Promise<void> {
-    const target = this.#written.size + count;
-    for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {
-      if (this.#written.size >= target) return;
-      await delay(5);
-    }
-    throw new Error(`Fewer than ${count} writes succeeded within ${timeoutMs} ms`);
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await Promise.all(this.#clients);
+  get done(): number {
+    return this.#written.size;
   }
 
   /** Reads everything back, linearizably. A key that was written twice has version 2. Call it after `stop`. */
-  async verify(endpoint: string): Promise<KeyedResult> {
-    const client = new EtcdClient(endpoint);
-    try {
+  async verify(): Promise<KeyedResult> {
+    using client = clientAt(this.#endpoints, 0);
       const rows = new Map((await client.list(this.#prefix, READ_TIMEOUT_MS)).map((row) => [row.key, row]));
       const wrong = [...this.#written].filter(([key, value]) => {
         const row = rows.get(key);
@@ -66,15 +54,12 @@ export class KeyedLoad {
         wrong: [...wrong.map(([key]) => key), ...unexpected],
         differing: this.#differing,
       };
-    } finally {
-      client.close();
-    }
   }
 
   async #run(number: number): Promise<void> {
     let endpoint = number % this.#endpoints.length;
     const client = number % 2 === 0 ? new KeyedClient() : new NumberedClient();
-    for (let sequence = 0; !this.#stopping; sequence += 1) {
+    for (let sequence = 0; !this.isStopping; sequence += 1) {
       const key = `${this.#prefix}${number}/${sequence}`;
       const value = `${key}=${Math.random()}`;
       let revision: string | undefined;

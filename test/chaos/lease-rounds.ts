@@ -1,6 +1,8 @@
 import { randomInt } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
-import type { ProcessCluster } from "./cluster.ts";
+import { until } from "../support/wait.ts";
+import { PATIENCE_MS, type ProcessCluster } from "./cluster.ts";
+import { runRounds } from "./driver.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { GrpcKeeper, type LeaseKeeper, RestKeeper } from "./lease-keepers.ts";
 import { earlyMs, LeaseLedger, type LedgerLease } from "./lease-ledger.ts";
@@ -22,8 +24,6 @@ const REQUEST_TIMEOUT_MS = 60_000;
 /** The gRPC status for a lease that does not exist. */
 const NOT_FOUND = 5;
 const UNAVAILABLE = 14;
-const RECOVERY_TIMEOUT_MS = 180_000;
-const END_TIMEOUT_MS = 180_000;
 const WRITES_BETWEEN = 50;
 const PAUSE_CUT_MS = 20;
 
@@ -67,32 +67,26 @@ export async function leasesThroughKills(cluster: ProcessCluster, leases: number
   );
   const keepers = keepersOf(kept, endpoints, ledger);
   const load = new WriteLoad(endpoints, WRITERS, "written/");
-  const leaderless: Leaderless[] = [];
   const left: LedgerLease[] = [];
-  try {
-    for (let round = 0; round < kills; round += 1) {
-      await cluster.healthy();
-      const ttls = Array.from(
-        { length: LEFT_PER_ROUND },
-        (_, at) => LEFT_TTL_SECONDS[at % LEFT_TTL_SECONDS.length] ?? 2,
-      );
+  const ttls = Array.from({ length: LEFT_PER_ROUND }, (_, at) => LEFT_TTL_SECONDS[at % LEFT_TTL_SECONDS.length] ?? 2);
+  const haveEnded = (): boolean => left.every(({ endedMs }) => endedMs !== undefined);
+  const outages = await runRounds(cluster, {
+    count: kills,
+    before: async () => {
       left.push(...(await grantAll(cluster, ledger, ttls)));
       // The kill falls at a random point in the life of those leases.
       await delay(randomInt(2_000));
-      const leader = await cluster.leader();
-      const fromMs = performance.now();
-      await cluster.end(leader, "SIGKILL");
-      await load.advance(WRITES_BETWEEN, RECOVERY_TIMEOUT_MS);
-      leaderless.push({ fromMs, forMs: load.widestGap(fromMs, performance.now()) });
-      cluster.run(leader);
-      await ended(left, END_TIMEOUT_MS);
-    }
-  } finally {
-    await Promise.all([load.stop(), ...keepers.map(async (keeper) => keeper.stop())]);
+    },
+    whileDown: () => load.advance(WRITES_BETWEEN),
+    // A lease that has not ended by then is reported as endless.
+    after: () => until(haveEnded, { timeoutMs: PATIENCE_MS }).catch(() => undefined),
+  }).finally(async () => {
+    await Promise.all([load, ...keepers].map((each) => each.stop()));
     watching.abort();
-    await Promise.all(cluster.members.map(async (member) => cluster.end(member, "SIGKILL")));
+    await cluster.killAll();
     await Promise.all(watches);
-  }
+  });
+  const leaderless = outages.map(({ fromMs, restartMs }) => ({ fromMs, forMs: load.widestGap(fromMs, restartMs) }));
   return roundOf(kept, left, keepers, leaderless);
 }
 
@@ -106,7 +100,7 @@ function roundOf(
   return {
     kept: [...new Set(keepers.map(({ api }) => api))].map((api) => {
       const own = keepers.filter((keeper) => keeper.api === api);
-      const renewals = own.reduce((sum, keeper) => sum + keeper.renewals, 0);
+      const renewals = own.reduce((sum, keeper) => sum + keeper.done, 0);
       return { api, leases: own.length * LEASES_PER_KEEPER, renewals };
     }),
     keptEnded: kept.filter(({ endedMs }) => endedMs !== undefined).map(({ key }) => key),
@@ -125,8 +119,7 @@ function latenessOf(lease: LedgerLease, endedMs: number, leaderless: readonly Le
 
 /** Grants leases and attaches a key to each. It omits those that expire first, as they can on a busy machine. */
 async function grantAll(cluster: ProcessCluster, ledger: LeaseLedger, ttls: readonly number[]): Promise<LedgerLease[]> {
-  const client = new EtcdClient((await cluster.leader()).clientUrl);
-  try {
+  using client = new EtcdClient((await cluster.leader()).clientUrl);
     const granted = await Promise.all(
       ttls.map(async (ttlSeconds) =>
         throughElections(async () => {
@@ -152,14 +145,11 @@ async function grantAll(cluster: ProcessCluster, ledger: LeaseLedger, ttls: read
       ),
     );
     return granted.filter((lease) => lease !== undefined);
-  } finally {
-    client.close();
-  }
 }
 
 /** A busy machine causes elections even without a kill. The attempt then starts again with a new lease. */
 async function throughElections<T>(attempt: () => Promise<T>): Promise<T> {
-  const deadline = performance.now() + RECOVERY_TIMEOUT_MS;
+  const deadline = performance.now() + PATIENCE_MS;
   for (;;) {
     try {
       return await attempt();
@@ -199,12 +189,5 @@ async function watchEnds(
     } catch {
       await delay(PAUSE_CUT_MS);
     }
-  }
-}
-
-async function ended(leases: readonly LedgerLease[], timeoutMs: number): Promise<void> {
-  for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {
-    if (leases.every(({ endedMs }) => endedMs !== undefined)) return;
-    await delay(PAUSE_CUT_MS);
   }
 }

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { EtcdClient, fateOf } from "./etcd-client.ts";
+import { Load } from "./driver.ts";
+import { clientAt, fateOf } from "./etcd-client.ts";
 
 const REQUEST_TIMEOUT_MS = 10_000;
 /** Pause between two writes of one client. */
@@ -22,7 +23,7 @@ export interface Result {
 }
 
 /** Clients that write a new key with every request, until they are stopped. */
-export class WriteLoad {
+export class WriteLoad extends Load {
   readonly #endpoints: readonly string[];
   readonly #prefix: string;
   readonly #acknowledged = new Map<string, string>();
@@ -30,33 +31,18 @@ export class WriteLoad {
   readonly #unknown = new Set<string>();
   /** The monotonic time of every acknowledged write. */
   readonly #acknowledgedAt: number[] = [];
-  readonly #errors = new Map<string, number>();
-  readonly #clients: readonly Promise<void>[];
-  #stopping = false;
+  /** The number of occurrences of each error message. */
+  readonly errors = new Map<string, number>();
 
   constructor(endpoints: readonly string[], clients: number, prefix: string) {
+    super();
     this.#endpoints = endpoints;
     this.#prefix = prefix;
-    this.#clients = Array.from({ length: clients }, async (_, number) => this.#run(number));
+    this.start(clients, (number) => this.#run(number));
   }
 
-  get acknowledged(): number {
+  get done(): number {
     return this.#acknowledged.size;
-  }
-
-  /** The number of occurrences of each error message. */
-  get errors(): ReadonlyMap<string, number> {
-    return this.#errors;
-  }
-
-  /** Waits until `count` more writes are acknowledged. */
-  async advance(count: number, timeoutMs: number): Promise<void> {
-    const target = this.#acknowledged.size + count;
-    for (const deadline = performance.now() + timeoutMs; performance.now() < deadline;) {
-      if (this.#acknowledged.size >= target) return;
-      await delay(5);
-    }
-    throw new Error(`Fewer than ${count} writes were acknowledged within ${timeoutMs} ms`);
   }
 
   /** Returns the longest time between `fromMs` and `toMs` in which no client's write was acknowledged. */
@@ -72,15 +58,9 @@ export class WriteLoad {
     return Math.max(widest, toMs - previous);
   }
 
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await Promise.all(this.#clients);
-  }
-
   /** Reads everything back, linearizably, and compares. Call it after `stop`. */
-  async verify(endpoint: string): Promise<Result> {
-    const client = new EtcdClient(endpoint);
-    try {
+  async verify(): Promise<Result> {
+    using client = clientAt(this.#endpoints, 0);
       const there = new Map((await client.list(this.#prefix, READ_TIMEOUT_MS)).map(({ key, value }) => [key, value]));
       return {
         acknowledged: this.#acknowledged.size,
@@ -90,16 +70,13 @@ export class WriteLoad {
         lost: [...this.#acknowledged].filter(([key, value]) => there.get(key) !== value).map(([key]) => key),
         resurrected: [...this.#failed].filter((key) => there.has(key)),
       };
-    } finally {
-      client.close();
-    }
   }
 
   /** Runs one client. It stays with an endpoint until a write fails, and then moves to the next. */
   async #run(number: number): Promise<void> {
-    let endpoint = number % this.#endpoints.length;
-    let client = new EtcdClient(this.#endpoints[endpoint] ?? "");
-    for (let sequence = 0; !this.#stopping; sequence += 1) {
+    let attempt = number;
+    let client = clientAt(this.#endpoints, attempt);
+    for (let sequence = 0; !this.isStopping; sequence += 1) {
       const key = `${this.#prefix}${number}/${sequence}`;
       const value = `${key}=${Math.random()}`;
       try {
@@ -110,8 +87,7 @@ export class WriteLoad {
         (fateOf(error) === "failed" ? this.#failed : this.#unknown).add(key);
         this.#count(error);
         client.close();
-        endpoint = (endpoint + 1) % this.#endpoints.length;
-        client = new EtcdClient(this.#endpoints[endpoint] ?? "");
+        client = clientAt(this.#endpoints, (attempt += 1));
         await delay(PAUSE_FAILED_MS);
       }
       await delay(PAUSE_MS);
@@ -122,6 +98,6 @@ export class WriteLoad {
   #count(error: unknown): void {
     const { details = String(error) } = error as { readonly details?: string };
     const text = details.replaceAll(/\d+(\.\d+)*/g, "N").split("\n")[0] ?? "";
-    this.#errors.set(text, (this.#errors.get(text) ?? 0) + 1);
+    this.errors.set(text, (this.errors.get(text) ?? 0) + 1);
   }
 }

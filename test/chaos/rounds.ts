@@ -1,11 +1,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Ended, ProcessCluster } from "./cluster.ts";
+import { type Load, type Outage, type Rounds, runRounds } from "./driver.ts";
 import { KeyedLoad, type KeyedResult } from "./keyed-load.ts";
 import { type Result, WriteLoad } from "./load.ts";
-import { type Request, RequestLoop } from "./request-loop.ts";
+import { type SteadyClient, SteadyWriter } from "./steady-writers.ts";
 
-/** A cluster that does not accept writes again within this time after a fault is broken. */
-const RECOVERY_TIMEOUT_MS = 180_000;
 /** Writes between two faults. */
 const WRITES_BETWEEN = 200;
 const REQUESTS_BETWEEN = 3;
@@ -26,99 +25,50 @@ export interface TermRound {
   readonly slowestMs: number;
 }
 
+const leaderKills = (load: Load, count: number): Rounds => ({
+  count,
+  before: () => load.advance(WRITES_BETWEEN),
+  whileDown: () => delay(WATCH_MS).then(() => load.advance(WRITES_BETWEEN)),
+});
+
 /** Repeatedly kills the leader while clients write. */
-export async function killLeaders(cluster: ProcessCluster, times: number, clients: number): Promise<FaultRound> {
-  return underLoad(cluster, clients, "kill/", async (load) => {
-    const gaps: number[] = [];
-    for (let round = 0; round < times; round += 1) {
-      await cluster.healthy();
-      await load.advance(WRITES_BETWEEN, RECOVERY_TIMEOUT_MS);
-      const leader = await cluster.leader();
-      const at = performance.now();
-      await cluster.end(leader, "SIGKILL");
-      await delay(WATCH_MS);
-      await load.advance(WRITES_BETWEEN, RECOVERY_TIMEOUT_MS);
-      gaps.push(load.widestGap(at, performance.now()));
-      cluster.run(leader);
-    }
-    return gaps;
-  });
+export async function killLeaders(cluster: ProcessCluster, count: number, clients: number): Promise<FaultRound> {
+  await using load = new WriteLoad(cluster.endpoints, clients, "kill/");
+  return await verified(cluster, load, await runRounds(cluster, leaderKills(load, count)));
 }
 
 /** Repeatedly kills the leader while clients retry every write, with idempotency keys or sequence numbers. */
-export async function keyedWrites(cluster: ProcessCluster, times: number, clients: number): Promise<KeyedResult> {
+export async function keyedWrites(cluster: ProcessCluster, count: number, clients: number): Promise<KeyedResult> {
+  await using load = new KeyedLoad(cluster.endpoints, clients, "keyed/");
+  await runRounds(cluster, leaderKills(load, count));
+  await load.stop();
   await cluster.healthy();
-  const load = new KeyedLoad(cluster.endpoints, clients, "keyed/");
-  try {
-    for (let round = 0; round < times; round += 1) {
-      await cluster.healthy();
-      await load.advance(WRITES_BETWEEN, RECOVERY_TIMEOUT_MS);
-      const leader = await cluster.leader();
-      await cluster.end(leader, "SIGKILL");
-      await delay(WATCH_MS);
-      await load.advance(WRITES_BETWEEN, RECOVERY_TIMEOUT_MS);
-      cluster.run(leader);
-    }
-  } finally {
-    await load.stop();
-  }
-  await cluster.healthy();
-  return load.verify(cluster.endpoints[0] ?? "");
+  return await load.verify();
 }
 
 /** Repeatedly kills all members at once while clients write. */
-export async function blackouts(cluster: ProcessCluster, times: number, clients: number): Promise<FaultRound> {
-  return underLoad(cluster, clients, "blackout/", async (load) => {
-    const gaps: number[] = [];
-    for (let round = 0; round < times; round += 1) {
-      await cluster.healthy();
-      await load.advance(WRITES_BETWEEN, RECOVERY_TIMEOUT_MS);
-      const at = performance.now();
-      await Promise.all(cluster.members.map(async (member) => cluster.end(member, "SIGKILL")));
-      for (const member of cluster.members) cluster.run(member);
-      await load.advance(WRITES_BETWEEN, RECOVERY_TIMEOUT_MS);
-      gaps.push(load.widestGap(at, performance.now()));
-    }
-    return gaps;
-  });
+export async function blackouts(cluster: ProcessCluster, count: number, clients: number): Promise<FaultRound> {
+  await using load = new WriteLoad(cluster.endpoints, clients, "blackout/");
+  const advance = (): Promise<void> => load.advance(WRITES_BETWEEN);
+  const outages = await runRounds(cluster, { count, victims: () => cluster.members, before: advance, after: advance });
+  return await verified(cluster, load, outages);
 }
 
 /** Repeatedly stops the leader with SIGTERM while a client makes sequential requests. */
-export async function terminateLeaders(cluster: ProcessCluster, times: number, request: Request): Promise<TermRound> {
+export async function terminateLeaders(cluster: ProcessCluster, count: number, client: SteadyClient): Promise<TermRound> {
+  await using load = new SteadyWriter(client, "term/");
+  const advance = (): Promise<void> => load.advance(REQUESTS_BETWEEN);
+  const outages = await runRounds(cluster, { count, signal: "SIGTERM", before: advance, whileDown: advance });
   await cluster.healthy();
-  const loop = new RequestLoop(request);
-  const ends: Ended[] = [];
-  try {
-    for (let round = 0; round < times; round += 1) {
-      await cluster.healthy();
-      await loop.advance(REQUESTS_BETWEEN);
-      const leader = await cluster.leader();
-      ends.push(await cluster.end(leader, "SIGTERM"));
-      await loop.advance(REQUESTS_BETWEEN);
-      cluster.run(leader);
-    }
-    await cluster.healthy();
-  } finally {
-    await loop.stop();
-  }
-  const { requests, failures, slowestMs } = loop;
-  return { ends, requests, failures, slowestMs };
+  await load.stop();
+  const { acknowledged, failures, slowestMs } = load;
+  const ends = outages.flatMap((outage) => outage.ends);
+  return { ends, requests: acknowledged.size + failures.length, failures, slowestMs };
 }
 
-async function underLoad(
-  cluster: ProcessCluster,
-  clients: number,
-  prefix: string,
-  faults: (load: WriteLoad) => Promise<number[]>,
-): Promise<FaultRound> {
+async function verified(cluster: ProcessCluster, load: WriteLoad, outages: readonly Outage[]): Promise<FaultRound> {
+  await load.stop();
   await cluster.healthy();
-  const load = new WriteLoad(cluster.endpoints, clients, prefix);
-  let gaps: number[];
-  try {
-    gaps = await faults(load);
-  } finally {
-    await load.stop();
-  }
-  await cluster.healthy();
-  return { result: await load.verify(cluster.endpoints[0] ?? ""), gaps, errors: load.errors };
+  const gaps = outages.map(({ fromMs, toMs }) => load.widestGap(fromMs, toMs));
+  return { result: await load.verify(), gaps, errors: load.errors };
 }

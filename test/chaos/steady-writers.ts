@@ -4,6 +4,9 @@ import { Client as GrpcClient, credentials, type MethodDefinition } from "@grpc/
 import { Etcd3 } from "etcd3";
 import { loadEtcdServices } from "../../node/api/etcd/definition.ts";
 import { connect } from "../../node/client/connect.ts";
+import { Child } from "../support/child.ts";
+import { Load } from "./driver.ts";
+import { EtcdClient, fateOf } from "./etcd-client.ts";
 
 /** A cluster client as users run it, with only its own load balancing and retries. */
 export interface SteadyClient {
@@ -42,6 +45,32 @@ export function grpcClient(endpoints: readonly string[]): SteadyClient {
       }),
     close: () => client.close(),
   };
+}
+
+/** Runs `etcdctl put` as a script does, with a new process and new connections for every request. */
+export function etcdctlClient(etcdctl: string, endpoints: readonly string[]): SteadyClient {
+  const env = { PATH: process.env["PATH"] };
+  const put = async (key: string, value: string): Promise<void> => {
+    await new Child(etcdctl, ["--endpoints", endpoints.join(","), "put", key, value], { env }).output();
+  };
+  return { name: "etcdctl", put, close: () => undefined };
+}
+
+/** Like etcd's balancer, this retries at the next endpoint only if the error guarantees that nothing was written. */
+export function balancedClient(endpoints: readonly string[]): SteadyClient {
+  const clients = endpoints.map((url) => new EtcdClient(url));
+  let at = 0;
+  const put = async (key: string, value: string): Promise<void> => {
+    for (let tries = 1; ; tries += 1) {
+      try {
+        await clients[at++ % clients.length]?.put(key, value, REQUEST_TIMEOUT_MS);
+        return;
+      } catch (error) {
+        if (fateOf(error) === "unknown" || tries === clients.length) throw error;
+      }
+    }
+  };
+  return { name: "balanced", put, close: () => clients.forEach((client) => client.close()) };
 }
 
 const ETCD3_TRIES = 200;
@@ -120,40 +149,36 @@ function send(agent: Agent, url: string, value: string): Promise<void> {
 }
 
 /** Writes new keys continuously in several lanes, and records every outcome. */
-export class SteadyWriter {
+export class SteadyWriter extends Load {
   readonly failures: string[] = [];
   readonly acknowledged = new Map<string, string>();
   /** The monotonic time of every acknowledged write. */
   readonly acknowledgedAt: number[] = [];
   slowestMs = 0;
   readonly #client: SteadyClient;
-  readonly #running: Promise<unknown>;
-  #stopping = false;
 
   constructor(client: SteadyClient, prefix: string, lanes = 1) {
+    super();
     this.#client = client;
-    const run = (_: unknown, lane: number): Promise<void> => this.#run(`${prefix}${client.name}-${lane}-`);
-    this.#running = Promise.all(Array.from({ length: lanes }, run));
+    this.start(lanes, (lane) => this.#run(`${prefix}${client.name}-${lane}-`));
+  }
+
+  /** A failure ends every wait, so that it is reported instead of a timeout. */
+  get done(): number {
+    return this.failures.length > 0 ? Infinity : this.acknowledged.size;
   }
 
   get name(): string {
     return this.#client.name;
   }
 
-  /** Waits until `count` more writes are acknowledged, or one has failed. */
-  async advance(count: number): Promise<void> {
-    const target = this.acknowledged.size + count;
-    while (this.acknowledged.size < target && this.failures.length === 0) await delay(5);
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await this.#running;
+  override async stop(): Promise<void> {
+    await super.stop();
     this.#client.close();
   }
 
   async #run(prefix: string): Promise<void> {
-    for (let sequence = 0; !this.#stopping; sequence += 1) {
+    for (let sequence = 0; !this.isStopping; sequence += 1) {
       const key = `${prefix}${sequence}`;
       const beganAt = performance.now();
       try {

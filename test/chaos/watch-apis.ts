@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { setImmediate as turn } from "node:timers/promises";
-import { EtcdClient, prefixEnd } from "./etcd-client.ts";
+import { clientAt, endpointOf, prefixEnd } from "./etcd-client.ts";
 import { WATCHED_PREFIX, type WatchedEvent } from "./watch-history.ts";
 
 export type WatchMessage =
@@ -35,7 +35,7 @@ export class GrpcApi implements WatchApi {
   }
 
   async *open(from: number, attempt: number): AsyncIterable<WatchMessage> {
-    const client = new EtcdClient(endpointOf(this.#endpoints, attempt));
+    using client = clientAt(this.#endpoints, attempt);
     const stream = client.stream<object, EtcdWatchResponse>("Watch", "Watch");
     stream.on("error", () => undefined);
     try {
@@ -48,7 +48,6 @@ export class GrpcApi implements WatchApi {
       }
     } finally {
       stream.cancel();
-      client.close();
     }
   }
 }
@@ -151,10 +150,6 @@ function restMessage(event: string, { revision = 0, events = [] }: RestMessage):
     value: row?.valueText,
   }));
   return { type: "changes", events: changes };
-}
-
-function endpointOf(endpoints: readonly string[], attempt: number): string {
-  return endpoints[attempt % endpoints.length] ?? "";
 }
 
 /** Splits a streaming response at a separator. Its connection is closed when the consumer stops. */

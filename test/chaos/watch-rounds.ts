@@ -1,5 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
-import type { ProcessCluster } from "./cluster.ts";
+import type { LocalMember } from "../../node/cli/local-cluster.ts";
+import { until } from "../support/wait.ts";
+import { PATIENCE_MS, type ProcessCluster } from "./cluster.ts";
+import { runRounds } from "./driver.ts";
 import { EmbeddedMember } from "./embedded-member.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { SessionApi } from "./session-api.ts";
@@ -9,9 +12,6 @@ import { WatchWriters } from "./watch-writers.ts";
 import { Watcher, type WatchResult } from "./watcher.ts";
 
 const WRITERS = 8;
-/** A cluster that does not write a round's changes within this time after a fault is broken. */
-const ROUND_TIMEOUT_MS = 180_000;
-const CAUGHT_UP_TIMEOUT_MS = 120_000;
 const COMPACT_TIMEOUT_MS = 5_000;
 /** How long a killed member stays down. */
 const AWAY_MS = 300;
@@ -54,19 +54,34 @@ export async function watchThroughFaults(cluster: ProcessCluster, events: number
   const quick = readers.filter(({ slow }) => !slow).map(({ watcher }) => watcher);
   const position = (): number => Math.min(...quick.map((watcher) => watcher.position));
   const writers = new WatchWriters(endpoints, history, WRITERS, position);
+  const eventsAt = (rounds: number): number => Math.ceil((events * rounds) / kills);
   try {
-    for (let round = 0; round < kills; round += 1) {
-      writers.allow(Math.ceil((events * (round + 1)) / kills));
-      await writers.reached(Math.ceil((events * (round + 0.5)) / kills), ROUND_TIMEOUT_MS);
-      await fault(cluster, embedded, round);
-      await compact(endpoints, round % COMPACT_ALL_EVERY === 0 ? history.newest : history.newest - KEPT_REVISIONS);
-      await cluster.healthy();
-      await writers.reached(Math.ceil((events * (round + 1)) / kills), ROUND_TIMEOUT_MS);
-    }
+    await runRounds(cluster, {
+      count: kills,
+      victims: (leader, round) => [victimOf(cluster, leader, round)],
+      before: (round) => {
+        writers.allow(eventsAt(round + 1));
+        return writers.reached(eventsAt(round + 0.5));
+      },
+      whileDown: async (round) => {
+        const withEmbedded = round % EMBEDDED_EVERY === 1;
+        if (withEmbedded) await embedded.kill();
+        await delay(AWAY_MS);
+        if (withEmbedded) embedded.run();
+      },
+      after: async (round) => {
+        await compact(endpoints, round % COMPACT_ALL_EVERY === 0 ? history.newest : history.newest - KEPT_REVISIONS);
+        await cluster.healthy();
+        await writers.reached(eventsAt(round + 1));
+      },
+    });
     writers.allow(events);
-    await writers.reached(events, ROUND_TIMEOUT_MS);
+    await writers.reached(events);
     await writers.stop();
-    await caughtUp(readers, history.newest);
+    for (const { watcher } of readers) watcher.hurry();
+    const haveCaughtUp = (): boolean => readers.every(({ watcher }) => watcher.position >= history.newest);
+    // A watcher that has not caught up is reported as having gaps.
+    await until(haveCaughtUp, { timeoutMs: PATIENCE_MS }).catch(() => undefined);
     return {
       events: history.events,
       revisions: history.revisions().length,
@@ -76,43 +91,26 @@ export async function watchThroughFaults(cluster: ProcessCluster, events: number
     await writers.stop();
     for (const { watcher } of readers) watcher.stop();
     await embedded.kill();
-    await Promise.all(cluster.members.map(async (member) => cluster.end(member, "SIGKILL")));
+    await cluster.killAll();
     await Promise.all(readers.map(async ({ watcher }) => watcher.ended()));
   }
 }
 
-async function fault(cluster: ProcessCluster, embedded: EmbeddedMember, round: number): Promise<void> {
-  const leader = await cluster.leader();
-  const others = cluster.members.filter((member) => member !== leader);
-  const victim = round % 2 === 0 ? leader : (others[round % others.length] ?? leader);
-  const withEmbedded = round % EMBEDDED_EVERY === 1;
-  await Promise.all([cluster.end(victim, "SIGKILL"), ...(withEmbedded ? [embedded.kill()] : [])]);
-  await delay(AWAY_MS);
-  cluster.run(victim);
-  if (withEmbedded) embedded.run();
+function victimOf({ members }: ProcessCluster, leader: LocalMember, round: number): LocalMember {
+  const others = members.filter((member) => member !== leader);
+  return round % 2 === 0 ? leader : (others[round % others.length] ?? leader);
 }
 
 /** Compacts at the first member that succeeds. Errors, such as for an already compacted revision, are ignored. */
 async function compact(endpoints: readonly string[], revision: number): Promise<void> {
   if (revision <= 1) return;
   for (const endpoint of endpoints) {
-    const client = new EtcdClient(endpoint);
+    using client = new EtcdClient(endpoint);
     try {
       await client.compact(revision, COMPACT_TIMEOUT_MS);
       return;
     } catch {
       // The loop tries the next member.
-    } finally {
-      client.close();
     }
   }
-}
-
-async function caughtUp(readers: readonly { readonly watcher: Watcher }[], revision: number): Promise<void> {
-  for (const { watcher } of readers) watcher.hurry();
-  for (const deadline = performance.now() + CAUGHT_UP_TIMEOUT_MS; performance.now() < deadline;) {
-    if (readers.every(({ watcher }) => watcher.position >= revision)) return;
-    await delay(20);
-  }
-  // A watcher that has not caught up is reported as having gaps.
 }

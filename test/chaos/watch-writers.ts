@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { EtcdClient } from "./etcd-client.ts";
+import { Load } from "./driver.ts";
+import { clientAt } from "./etcd-client.ts";
 import { operationsOf, type WatchHistory } from "./watch-history.ts";
 
 const ATTEMPT_TIMEOUT_MS = 2_000;
@@ -12,20 +13,23 @@ const LEAD_MAX_REVISIONS = 1_000;
  * Writes the watched keys. Each txn is retried with an idempotency key until it succeeds, so that the history has no
  * unknown outcomes.
  */
-export class WatchWriters {
+export class WatchWriters extends Load {
   readonly #endpoints: readonly string[];
   readonly #history: WatchHistory;
   readonly #position: () => number;
-  readonly #writers: readonly Promise<void>[];
   #eventsExpected = 0;
-  #stopping = false;
 
   /** @param position - returns the revision of the slowest reader that the writers must wait for */
   constructor(endpoints: readonly string[], history: WatchHistory, writers: number, position: () => number) {
+    super();
     this.#endpoints = endpoints;
     this.#history = history;
     this.#position = position;
-    this.#writers = Array.from({ length: writers }, async (_, number) => this.#run(number));
+    this.start(writers, (number) => this.#run(number));
+  }
+
+  get done(): number {
+    return this.#history.events;
   }
 
   /** Lets the writers continue until they have made this many changes in total. */
@@ -33,23 +37,10 @@ export class WatchWriters {
     this.#eventsExpected = events;
   }
 
-  /** Resolves when this many changes have been made. */
-  async reached(events: number, timeoutMs: number): Promise<void> {
-    for (const deadline = performance.now() + timeoutMs; this.#history.events < events;) {
-      if (performance.now() > deadline) throw new Error(`Fewer than ${events} changes within ${timeoutMs} ms`);
-      await delay(PAUSE_WAITING_MS);
-    }
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping = true;
-    await Promise.all(this.#writers);
-  }
-
   async #run(writer: number): Promise<void> {
     let at = writer;
-    let client = new EtcdClient(this.#endpoints[at % this.#endpoints.length] ?? "");
-    for (let sequence = 0; !this.#stopping;) {
+    let client = clientAt(this.#endpoints, at);
+    for (let sequence = 0; !this.isStopping;) {
       const { events, newest } = this.#history;
       if (events >= this.#eventsExpected || newest - this.#position() > LEAD_MAX_REVISIONS) {
         await delay(PAUSE_WAITING_MS);
@@ -62,8 +53,7 @@ export class WatchWriters {
         sequence += 1;
       } catch {
         client.close();
-        at += 1;
-        client = new EtcdClient(this.#endpoints[at % this.#endpoints.length] ?? "");
+        client = clientAt(this.#endpoints, (at += 1));
         await delay(PAUSE_FAILED_MS);
       }
     }

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from "node:timers/promises";
-import { EtcdClient, type Listing } from "./etcd-client.ts";
+import { clientAt, type Listing } from "./etcd-client.ts";
 import type { WatchApi, WatchMessage } from "./watch-apis.ts";
 import { txnOf, WATCHED_PREFIX, type WatchedEvent, type WatchHistory } from "./watch-history.ts";
 
@@ -192,14 +192,10 @@ export class Watcher {
 
   /** The watch's history was compacted, so a list of the current state replaces the missed events. */
   async #list(): Promise<void> {
-    const client = new EtcdClient(this.#endpoints[this.#attempt % this.#endpoints.length] ?? "");
-    try {
+    using client = clientAt(this.#endpoints, this.#attempt);
       const listing = await client.listing(WATCHED_PREFIX, LIST_TIMEOUT_MS);
       this.#lists.push({ after: this.#position, listing });
       this.#position = Math.max(this.#position, listing.revision);
-    } finally {
-      client.close();
-    }
   }
 
   #fault(kind: keyof WatchFaults, text: string): void {

@@ -1,8 +1,9 @@
 import { X509Certificate } from "node:crypto";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { createLogger, silentLogger } from "../../operator/runtime/logger.ts";
 import type { RunningOperator } from "../support/fake-apiserver/cluster.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
+import { until } from "../support/wait.ts";
 
 const level = process.env["CONCORD_TEST_LOG"];
 const log = level === undefined ? silentLogger : createLogger(level);
@@ -40,7 +41,7 @@ describe("the operator managing a cluster", () => {
       before = writes();
       return same;
     };
-    await vi.waitUntil(isQuiet, { timeout: 180_000, interval: 25 });
+    await until(isQuiet, { timeoutMs: 180_000, intervalMs: 25 });
   }
 
   test("creates three members and bootstraps them once", async () => {

@@ -1,10 +1,6 @@
-import { execFile } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { processIo } from "../../node/cli/program.ts";
 import { runConsole } from "../../operator/console/main.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
@@ -12,9 +8,10 @@ import { RealMembers } from "../support/fake-apiserver/real-members.ts";
 import { Role } from "../support/fake-apiserver/role.ts";
 import { runningConsole } from "../support/running-console.ts";
 import { SessionTester } from "../support/session-tester.ts";
+import { Child } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
-const CONCORD = fileURLToPath(new URL("../../node/cli/concord.js", import.meta.url));
-const directory = mkdtempSync(join(tmpdir(), "concord-console-pods-"));
+const directory = temporaryFolder();
 const kubeconfig = join(directory, "kubeconfig");
 let fake: FakeCluster;
 
@@ -36,7 +33,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await fake.close();
-  rmSync(directory, { recursive: true });
 });
 
 function start(argv: readonly string[], rules = RULES) {
@@ -107,15 +103,12 @@ test("a session ends with its pod, and requests find the next pod", async () => 
   const session = await SessionTester.connect(base);
   fake.server.storage.delete({ resource: "/pods", namespace: "default", name: "shop-m1-0" }, {});
   await session.closed;
-  await vi.waitFor(
-    async () => expect(await statusOf(`${base}/api/v1/kv/next`, { method: "PUT", body: "1" })).toBe(200),
-    60_000,
-  );
+  await expect.poll(() => statusOf(`${base}/api/v1/kv/next`, { method: "PUT", body: "1" })).toBe(200);
 });
 
 test("the launcher starts the operator's program when a cluster is named, and only then", async () => {
   const fails = (...argv: string[]) =>
-    expect(promisify(execFile)(process.execPath, [CONCORD, "console", ...argv])).rejects;
+    expect(Child.concord(["console", ...argv]).output()).rejects;
   await Promise.all([
     fails("--no-open", "none", "--kubeconfig", kubeconfig).toThrow('ConcordCluster "none" not found'),
     fails("-n", "shop", "--kubeconfig", kubeconfig).toThrow("run: concord console <cluster>"),

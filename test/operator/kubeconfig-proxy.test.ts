@@ -1,13 +1,12 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
 import type { Agent } from "node:https";
 import { type AddressInfo, connect, createServer, type Server } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Duplex, pipeline } from "node:stream";
 import { createServer as createTlsServer } from "node:tls";
-import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
 import { portForward } from "../../operator/console/port-forward.ts";
 import { Connection } from "../../operator/runtime/connection.ts";
@@ -15,9 +14,9 @@ import { proxyFor } from "../../operator/runtime/proxy.ts";
 import { RestClient } from "../../operator/runtime/rest-client.ts";
 import { connectAsUser } from "../../operator/user-command.ts";
 import { FakeApiServer } from "../support/fake-apiserver/index.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "concord-proxy-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryFolder();
 afterEach(() => vi.unstubAllEnvs());
 
 function kubeconfigOf(cluster: object, user: object = {}): { readonly kubeconfig: string } {

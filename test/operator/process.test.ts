@@ -7,7 +7,6 @@ import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
 // These tests run the operator in its own process, to check its flags and its memory use.
 
 const ADMIN_PORT = 2379;
-const WAIT = { timeout: 60_000, interval: 50 };
 const MIB = 2 ** 20;
 
 let fake: FakeCluster;
@@ -39,7 +38,7 @@ test("each reconcile has one span, with its requests as children", async () => {
     const bootstrap = (): ReceivedSpan | undefined => receiver.spans.find(({ name }) => name === "grantFounding");
     const pass = (): ReceivedSpan | undefined =>
       receiver.spans.find(({ spanId }) => spanId === bootstrap()?.parentSpanId);
-    await expect.poll(pass, WAIT).toMatchObject({
+    await expect.poll(pass).toMatchObject({
       name: "reconcile concordcluster",
       service: "concord-operator",
       attributes: {

@@ -1,9 +1,7 @@
-import { execFile, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { spawnSync } from "node:child_process";
+import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { strFromU8, unzipSync } from "fflate";
 import { load, loadAll } from "js-yaml";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -11,10 +9,10 @@ import { collectReport, type Report } from "../../operator/report/collect.ts";
 import { Connection } from "../../operator/runtime/connection.ts";
 import { RestClient } from "../../operator/runtime/rest-client.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
+import { Child } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const CONCORD = join(ROOT, "node/cli/concord.js");
-const execute = promisify(execFile);
 
 describe("concord report", () => {
   let fake: FakeCluster;
@@ -115,8 +113,7 @@ describe("concord report", () => {
   });
 
   test("writes an archive that only its owner can read, and prints the path", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "concord-report-"));
-    try {
+    const directory = temporaryFolder();
       const kubeconfig = join(directory, "config");
       const cluster = { server: fake.server.url, "insecure-skip-tls-verify": true };
       const context = { cluster: "fake", user: "u" };
@@ -130,22 +127,18 @@ describe("concord report", () => {
       );
       const output = join(directory, "report.zip");
       const choice = ["report", "demo", "--kubeconfig", kubeconfig, "-o", output, "--context"];
-      await expect(execute(process.execPath, [CONCORD, ...choice, "d"])).rejects.toMatchObject({
-        code: 64,
-        stderr: 'Failed: Cannot use the kubeconfig: The kubeconfig has no context "d" (CONCORD_USAGE)\n',
+      expect(await Child.concord([...choice, "d"]).exited).toMatchObject({
+ status: 64,
+ err: 'Failed: Cannot use the kubeconfig: The kubeconfig has no context "d" (CONCORD_USAGE)\n',
       });
-      const args = [...choice, "c"];
-      const { stdout, stderr } = await execute(process.execPath, [CONCORD, ...args]);
-      expect(stdout).toBe(`${output}\n`);
-      expect(stderr).toContain("index.txt lists them");
+const { status, out, err } = await Child.concord([...choice, "c"]).exited;
+expect([status, out]).toEqual([0, `${output}\n`]);
+      expect(err).toContain("index.txt lists them");
       expect(statSync(output).mode & 0o777).toBe(0o600);
       const files = unzipSync(readFileSync(output));
       const text = (name: string): string => strFromU8(files[name] ?? new Uint8Array(0));
       expect(text("index.txt")).toContain("Report for ConcordCluster default/demo");
       expect(load(text("kubernetes-version.json"))).toEqual({ gitVersion: "v1.35.0" });
-    } finally {
-      rmSync(directory, { recursive: true });
-    }
   });
 });
 
@@ -153,13 +146,9 @@ const hasKubectl = spawnSync("kubectl", ["version", "--client"]).status === 0;
 
 test.skipIf(!hasKubectl)("kubectl finds the executable as a plugin", async () => {
   const { bin } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { bin: Record<string, string> };
-  const directory = mkdtempSync(join(tmpdir(), "concord-plugin-"));
-  try {
+  const directory = temporaryFolder();
     for (const [name, path] of Object.entries(bin)) symlinkSync(join(ROOT, path), join(directory, name));
     const env = { ...process.env, PATH: `${directory}:${process.env["PATH"] ?? ""}` };
-    const { stdout } = await execute("kubectl", ["concord", "report", "--help"], { env });
+    const stdout = await new Child("kubectl", ["concord", "report", "--help"], { env }).output();
     expect(stdout).toContain("Usage: concord report");
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
 });

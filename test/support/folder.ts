@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -6,10 +6,11 @@ const folders: string[] = [];
 
 /**
  * Creates an empty folder, which is removed when the test file or the process ends. Under vitest it is in memory if the
- * system allows that, so tests of durability ask for `onDisk`.
+ * system allows that, so tests of durability ask for `onDisk`. Other programs ask for `inMemory`.
  */
-export function temporaryFolder({ onDisk = false } = {}): string {
-  const parent = onDisk ? (process.env["CONCORD_TEST_DISK"] ?? tmpdir()) : tmpdir();
+export function temporaryFolder({ onDisk = false, inMemory = false } = {}): string {
+  const usual = inMemory && existsSync("/dev/shm") ? "/dev/shm" : tmpdir();
+  const parent = onDisk ? (process.env["CONCORD_TEST_DISK"] ?? tmpdir()) : usual;
   const folder = mkdtempSync(join(parent, "concord-"));
   folders.push(folder);
   return folder;

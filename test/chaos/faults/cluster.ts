@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { appendFileSync, cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
+import { until } from "../../support/wait.ts";
 import type { EndpointStatus } from "../etcd-client.ts";
 import { type Host, shell } from "./hosts.ts";
 import { Member } from "./member.ts";
@@ -19,16 +19,9 @@ const JOIN_SIZE = 3;
 export const REPLACE_AFTER_MS = scaled(1_500);
 
 /** Repeats `attempt` until it succeeds. */
-export async function eventually<T>(goal: string, attempt: () => Promise<T>): Promise<T> {
-  for (const deadline = performance.now() + PATIENCE_MS; ;) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (performance.now() > deadline)
-        throw new Error(`Waited ${PATIENCE_MS} ms for ${goal}: ${(error as Error).message}`, { cause: error });
-    }
-    await delay(POLL_MS);
-  }
+export async function retried<T>(what: string, attempt: () => Promise<T>): Promise<T> {
+  const options = { what, timeoutMs: PATIENCE_MS, intervalMs: POLL_MS };
+  return (await until(async () => ({ result: await attempt() }), options)).result;
 }
 
 /** The members of one run, each on its own host and volume. */
@@ -89,7 +82,7 @@ export class Cluster {
 
   /** Waits until all members follow one leader, enough of them vote, and each has applied a new write. */
   async recovered(): Promise<void> {
-    const revision = await eventually("the cluster to recover", async () => {
+    const revision = await retried("the cluster to recover", async () => {
       const all = await this.#statuses();
       const leader = all[0]?.leader ?? "0";
       const voters = this.members.filter((_, at) => all[at]?.learner === false);
@@ -98,7 +91,7 @@ export class Cluster {
       const written = await Promise.all(voters.map(async ({ control }) => control.put("ready", "", CALL_TIMEOUT_MS)));
       return Math.max(...written.map(Number));
     });
-    await eventually("every member to catch up", async () => {
+    await retried("every member to catch up", async () => {
       const all = await this.#statuses();
       if (all.some((each) => (each?.revision ?? 0) < revision)) throw new Error(JSON.stringify(all));
     });
@@ -108,7 +101,7 @@ export class Cluster {
 
   /** Throws unless all members have the same keys at the newest revision that all of them have applied. */
   async compareHashes(): Promise<void> {
-    const { revision, hashes } = await eventually("the members' hashes", async () => {
+    const { revision, hashes } = await retried("the members' hashes", async () => {
       const revision = Math.min(...(await this.#statuses()).map((status) => status?.revision ?? 0));
       if (revision === 0) throw new Error("A member did not report its revision");
       const calls = this.members.map(async ({ control }) => control.hash(HASH_TIMEOUT_MS, revision));

@@ -1,13 +1,13 @@
-import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { packagePath } from "../../../common/package.ts";
 import type { ClientResult, Operation } from "../../../node/verify/calls.ts";
 import { History } from "../../../node/verify/history.ts";
 import { programPath } from "../../repository/programs.ts";
+import { Child } from "../../support/child.ts";
 import { IS_DEEP } from "../../support/depth.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { missingSupport } from "./hosts.ts";
 import { MUTANTS } from "./mutants.ts";
 import { buildPorcupine, runPorcupine } from "./porcupine.ts";
@@ -55,8 +55,7 @@ const ILLEGAL: readonly Step[][] = [
 
 test.runIf(IS_DEEP)("Porcupine accepts exactly the linearizable histories", { timeout: 300_000 }, async ({ skip }) => {
   skip(programPath("go") === undefined, "Go is not on the PATH");
-  const directory = mkdtempSync(join(tmpdir(), "concord-porcupine-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   buildPorcupine(directory);
   const histories = [...ILLEGAL, ...LEGAL].map((steps) => {
     let now = 0;
@@ -76,10 +75,7 @@ test.runIf(IS_DEEP)(
     skip(missing !== undefined, missing);
     const flags = ["--faults=one-way", "--products=concord", "--seconds=1", "--rate=200"];
     const env = { ...process.env, CONCORD_TEST_TIME_SCALE: "3" };
-    const output = await new Promise<string>((resolve) => {
-      const script = join(import.meta.dirname, "faults.ts");
-      execFile(process.execPath, [script, ...flags], { env }, (_, stdout, stderr) => resolve(stdout + stderr));
-    });
+    const output = await Child.node([join(import.meta.dirname, "faults.ts"), ...flags], { env }).output();
     expect(output).toContain("runs with problems: 0");
     expect(output).toMatch(/elections \d.*dropped packets \d/);
   },

@@ -1,8 +1,7 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readdirSync, renameSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { etcdBinary } from "../../bench/etcd-binary.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { runMutant } from "../../support/mutant.ts";
 import { FAULTS } from "./catalogue.ts";
 import { createHosts, missingSupport, runIsolated } from "./hosts.ts";
@@ -118,11 +117,13 @@ async function printTable(directory: string): Promise<number> {
 }
 
 async function isolate(): Promise<number> {
-  const directory = mkdtempSync(join(tmpdir(), "concord-faults-"));
+  const directory = temporaryFolder();
   buildPorcupine(directory);
   const status = await runIsolated(import.meta.filename, [...process.argv.slice(2), `--directory=${directory}`]);
-  if (readdirSync(directory).length === 1) rmSync(directory, { recursive: true });
-  else console.log(`Histories, logs and data: ${directory}`);
+  if (readdirSync(directory).length === 1) return status;
+  // Under its own name, the folder would be removed when this process ends.
+  renameSync(directory, `${directory}-kept`);
+  console.log(`Histories, logs and data: ${directory}-kept`);
   return status;
 }
 

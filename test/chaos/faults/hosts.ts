@@ -1,8 +1,6 @@
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
-import { promisify } from "node:util";
 import { canIsolate, UNSHARE } from "../../integration/discovery/networks.ts";
 import { programPath } from "../../repository/programs.ts";
+import { Child } from "../../support/child.ts";
 
 const PROGRAMS = ["ip", "tc", "nft", "strace", "fallocate", "go"];
 const HOSTS = 5;
@@ -27,17 +25,16 @@ export function missingSupport(): string | undefined {
  */
 export async function runIsolated(script: string, args: readonly string[]): Promise<number> {
   const flags = [...UNSHARE, "--pid", "--kill-child", "--mount-proc"];
-  const child = spawn("unshare", [...flags, process.execPath, script, ...args], {
+  const child = new Child("unshare", [...flags, process.execPath, script, ...args], {
     stdio: ["pipe", "inherit", "inherit"],
   });
-  const [status] = (await once(child, "exit")) as [number | null];
-  return status ?? 1;
+  return (await child.exited).status ?? 1;
 }
 
 /** Runs a shell script, on a host if one is given, and returns its output. */
 export async function shell(script: string, host?: Host): Promise<string> {
   const [program = "", ...args] = on(host, ["sh", "-ec", script]);
-  return (await promisify(execFile)(program, args)).stdout;
+  return new Child(program, args).output();
 }
 
 /** Returns the command line that runs `command` on a host, in the same process. */

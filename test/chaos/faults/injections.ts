@@ -1,11 +1,10 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { rmSync, statfsSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { AdminClient } from "../../../node/client/admin-client.ts";
+import { Child } from "../../support/child.ts";
 import type { Prng } from "../../support/prng.ts";
-import { type Cluster, eventually, REPLACE_AFTER_MS } from "./cluster.ts";
+import { type Cluster, retried, REPLACE_AFTER_MS } from "./cluster.ts";
 import { shell } from "./hosts.ts";
 import type { Member } from "./member.ts";
 import { paddedWrite } from "./probe.ts";
@@ -150,17 +149,16 @@ export const fullDisk: Injection = async ({ cluster, random, members, members: [
 /** Tampers with the target's syncs by strace, also after a restart. */
 async function tamper({ cluster, members: [member], holdMs }: Round, action: string, effect: string): Promise<void> {
   const calls = cluster.product.syncCalls;
-  const tracers: { readonly tracer: ChildProcess; readonly closed: Promise<unknown> }[] = [];
+  const tracers: Child[] = [];
   member.onStart = (pid) => {
-    const tracer = spawn("strace", ["-f", `--attach=${pid}`, `--trace=${calls}`, `--inject=${calls}:${action}`]);
-    tracers.push({ tracer, closed: once(tracer, "close") });
-    createInterface(tracer.stderr).on("line", (line) => TAMPERED.test(line) && cluster.count(effect));
+    const tracer = new Child("strace", ["-f", `--attach=${pid}`, `--trace=${calls}`, `--inject=${calls}:${action}`]);
+    tracers.push(tracer);
+    createInterface(tracer.process.stderr!).on("line", (line) => TAMPERED.test(line) && cluster.count(effect));
   };
   if (member.pid !== undefined) member.onStart(member.pid);
   await delay(holdMs);
   member.onStart = undefined;
-  for (const { tracer } of tracers) tracer.kill("SIGTERM");
-  await Promise.all(tracers.map(async ({ closed }) => closed));
+  await Promise.all(tracers.map((tracer) => tracer.stop("SIGTERM")));
 }
 
 export const failingSyncs: Injection = async (round) => {
@@ -181,7 +179,7 @@ interface MemberList {
 export const replace: Injection = async ({ cluster, random, members: [member, ...others], holdMs }) => {
   const { product } = cluster;
   const step = async (goal: string, change: (via: Member, listed?: MemberList["members"][0]) => unknown) =>
-    eventually(`the ${goal} of ${member.name}`, async () => {
+    retried(`the ${goal} of ${member.name}`, async () => {
       const via = random.pick(others);
       const { members } = await via.control.unary<MemberList>(
         "Cluster",

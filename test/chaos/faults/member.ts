@@ -1,7 +1,8 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { appendFileSync, closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Child } from "../../support/child.ts";
 import { MUTANT_ENV } from "../../support/mutant.ts";
 import { type EndpointStatus, EtcdClient } from "../etcd-client.ts";
 import { type Host, on } from "./hosts.ts";
@@ -70,7 +71,7 @@ export class Member {
     const log = openSync(this.#logFile, "a");
     const env = { ...MUTANT_ENV, PATH: process.env["PATH"], CLOCK_OFFSET_FILE: this.#clockFile };
     // As under a service manager, the member has its own session, which the scheduler separates from the clients'.
-    const child = spawn(program, args, { stdio: ["ignore", log, log], env, detached: true });
+    const child = new Child(program, args, { stdio: ["ignore", log, log], env, detached: true }).process;
     closeSync(log);
     this.#child = child;
     child.once("exit", (status, signal) => {

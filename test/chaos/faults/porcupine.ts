@@ -1,8 +1,8 @@
-import { execFile, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import type { History } from "../../../node/verify/history.ts";
+import { Child } from "../../support/child.ts";
 
 const LIMIT_PER_KEY = "30s";
 
@@ -29,7 +29,7 @@ export async function runPorcupine(
   for (const [at, { calls }] of histories.entries()) {
     const file = join(directory, `history-${at}.jsonl`);
     writeFileSync(file, calls.map(({ floor: _floor, ...call }) => `${JSON.stringify(call)}\n`).join(""));
-    const { stdout } = await promisify(execFile)(join(built, "porcupine"), [file, LIMIT_PER_KEY]);
+    const stdout = await new Child(join(built, "porcupine"), [file, LIMIT_PER_KEY]).output();
     for (const [key, result] of Object.entries(JSON.parse(stdout) as Record<string, "Ok" | "Illegal" | "Unknown">))
       if (result !== "Ok") (result === "Illegal" ? illegal : undecided).push(`${at}/${key}`);
   }

@@ -1,6 +1,6 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { temporaryFolder } from "../../support/folder.ts";
 import type { Prng } from "../../support/prng.ts";
 import { SIM_SECTOR_BYTES as SECTOR } from "../../support/simulated/file.ts";
 
@@ -14,9 +14,9 @@ export interface Flip {
   readonly image: Image;
 }
 
-/** Creates a directory in memory if possible, where syncs cost nothing. The caller removes it. */
+/** Creates a directory in memory if possible, where syncs cost nothing. */
 export function scratchDirectory(): string {
-  return mkdtempSync(join(existsSync("/dev/shm") ? "/dev/shm" : tmpdir(), "concord-power-cuts-"));
+  return temporaryFolder({ inMemory: true });
 }
 
 export function readImage(directory: string, ignore?: RegExp): Image {

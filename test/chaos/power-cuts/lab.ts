@@ -1,9 +1,8 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { ConcordError } from "../../../common/errors.ts";
 import { OPEN_ATTEMPTS_MAX } from "../../../node/storage/level/guard.ts";
+import { Child } from "../../support/child.ts";
 import { freePort } from "../../support/free-port.ts";
 import { type Image, scratchDirectory, writeImage } from "./image.ts";
 import { checkLog } from "./log.ts";
@@ -47,7 +46,7 @@ export class Lab {
   readonly #env = { NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] ?? join(this.#scratch, "cache") };
   readonly #ports = Promise.all([freePort(), freePort(), freePort()]);
   #sites = 0;
-  #child: ChildProcess | undefined;
+  #child: Child | undefined;
 
   /** Runs a workload in the directory that the trace leaves after a kill. */
   async record(name: WorkloadName, seed: string, after: Trace = { initial: new Map(), events: [] }): Promise<Trace> {
@@ -70,11 +69,7 @@ export class Lab {
     }
     const site = await this.#site(name, image);
     for (let attempt = 0; attempt <= OPEN_ATTEMPTS_MAX; attempt += 1) {
-      const child = (this.#child ??= fork(CHILD, {
-        env: { ...process.env, ...this.#env },
-        execArgv: [],
-        silent: true,
-      }));
+      const child = (this.#child ??= Child.node([CHILD], { env: { ...process.env, ...this.#env }, ipc: true }));
       const result = await ask(child, { name, site, marks });
       if (typeof result === "object") return result;
       this.#child = undefined;
@@ -85,7 +80,7 @@ export class Lab {
   }
 
   async close(): Promise<void> {
-    if (this.#child?.kill("SIGKILL") === true) await once(this.#child, "exit");
+    await this.#child?.stop();
     rmSync(this.#scratch, { recursive: true });
   }
 
@@ -101,21 +96,19 @@ export class Lab {
 }
 
 /** Returns the child's response, or else how it ended. */
-function ask(child: ChildProcess, check: Check): Promise<Finding | string> {
-  return new Promise((resolve) => {
-    let said = "";
-    const timer = setTimeout(() => {
-      said += "It hung.";
-      child.kill("SIGKILL");
-    }, HANG_MS);
-    const end = (result: Finding | string): void => {
-      clearTimeout(timer);
-      child.removeAllListeners("message").removeAllListeners("close").stderr!.removeAllListeners("data");
-      resolve(result);
-    };
-    child.stderr!.on("data", (text) => (said += String(text)));
-    child.on("message", (finding: Finding) => end(finding));
-    child.on("close", (status, signal) => end(`${signal ?? status}. ${said}`));
-    child.send(check);
-  });
+async function ask(child: Child, check: Check): Promise<Finding | string> {
+  child.err = "";
+  const timer = setTimeout(() => {
+    child.err += "It hung.";
+    void child.stop();
+  }, HANG_MS);
+  child.process.send(check);
+  try {
+    return await child.message<Finding>();
+  } catch {
+    const { status, signal, err } = await child.exited;
+    return `${signal ?? status}. ${err}`;
+  } finally {
+    clearTimeout(timer);
+  }
 }

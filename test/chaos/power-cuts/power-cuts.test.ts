@@ -1,6 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, it, onTestFinished, vi } from "vitest";
+import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { filesWith } from "../../support/data-files.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -11,6 +11,7 @@ import { huntChecksum, huntSync, SKIPPED_CHECKSUMS, SKIPPED_SYNCS } from "./muta
 import { whyNoRecorder } from "./record.ts";
 import { killedAfter } from "./trace.ts";
 import { cut, flip } from "./trials.ts";
+import { until } from "../../support/wait.ts";
 
 const missing = whyNoRecorder();
 
@@ -83,7 +84,7 @@ describe("a member whose ID is lost with the header of its log", () => {
   it("is added again, even if the cluster restarts right after removing it", async () => {
     const members = await damaged("abc", false);
     await members.open("c");
-    await vi.waitUntil(() => members.first.node.info().departures.length > 0, { timeout: 60_000 });
+    await until(() => members.first.node.info().departures.length > 0);
     await members.stop();
     await members.start("abc");
     expect(await members.read()).toBe("3");

@@ -1,9 +1,9 @@
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { createReadStream, mkdtempSync, realpathSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { spawnSync } from "node:child_process";
+import { createReadStream, realpathSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { type Call, CALLS, traceOf } from "./calls.ts";
 import { differences, readImage } from "./image.ts";
 import { Model } from "./model.ts";
@@ -35,21 +35,20 @@ export async function record(options: RecordOptions): Promise<Trace> {
   const { command, ignore, timeoutMs = 120_000 } = options;
   const root = realpathSync(options.directory);
   const before = options.after ?? { initial: readImage(root, ignore), events: [] };
-  const scratch = mkdtempSync(join(tmpdir(), "concord-strace-"));
+  const scratch = temporaryFolder();
   try {
     const output = join(scratch, "calls");
     const filter = `trace=${CALLS.map((name) => `?${name}`).join(",")}`;
     const flags = ["-f", "--seccomp-bpf", "-qq", "-y", "-xx", "-s", "100000000", "-e", "signal=none", "-e", filter];
     const env = { ...process.env, ...options.env, UV_USE_IO_URING: "0" };
-    const child = spawn("strace", [...flags, "-o", output, ...command], { env, detached: true });
-    let said = "";
-    for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (said += String(text)));
+    const child = new Child("strace", [...flags, "-o", output, ...command], { env, detached: true });
     const late = new AbortController();
     const timer = setTimeout(() => {
       late.abort();
-      process.kill(-child.pid!, "SIGKILL");
+      process.kill(-child.pid, "SIGKILL");
     }, timeoutMs);
-    const [status, signal] = await once(child, "close").finally(() => clearTimeout(timer));
+    const { status, signal, out, err } = await child.exited.finally(() => clearTimeout(timer));
+    const said = out + err;
     if (late.signal.aborted) throw new Error(`"${command.join(" ")}" timed out:\n${said}`);
     if (status !== 0 && signal !== "SIGKILL")
       throw new Error(`"${command.join(" ")}" ended with ${status ?? signal}:\n${said}`);

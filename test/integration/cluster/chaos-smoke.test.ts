@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { ProcessCluster } from "../../chaos/cluster.ts";
-import { grpcPut } from "../../chaos/request-loop.ts";
 import { blackouts, keyedWrites, killLeaders, terminateLeaders } from "../../chaos/rounds.ts";
+import { balancedClient } from "../../chaos/steady-writers.ts";
 import { sized } from "../../support/depth.ts";
 
 // This is a short version of `npm run chaos`, with real processes, disks and signals.
@@ -27,7 +27,7 @@ test("killing the leader loses no acknowledged write", async () => {
 });
 
 test("a leader that shuts down transfers leadership, and no request fails", async () => {
-  const { ends, failures } = await terminateLeaders(cluster, 1, grpcPut(cluster.endpoints));
+  const { ends, failures } = await terminateLeaders(cluster, 1, balancedClient(cluster.endpoints));
   expect(failures).toEqual([]);
   expect(ends).toMatchObject([{ status: 0, signal: null }]);
 });

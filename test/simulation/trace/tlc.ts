@@ -1,8 +1,8 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { TraceEvent } from "./convert.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 export const SPECIFICATION = "go.etcd.io/raft/v3@v3.7.0";
 const CLASS_PATH = process.env["CONCORD_TEST_TLA_CLASSPATH"] ?? "";
@@ -36,7 +36,7 @@ function downloadSpecification(): string {
 
 function runTlc(events: readonly Partial<TraceEvent>[]): { output: string; isComplete: boolean } {
   const specification = downloadSpecification();
-  const cwd = mkdtempSync(join(tmpdir(), "concord-trace-"));
+  const cwd = temporaryFolder();
   try {
     for (const name of ["etcdraft.tla", "Traceetcdraft.tla"]) cpSync(join(specification, name), join(cwd, name));
     cpSync(new URL("Concord.tla", import.meta.url), join(cwd, "Concord.tla"));

@@ -1,11 +1,11 @@
 import { basename } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
 import { Operator, type OperatorOptions } from "../../../operator/operator.ts";
 import { Connection } from "../../../operator/runtime/connection.ts";
 import { type Logger, silentLogger } from "../../../operator/runtime/logger.ts";
 import { CLUSTER_RULES, LEASE_RULES } from "../../../tools/generate/rbac.ts";
 import { freePort } from "../free-port.ts";
+import { until } from "../wait.ts";
 import type { JsonObject, StoredObject } from "./json.ts";
 import { FakeKubelet } from "./kubelet.ts";
 import { FakeMembers } from "./members.ts";
@@ -165,13 +165,8 @@ export class FakeCluster {
     );
   }
 
-  /** Polls every 25 ms until the condition holds. */
   async until(what: string, holds: () => boolean, timeoutMs = 180_000): Promise<void> {
-    const deadlineMs = performance.now() + timeoutMs;
-    while (!holds()) {
-      if (performance.now() > deadlineMs) throw new Error(`Timed out after ${timeoutMs} ms waiting for: ${what}`);
-      await sleep(25);
-    }
+    await until(holds, { what, timeoutMs });
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { ConfigurationSource } from "../../../node/config/source.ts";
@@ -8,10 +7,11 @@ import { SILENT_LOGGER } from "../silent-logger.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { freePort } from "../free-port.ts";
 import { FakeMembers, type MemberFiles } from "./members.ts";
+import { temporaryFolder } from "../folder.ts";
 
 /** Runs real members in the fake's pods. They cannot reach each other, so a cluster has only one member. */
 export class RealMembers extends FakeMembers {
-  readonly #directory = mkdtempSync(join(tmpdir(), "concord-pods-"));
+  readonly #directory = temporaryFolder();
   readonly #servers = new Map<string, NodeServer>();
 
   override async start(pod: string, name: string, address: string, volumeUid: string, tls: MemberFiles): Promise<void> {
@@ -47,7 +47,6 @@ export class RealMembers extends FakeMembers {
 
   override async close(): Promise<void> {
     await Promise.all([...this.#servers.keys()].map((pod) => this.stop(pod)));
-    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   override isReady(pod: string): boolean {
