@@ -10,6 +10,10 @@ export interface CaKey {
 }
 
 const CERTIFICATE_SUFFIX = ".crt";
+const RECENT_MAX = 256;
+
+/** The latest descriptions, by a digest of their inputs. All Secrets of a cluster repeat the certificates of its CAs. */
+const recent = new Map<string, CertificateInfo | undefined>();
 
 /**
  * Describes the PEM certificates among a Secret's values. Values that do not parse are omitted.
@@ -25,7 +29,7 @@ export function certificateInfoOf(
   for (const [key, value] of data) {
     if (!key.endsWith(CERTIFICATE_SUFFIX)) continue;
     const privateKey = data.get(`${key.slice(0, -CERTIFICATE_SUFFIX.length)}.key`);
-    const parsed = infoOf(value, privateKey, authorities);
+    const parsed = cachedInfoOf(value, privateKey, authorities);
     if (parsed !== undefined) info[key] = parsed;
   }
   return info;
@@ -36,6 +40,20 @@ export function caKeyOf(pem: string | undefined): CaKey | undefined {
   const certificate = parse(pem ?? "")?.[0];
   if (certificate === undefined) return undefined;
   return { certificate, fingerprint: publicKeyFingerprint(certificate) };
+}
+
+function cachedInfoOf(
+  pem: string,
+  privateKey: string | undefined,
+  authorities: readonly CaKey[],
+): CertificateInfo | undefined {
+  const issuers = authorities.map(({ certificate }) => certificate.fingerprint256);
+  const digest = sha256(Buffer.from(JSON.stringify([pem, privateKey, issuers])));
+  if (!recent.has(digest)) {
+    if (recent.size >= RECENT_MAX) recent.clear();
+    recent.set(digest, infoOf(pem, privateKey, authorities));
+  }
+  return recent.get(digest);
 }
 
 function infoOf(

@@ -25,6 +25,11 @@ export interface OwnerReference {
 export function compact<T>(value: T): T {
   if (Array.isArray(value)) return value.map((item: unknown) => compact(item)) as T;
   if (typeof value !== "object" || value === null) return value;
-  const kept = Object.entries(value).filter(([, field]) => field !== undefined);
-  return Object.fromEntries(kept.map(([key, field]) => [key, compact(field as unknown)])) as T;
+  const copy = { ...value } as Record<string, unknown>;
+  for (const key of Object.keys(copy)) {
+    const field = copy[key];
+    if (field === undefined) Reflect.deleteProperty(copy, key);
+    else if (typeof field === "object") copy[key] = compact(field);
+  }
+  return copy as T;
 }

@@ -71,5 +71,7 @@ function agreeOnKeyId(ca: string, trust: string): boolean {
   const certificates = [ca, ...splitBundle(trust)].map((pem) => new X509Certificate(pem));
   const [signing] = certificates;
   const isOfSameKey = ({ publicKey }: X509Certificate): boolean => signing?.publicKey.equals(publicKey) === true;
-  return new Set(certificates.filter(isOfSameKey).map(subjectKeyId)).size === 1;
+  // Reading an identifier is slow, and a key usually has only one certificate.
+  const distinct = new Map(certificates.filter(isOfSameKey).map((each) => [each.fingerprint256, each]));
+  return distinct.size === 1 || new Set([...distinct.values()].map(subjectKeyId)).size === 1;
 }
