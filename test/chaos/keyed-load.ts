@@ -42,18 +42,18 @@ export class KeyedLoad extends Load {
   /** Reads everything back, linearizably. A key that was written twice has version 2. Call it after `stop`. */
   async verify(): Promise<KeyedResult> {
     using client = clientAt(this.#endpoints, 0);
-      const rows = new Map((await client.list(this.#prefix, READ_TIMEOUT_MS)).map((row) => [row.key, row]));
-      const wrong = [...this.#written].filter(([key, value]) => {
-        const row = rows.get(key);
-        return row?.value !== value || row.version !== 1;
-      });
-      const unexpected = [...rows.keys()].filter((key) => !this.#written.has(key));
-      return {
-        writes: this.#written.size,
-        retries: this.#retries,
-        wrong: [...wrong.map(([key]) => key), ...unexpected],
-        differing: this.#differing,
-      };
+    const rows = new Map((await client.list(this.#prefix, READ_TIMEOUT_MS)).map((row) => [row.key, row]));
+    const wrong = [...this.#written].filter(([key, value]) => {
+      const row = rows.get(key);
+      return row?.value !== value || row.version !== 1;
+    });
+    const unexpected = [...rows.keys()].filter((key) => !this.#written.has(key));
+    return {
+      writes: this.#written.size,
+      retries: this.#retries,
+      wrong: [...wrong.map(([key]) => key), ...unexpected],
+      differing: this.#differing,
+    };
   }
 
   async #run(number: number): Promise<void> {

@@ -120,31 +120,31 @@ function latenessOf(lease: LedgerLease, endedMs: number, leaderless: readonly Le
 /** Grants leases and attaches a key to each. It omits those that expire first, as they can on a busy machine. */
 async function grantAll(cluster: ProcessCluster, ledger: LeaseLedger, ttls: readonly number[]): Promise<LedgerLease[]> {
   using client = new EtcdClient((await cluster.leader()).clientUrl);
-    const granted = await Promise.all(
-      ttls.map(async (ttlSeconds) =>
-        throughElections(async () => {
-          const id = BigInt(randomInt(1, 2 ** 47));
-          const key = PREFIX + id.toString(16);
-          const grantSentMs = performance.now();
-          const lease = {
-            id,
-            key,
-            ttlSeconds: await client.grantLease(id, ttlSeconds, REQUEST_TIMEOUT_MS),
-            grantSentMs,
-          };
-          const known = ledger.add(lease);
-          try {
-            await client.txn([{ put: key, value: "", lease: id }], REQUEST_TIMEOUT_MS);
-          } catch (error) {
-            const isOver = performance.now() - grantSentMs >= lease.ttlSeconds * 1000;
-            if (!isOver || (error as { readonly code?: unknown }).code !== NOT_FOUND) throw error;
-            return undefined;
-          }
-          return known;
-        }),
-      ),
-    );
-    return granted.filter((lease) => lease !== undefined);
+  const granted = await Promise.all(
+    ttls.map(async (ttlSeconds) =>
+      throughElections(async () => {
+        const id = BigInt(randomInt(1, 2 ** 47));
+        const key = PREFIX + id.toString(16);
+        const grantSentMs = performance.now();
+        const lease = {
+          id,
+          key,
+          ttlSeconds: await client.grantLease(id, ttlSeconds, REQUEST_TIMEOUT_MS),
+          grantSentMs,
+        };
+        const known = ledger.add(lease);
+        try {
+          await client.txn([{ put: key, value: "", lease: id }], REQUEST_TIMEOUT_MS);
+        } catch (error) {
+          const isOver = performance.now() - grantSentMs >= lease.ttlSeconds * 1000;
+          if (!isOver || (error as { readonly code?: unknown }).code !== NOT_FOUND) throw error;
+          return undefined;
+        }
+        return known;
+      }),
+    ),
+  );
+  return granted.filter((lease) => lease !== undefined);
 }
 
 /** A busy machine causes elections even without a kill. The attempt then starts again with a new lease. */

@@ -61,15 +61,15 @@ export class WriteLoad extends Load {
   /** Reads everything back, linearizably, and compares. Call it after `stop`. */
   async verify(): Promise<Result> {
     using client = clientAt(this.#endpoints, 0);
-      const there = new Map((await client.list(this.#prefix, READ_TIMEOUT_MS)).map(({ key, value }) => [key, value]));
-      return {
-        acknowledged: this.#acknowledged.size,
-        failed: this.#failed.size,
-        unknown: this.#unknown.size,
-        unknownPresent: [...this.#unknown].filter((key) => there.has(key)).length,
-        lost: [...this.#acknowledged].filter(([key, value]) => there.get(key) !== value).map(([key]) => key),
-        resurrected: [...this.#failed].filter((key) => there.has(key)),
-      };
+    const there = new Map((await client.list(this.#prefix, READ_TIMEOUT_MS)).map(({ key, value }) => [key, value]));
+    return {
+      acknowledged: this.#acknowledged.size,
+      failed: this.#failed.size,
+      unknown: this.#unknown.size,
+      unknownPresent: [...this.#unknown].filter((key) => there.has(key)).length,
+      lost: [...this.#acknowledged].filter(([key, value]) => there.get(key) !== value).map(([key]) => key),
+      resurrected: [...this.#failed].filter((key) => there.has(key)),
+    };
   }
 
   /** Runs one client. It stays with an endpoint until a write fails, and then moves to the next. */

@@ -55,7 +55,11 @@ export async function blackouts(cluster: ProcessCluster, count: number, clients:
 }
 
 /** Repeatedly stops the leader with SIGTERM while a client makes sequential requests. */
-export async function terminateLeaders(cluster: ProcessCluster, count: number, client: SteadyClient): Promise<TermRound> {
+export async function terminateLeaders(
+  cluster: ProcessCluster,
+  count: number,
+  client: SteadyClient,
+): Promise<TermRound> {
   await using load = new SteadyWriter(client, "term/");
   const advance = (): Promise<void> => load.advance(REQUESTS_BETWEEN);
   const outages = await runRounds(cluster, { count, signal: "SIGTERM", before: advance, whileDown: advance });

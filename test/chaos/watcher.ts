@@ -193,9 +193,9 @@ export class Watcher {
   /** The watch's history was compacted, so a list of the current state replaces the missed events. */
   async #list(): Promise<void> {
     using client = clientAt(this.#endpoints, this.#attempt);
-      const listing = await client.listing(WATCHED_PREFIX, LIST_TIMEOUT_MS);
-      this.#lists.push({ after: this.#position, listing });
-      this.#position = Math.max(this.#position, listing.revision);
+    const listing = await client.listing(WATCHED_PREFIX, LIST_TIMEOUT_MS);
+    this.#lists.push({ after: this.#position, listing });
+    this.#position = Math.max(this.#position, listing.revision);
   }
 
   #fault(kind: keyof WatchFaults, text: string): void {

@@ -107,8 +107,7 @@ test("a session ends with its pod, and requests find the next pod", async () => 
 });
 
 test("the launcher starts the operator's program when a cluster is named, and only then", async () => {
-  const fails = (...argv: string[]) =>
-    expect(Child.concord(["console", ...argv]).output()).rejects;
+  const fails = (...argv: string[]) => expect(Child.concord(["console", ...argv]).output()).rejects;
   await Promise.all([
     fails("--no-open", "none", "--kubeconfig", kubeconfig).toThrow('ConcordCluster "none" not found'),
     fails("-n", "shop", "--kubeconfig", kubeconfig).toThrow("run: concord console <cluster>"),

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { strFromU8, unzipSync } from "fflate";
 import { load, loadAll } from "js-yaml";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { collectReport, type Report } from "../../operator/report/collect.ts";
 import { Connection } from "../../operator/runtime/connection.ts";
 import { RestClient } from "../../operator/runtime/rest-client.ts";
-import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import { Child } from "../support/child.ts";
+import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import { temporaryFolder } from "../support/folder.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -18,7 +18,7 @@ describe("concord report", () => {
   let fake: FakeCluster;
   let connection: Connection;
 
-  beforeEach(async () => {
+  beforeAll(async () => {
     fake = await FakeCluster.open();
     connection = Connection.insecure(fake.server.url);
     const resources = ["concordclusters", "concordclusters/status", "concordbackups"];
@@ -34,7 +34,11 @@ describe("concord report", () => {
     await fake.until("Ready", () => fake.isReady("demo") && fake.isReady("another"));
   });
 
-  afterEach(async () => {
+  afterEach(() => {
+    fake.server.faults = () => undefined;
+  });
+
+  afterAll(async () => {
     connection.close();
     await fake.close();
   });
@@ -114,31 +118,31 @@ describe("concord report", () => {
 
   test("writes an archive that only its owner can read, and prints the path", async () => {
     const directory = temporaryFolder();
-      const kubeconfig = join(directory, "config");
-      const cluster = { server: fake.server.url, "insecure-skip-tls-verify": true };
-      const context = { cluster: "fake", user: "u" };
-      writeFileSync(
-        kubeconfig,
-        JSON.stringify({
-          clusters: [{ name: "fake", cluster }],
-          users: [{ name: "u", user: {} }],
-          contexts: [{ name: "c", context }],
-        }),
-      );
-      const output = join(directory, "report.zip");
-      const choice = ["report", "demo", "--kubeconfig", kubeconfig, "-o", output, "--context"];
-      expect(await Child.concord([...choice, "d"]).exited).toMatchObject({
- status: 64,
- err: 'Failed: Cannot use the kubeconfig: The kubeconfig has no context "d" (CONCORD_USAGE)\n',
-      });
-const { status, out, err } = await Child.concord([...choice, "c"]).exited;
-expect([status, out]).toEqual([0, `${output}\n`]);
-      expect(err).toContain("index.txt lists them");
-      expect(statSync(output).mode & 0o777).toBe(0o600);
-      const files = unzipSync(readFileSync(output));
-      const text = (name: string): string => strFromU8(files[name] ?? new Uint8Array(0));
-      expect(text("index.txt")).toContain("Report for ConcordCluster default/demo");
-      expect(load(text("kubernetes-version.json"))).toEqual({ gitVersion: "v1.35.0" });
+    const kubeconfig = join(directory, "config");
+    const cluster = { server: fake.server.url, "insecure-skip-tls-verify": true };
+    const context = { cluster: "fake", user: "u" };
+    writeFileSync(
+      kubeconfig,
+      JSON.stringify({
+        clusters: [{ name: "fake", cluster }],
+        users: [{ name: "u", user: {} }],
+        contexts: [{ name: "c", context }],
+      }),
+    );
+    const output = join(directory, "report.zip");
+    const choice = ["report", "demo", "--kubeconfig", kubeconfig, "-o", output, "--context"];
+    expect(await Child.concord([...choice, "d"]).exited).toMatchObject({
+      status: 64,
+      err: 'Failed: Cannot use the kubeconfig: The kubeconfig has no context "d" (CONCORD_USAGE)\n',
+    });
+    const { status, out, err } = await Child.concord([...choice, "c"]).exited;
+    expect([status, out]).toEqual([0, `${output}\n`]);
+    expect(err).toContain("index.txt lists them");
+    expect(statSync(output).mode & 0o777).toBe(0o600);
+    const files = unzipSync(readFileSync(output));
+    const text = (name: string): string => strFromU8(files[name] ?? new Uint8Array(0));
+    expect(text("index.txt")).toContain("Report for ConcordCluster default/demo");
+    expect(load(text("kubernetes-version.json"))).toEqual({ gitVersion: "v1.35.0" });
   });
 });
 
@@ -147,8 +151,8 @@ const hasKubectl = spawnSync("kubectl", ["version", "--client"]).status === 0;
 test.skipIf(!hasKubectl)("kubectl finds the executable as a plugin", async () => {
   const { bin } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { bin: Record<string, string> };
   const directory = temporaryFolder();
-    for (const [name, path] of Object.entries(bin)) symlinkSync(join(ROOT, path), join(directory, name));
-    const env = { ...process.env, PATH: `${directory}:${process.env["PATH"] ?? ""}` };
-    const stdout = await new Child("kubectl", ["concord", "report", "--help"], { env }).output();
-    expect(stdout).toContain("Usage: concord report");
+  for (const [name, path] of Object.entries(bin)) symlinkSync(join(ROOT, path), join(directory, name));
+  const env = { ...process.env, PATH: `${directory}:${process.env["PATH"] ?? ""}` };
+  const stdout = await new Child("kubectl", ["concord", "report", "--help"], { env }).output();
+  expect(stdout).toContain("Usage: concord report");
 });

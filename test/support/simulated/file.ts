@@ -47,10 +47,12 @@ export class SimFile {
     this.#cache.set(bytes, position);
     const first = Math.floor(position / SIM_SECTOR_BYTES);
     const last = Math.floor((end - 1) / SIM_SECTOR_BYTES);
+    // One copy for all sectors is much cheaper than one for each.
+    const copy = this.#cache.slice(first * SIM_SECTOR_BYTES, (last + 1) * SIM_SECTOR_BYTES);
     for (let sector = first; sector <= last; sector += 1) {
-      const at = sector * SIM_SECTOR_BYTES;
+      const at = (sector - first) * SIM_SECTOR_BYTES;
       const versions = this.#dirty.get(sector) ?? [];
-      versions.push(this.#cache.slice(at, at + SIM_SECTOR_BYTES));
+      versions.push(copy.subarray(at, at + SIM_SECTOR_BYTES));
       this.#dirty.set(sector, versions);
     }
   }
