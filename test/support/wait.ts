@@ -8,7 +8,7 @@ export interface WaitOptions {
 }
 
 /** The settings of `until` and of `expect.poll`. The timeout only catches hangs, since a busy machine is slow. */
-export const POLL = { timeout: 60_000, interval: 5 } as const;
+export const POLL = { timeout: Number(process.env["CONCORD_TEST_WAIT_MS"] ?? 60_000), interval: 5 } as const;
 
 /**
  * Calls `find` until it returns something other than `false`, `undefined` or `null`, and returns that. A call that
