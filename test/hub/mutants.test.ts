@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { runMutant } from "../support/mutant.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { textOf } from "../repository/documents.ts";
@@ -8,14 +8,11 @@ const VITEST = [
   "node_modules/vitest/vitest.mjs",
   "run",
   "--config=tools/test/vitest.config.ts",
-  // The configuration must load through the hook that applies `IMPATIENT`.
   "--configLoader=native",
   "--project=hub",
   "--reporter=tap-flat",
   "--bail=1",
 ];
-/** Several mutants are found by a condition that never holds, so `until` and `expect.poll` give up sooner. */
-const IMPATIENT = { file: "test/support/wait.ts", find: "timeout: 60_000", replace: "timeout: 10_000" };
 
 test("every mutant refers to source text and a test that exist", () => {
   const stale = MUTANTS.filter(
@@ -27,11 +24,13 @@ test("every mutant refers to source text and a test that exist", () => {
 
 test.runIf(IS_DEEP).each(MUTANTS.map((mutant) => [mutant.name, mutant] as const))("%s is found", async (_, mutant) => {
   const [file, name] = mutant.foundBy;
-  const output = await runMutant({ ...mutant, also: IMPATIENT }, [...VITEST, `test/hub/${file}`, "-t", name]);
+  // Several mutants are found by a condition that never holds.
+  vi.stubEnv("CONCORD_TEST_WAIT_MS", "10000");
+  const output = await runMutant(mutant, [...VITEST, `test/hub/${file}`, "-t", name]);
   const lines = output.split("\n");
   expect(output).not.toMatch(/SyntaxError|ERR_MODULE_NOT_FOUND|timed out in/);
   expect(
-    lines.some((line) => line.startsWith("not ok") && line.includes(name)),
+    lines.some((line) => line.startsWith("not ok") && line.includes(name) && line.includes("# time=")),
     output,
   ).toBe(true);
 });

@@ -1,7 +1,7 @@
 import type { SourceChange } from "../support/mutant.ts";
 
 /** A broken variant of the hub. Tests that do not find it would not find a bug of the same kind either. */
-export interface Mutant extends Omit<SourceChange, "also"> {
+export interface Mutant extends SourceChange {
   /** The test file in this folder, and a part of the name of the test that must fail. */
   readonly foundBy: readonly [file: string, name: string];
 }
