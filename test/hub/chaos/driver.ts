@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { temporaryFolder } from "../../support/folder.ts";
 import { Prng } from "../../support/prng.ts";
-import { until } from "../../support/wait.ts";
+import { until, type WaitOptions } from "../../support/wait.ts";
 import type { MockChannel, MockRequest } from "../channels/mock.ts";
 import { type Call, HUB_ENV, type Life, PID_HEADER } from "./calls.ts";
 import { Clients, STALL_MS } from "./clients.ts";
@@ -155,9 +155,9 @@ export class Run implements AsyncDisposable {
   }
 
   /** Waits for a condition. A timeout is a violation, but the run continues, so that its checks can name the cause. */
-  async waitFor(what: string, holds: () => boolean | Promise<boolean>, timeoutMs = STALL_MS): Promise<boolean> {
+  async waitFor(what: string, holds: () => boolean | Promise<boolean>, options?: WaitOptions): Promise<boolean> {
     try {
-      return await until(holds, { what, timeoutMs, intervalMs: POLL_MS });
+      return await until(holds, { what, timeoutMs: STALL_MS, intervalMs: POLL_MS, ...options });
     } catch (error) {
       this.findings.violations.push((error as Error).message);
       return false;

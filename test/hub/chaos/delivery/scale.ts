@@ -17,7 +17,7 @@ export const STEPS = [
 /** A fault of one process lasts longer than a hub's lease, and than the session of a broker. */
 const FAULT_MS = 10_000;
 /** This limit only detects hangs. Gaps are reported, not checked. */
-const RECOVERY_MAX_MS = 60_000;
+const RECOVERY = { timeoutMs: 60_000, intervalMs: 200 };
 const UNCONFIRMED_MAX = 300;
 const PARTITIONS = 12;
 
@@ -77,7 +77,7 @@ async function inject(run: Run, step: string, outageSeconds: number): Promise<Fa
   await repair();
   for (const life of stalled.map(({ pid }) => run.lifeOf(pid)))
     life.stalls = [...(life.stalls ?? []), { fromMs, toMs: performance.now() }];
-  await run.waitFor(`the recovery from "${step}"`, () => hasRecovered(run), RECOVERY_MAX_MS);
+  await run.waitFor(`the recovery from "${step}"`, () => hasRecovered(run), RECOVERY);
   await confirmed(run, `after "${step}"`);
   await run.offered(run.options.rate);
   const isJournal = role === (run.options.journal === "kafka" ? "brokers" : "members");
@@ -121,7 +121,7 @@ async function measureMemory({ hubs, findings }: Run, kind: string, seconds: num
 function confirmed(run: Run, when: string): Promise<boolean> {
   let isConfirmed = false;
   void run.confirmed().then(() => (isConfirmed = true));
-  return run.waitFor(`the requests to be confirmed ${when}`, () => isConfirmed, RECOVERY_MAX_MS);
+  return run.waitFor(`the requests to be confirmed ${when}`, () => isConfirmed, RECOVERY);
 }
 
 async function hasRecovered({ cluster }: Run): Promise<boolean> {

@@ -82,6 +82,8 @@ export class Cutter implements AsyncDisposable {
     findings.count("exhaustive cuts", exhaustiveCuts);
     for (const state of states) {
       if (findings.violations.length >= most) break;
+      // A trace with a skipped sync shares its first states with the original.
+      if (!this.#isNew([], [workload, state.digest, state.marks])) continue;
       findings.count("states");
       await this.#checkState(workload, state, findings).catch((error: unknown) => {
         findings.violations.push(`${(error as Error).message}\n    ${state.description.slice(0, 400)}`);

@@ -2,8 +2,7 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { ignore } from "../../../../common/concurrency.ts";
-import { BUILT_IN } from "../../../../hub/connectors/index.ts";
-import { Delivery } from "../../../../hub/delivery/delivery.ts";
+import type { Delivery } from "../../../../hub/delivery/delivery.ts";
 import { restoreBackup } from "../../../../hub/history/backup/restore.ts";
 import type { Engine } from "../../../../hub/history/engine.ts";
 import { STORE_SETTINGS } from "../../../../hub/history/open.ts";
@@ -13,7 +12,8 @@ import { Prng } from "../../../support/prng.ts";
 import type { MockRequest, MockResponse } from "../../channels/mock.ts";
 import { MockService } from "../../channels/webhook-mock.ts";
 
-// The parts of a single hub, as the workloads and the checks open them.
+// The parts of a single hub, as the workloads and the checks open them. The delivery and the server load on demand,
+// because that takes longer than most workloads.
 
 const SILENT = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 export const PARTITIONS = 2;
@@ -41,13 +41,14 @@ export async function keepMarker(store: Concord, dataDir: string): Promise<void>
   await store.put("hub/data/restores", JSON.stringify(origin));
 }
 
-export function openDelivery(engine: Engine, store: Concord): Promise<Delivery> {
+export async function openDelivery(engine: Engine, store: Concord): Promise<Delivery> {
+  const { BUILT_IN } = await import("../../../../hub/connectors/index.ts");
+  const { Delivery } = await import("../../../../hub/delivery/delivery.ts");
   const testing = { retryMs: 5, retryMaxMs: 20, graceMs: 10 };
   const options = { prefix: "hub/", connectors: BUILT_IN, isOnLoopback: true, logger: SILENT, testing };
   return Delivery.open({ engine, store, ...options });
 }
 
-/** The server is loaded on demand, because that takes longer than most workloads. */
 export async function startServer(dataDir: string): Promise<RunningHub> {
   const { startHub } = await import("../../../../hub/server.ts");
   const listen = { host: "127.0.0.1", port: 0 };
