@@ -31,7 +31,7 @@ export interface Subject {
   close(): Promise<void>;
 }
 
-export const REPORT = "select time::date as day, role, count(*), sum(length(text)) from messages group by day, role";
+const REPORT = "select time::date as day, role, count(*), sum(length(text)) from messages group by day, role";
 
 /** A message with 200 bytes of text. */
 export function sample(number: number, id?: string): Sample {
