@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import type { Message } from "../../hub/history/model/schema.ts";
-import { type CommandOptions, runCommand } from "../support/command.ts";
+import { runAtHub } from "../support/hub/command.ts";
+import type { CommandOptions } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 import { startTestHub, type TestHub } from "../support/hub/hub.ts";
 import { collect } from "../support/hub/imports.ts";
@@ -22,12 +22,7 @@ afterAll(async () => {
   await telegram[Symbol.asyncDispose]();
 });
 
-const call = (argv: readonly string[], options: CommandOptions = {}) =>
-  runCommand(["hub", ...argv], {
-    ...options,
-    env: { CONCORD_HUB_URL: hub.url, CONCORD_HUB_DATA_DIR: hub.dataDir, ...options.env },
-    program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor },
-  });
+const call = (argv: readonly string[], options: CommandOptions = {}) => runAtHub(hub, argv, options);
 
 async function json<Result = Message>(...argv: string[]): Promise<Result> {
   const { status, out, err } = await call([...argv, "-o", "json"]);

@@ -2,9 +2,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { ConcordError } from "../../common/errors.ts";
-import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import type { Message, Page, TemplateInfo } from "../../hub/history/model/schema.ts";
-import { runCommand } from "../support/command.ts";
+import { runAtHub } from "../support/hub/command.ts";
 import { sized } from "../support/depth.ts";
 import { startTestHub, type TestHub } from "../support/hub/hub.ts";
 import { mockTemplate, MockWhatsApp } from "./channels/whatsapp-mock.ts";
@@ -24,11 +23,7 @@ afterAll(async () => {
   await meta[Symbol.asyncDispose]();
 });
 
-const call = (...argv: string[]) =>
-  runCommand(["hub", ...argv], {
-    env: { CONCORD_HUB_URL: hub.url, CONCORD_HUB_DATA_DIR: hub.dataDir },
-    program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor },
-  });
+const call = (...argv: string[]) => runAtHub(hub, argv);
 
 function file(name: string, ...lines: string[]): string {
   writeFileSync(join(hub.dataDir, name), lines.join("\n"));

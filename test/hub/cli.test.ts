@@ -1,88 +1,41 @@
-import { type ChildProcess, exec, execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { connect } from "node:tls";
-import { promisify } from "node:util";
 import { unzipSync } from "fflate";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { rootTokenFor } from "../../hub/cli/client.ts";
-import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import { History } from "../../hub/history/index.ts";
-import { packagePath } from "../../common/package.ts";
-import { runCommand } from "../support/command.ts";
+import { runHubCommand, runAtHub, startHubProcess } from "../support/hub/command.ts";
+import { Child } from "../support/child.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { type CommandOptions, runCommand } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 import { textOf } from "../repository/documents.ts";
 import { programPath } from "../repository/programs.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "concord-hub-cli-"));
-const children = new Set<ChildProcess>();
+const directory = temporaryFolder();
 
-afterAll(async () => {
-  await Promise.all([...children].map((child) => (child.kill("SIGKILL"), once(child, "close"))));
-  rmSync(directory, { recursive: true, force: true });
-});
-
-/** Starts the built executable. */
-function start(argv: readonly string[], env: Record<string, string> = {}) {
-  const child = spawn(process.execPath, [packagePath("node/cli/concord.js"), ...argv], { cwd: directory, env });
-  const output = { out: "", err: "" };
-  children.add(child);
-  child.stdout.setEncoding("utf8").on("data", (text: string) => (output.out += text));
-  child.stderr.setEncoding("utf8").on("data", (text: string) => (output.err += text));
-  const ended = once(child, "close").then(([status]) => {
-    children.delete(child);
-    return { status: status as number | null, ...output };
-  });
-  return { child, output, ended };
-}
-
-const run = (argv: readonly string[], env?: Record<string, string>) => start(argv, env).ended;
-
-/** Runs a command in this process, which is quicker where the process makes no difference. */
-const call = (argv: readonly string[], options: Parameters<typeof runCommand>[1] = {}) =>
-  runCommand(["hub", ...argv], { ...options, program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor } });
-
-async function startHub(flags: readonly string[] = [], env?: Record<string, string>) {
-  const hub = start(["hub", "--listen=127.0.0.1:0", ...flags], env);
-  while (!hub.output.out.includes("Try it") && children.has(hub.child))
-    await Promise.race([once(hub.child.stdout, "data"), hub.ended]);
-  expect(hub.child.exitCode, hub.output.err).toBeNull();
-  const printed = (pattern: RegExp) => pattern.exec(hub.output.out)?.[1];
-  return {
-    ...hub,
-    url: printed(/ready at (.+)/)!,
-    tokenFile: printed(/token is in (.+)/),
-    storeUrl: printed(/(unix:.+)/)!,
-  };
-}
+/** Runs the built executable. Where the process makes no difference, `runHubCommand` is quicker. */
+const run = (argv: readonly string[]) => Child.concord(argv, { cwd: directory, env: {} }).exited;
+const startHub = (flags: readonly string[] = [], env = {}) => startHubProcess(flags, { cwd: directory, env });
 
 test("a hub that npm started suggests a command that works in any folder, and downloads nothing", async () => {
   const hub = await startHub([`--data-dir=${join(directory, "from npm")}`], { npm_command: "exec" });
-  const command = /Try it in another terminal: (.+)/.exec(hub.output.out)![1]!;
+  const command = /Try it in another terminal: (.+)/.exec(hub.out)![1]!;
   expect(command).toMatch(/^node /);
-  const options = { cwd: tmpdir(), env: { PATH: dirname(process.execPath) }, timeout: 20_000 };
-  expect(await promisify(exec)(command, options)).toMatchObject({ stderr: "" });
-  hub.child.kill();
-  expect(await hub.ended).toMatchObject({ status: 0 });
+  const options = { cwd: temporaryFolder(), env: { PATH: dirname(process.execPath) } };
+  expect(await new Child("/bin/sh", ["-c", command], options).exited).toMatchObject({ status: 0, err: "" });
+  expect(await hub.stop("SIGTERM")).toMatchObject({ status: 0 });
 });
 
 describe("a hub with its default data directory", () => {
   const dataDir = join(directory, ".concord/hub");
   let hub: Awaited<ReturnType<typeof startHub>>;
   let history: History;
-  const atHub = (argv: readonly string[], options: Parameters<typeof call>[1] = {}) =>
-    call(argv, { ...options, env: { CONCORD_HUB_URL: hub.url, CONCORD_HUB_DATA_DIR: dataDir } });
+  const atHub = (argv: readonly string[], options: CommandOptions = {}) =>
+    runAtHub({ url: hub.url, dataDir }, argv, options);
 
   beforeAll(async () => {
     hub = await startHub([], { CONCORD_HUB_FLUSH_AFTER: "20ms", CONCORD_HUB_AUTH: "", CONCORD_HUB_HISTORI: "x" });
@@ -95,7 +48,7 @@ describe("a hub with its default data directory", () => {
     expect((await fetch(`${hub.url}/readyz`)).status).toBe(200);
     expect((await fetch(`${hub.url}/v1/people`)).status).toBe(401);
     expect(statSync(dataDir).mode & 0o777).toBe(0o700);
-    expect(hub.output.err).toMatch(/CONCORD_HUB_HISTORI is not a setting.*did you mean CONCORD_HUB_HISTORY/);
+    expect(hub.err).toMatch(/CONCORD_HUB_HISTORI is not a setting.*did you mean CONCORD_HUB_HISTORY/);
   });
 
   test.each(["README.md", "docs/hub/README.md"])("the quick start of %s leads to a reply", async (page) => {
@@ -114,9 +67,9 @@ describe("a hub with its default data directory", () => {
   });
 
   test("the start message leads to the console and to a command that works", async () => {
-    const page = await fetch(/console is at (.+)/.exec(hub.output.out)![1]!);
+    const page = await fetch(/console is at (.+)/.exec(hub.out)![1]!);
     expect(page.headers.get("content-type")).toContain("text/html");
-    expect(hub.output.out).toContain(`: concord hub say ann "Where is my parcel?" --url=${hub.url}\n`);
+    expect(hub.out).toContain(`: concord hub say ann "Where is my parcel?" --url=${hub.url}\n`);
   });
 
   test("the built program writes Parquet and runs SQL, and people's text cannot drive the terminal", async () => {
@@ -130,7 +83,11 @@ describe("a hub with its default data directory", () => {
       sql("select text, message->>'person' as person from messages", "-o", "json"),
       sql("select text::integer from messages"),
     ]);
-    expect(table).toEqual({ status: 0, out: "position  text\n1         a\\u001b[2J\\u009b\\u202e\\r\\nb\n", err: "" });
+    expect(table).toMatchObject({
+      status: 0,
+      out: "position  text\n1         a\\u001b[2J\\u009b\\u202e\\r\\nb\n",
+      err: "",
+    });
     expect(JSON.parse(json.out)).toMatchObject({ rows: [{ text, person }] });
     expect(failed).toMatchObject({ status: 64, err: expect.stringContaining("a\\u001b[2J") });
     expect(json.out + failed.err).toMatch(/^[ -~\n]+$/);
@@ -216,8 +173,7 @@ describe("a hub with its default data directory", () => {
 
   test("acknowledged messages survive kill -9, and SIGTERM stops a hub that has a follower", async () => {
     await history.append("dee", { text: "last words" });
-    hub.child.kill("SIGKILL");
-    await hub.ended;
+    await hub.stop("SIGKILL");
     expect(await atHub(["sql", "dee", "select 1"])).toMatchObject({
       status: 69,
       err: expect.stringContaining("--url"),
@@ -226,8 +182,10 @@ describe("a hub with its default data directory", () => {
     await using restarted = await History.connect({ url: hub.url, tokenFile: hub.tokenFile });
     expect((await restarted.list("dee")).items).toMatchObject([{ text: "last words" }]);
     await restarted.follow("dee").started;
-    hub.child.kill("SIGTERM");
-    expect(await hub.ended).toMatchObject({ status: 0, err: expect.not.stringContaining("shutdown was interrupted") });
+    expect(await hub.stop("SIGTERM")).toMatchObject({
+      status: 0,
+      err: expect.not.stringContaining("shutdown was interrupted"),
+    });
   });
 });
 
@@ -258,27 +216,27 @@ endpoints: {${endpoint}: {url: "http://${unused}/", secret: {file: app.secret}}}
   const flags = ["--data-dir=configured", "--config-file=hub.yaml", "--public-url=https://hub.example/chat/"];
   const hub = await startHub(flags, { CONCORD_HUB_CONNECTORS: "echo connector.mjs" });
   const env = { CONCORD_HUB_URL: hub.url, CONCORD_HUB_TOKEN_FILE: hub.tokenFile! };
-  const list = async (kind: string) => JSON.parse((await call([kind, "list", "-o", "json"], { env })).out) as unknown;
+  const list = async (kind: string) =>
+    JSON.parse((await runHubCommand([kind, "list", "-o", "json"], { env })).out) as unknown;
   const entries = async () => [await list("account"), await list("endpoint")];
   const one = { name: "one", managed: true, perSecond: 5, hookUrl: "https://hub.example/chat/v1/hooks/one" };
   const first = [{ items: [one, { name: "sandbox" }] }, { items: [{ name: "first", managed: true }] }];
   expect(await entries()).toMatchObject(first);
 
   configure("two", "second", "perSecond: fast");
-  hub.child.kill("SIGHUP");
-  await expect.poll(() => hub.output.err).toMatch(/two.*perSecond.*was not applied/);
+  hub.process.kill("SIGHUP");
+  await expect.poll(() => hub.err).toMatch(/two.*perSecond.*was not applied/);
   expect(await entries()).toMatchObject(first);
 
   configure("two", "second");
-  hub.child.kill("SIGHUP");
-  await expect.poll(() => hub.output.err).toContain("Applied the configuration file");
+  hub.process.kill("SIGHUP");
+  await expect.poll(() => hub.err).toContain("Applied the configuration file");
   expect(await entries()).toMatchObject([
     { items: [{ name: "sandbox" }, { name: "two" }] },
     { items: [{ name: "second" }] },
   ]);
 
-  hub.child.kill("SIGTERM");
-  const { status, out, err } = await hub.ended;
+  const { status, out, err } = await hub.stop("SIGTERM");
   const audit = join(directory, "configured/audit");
   const records = readdirSync(audit)
     .map((name) => readFileSync(join(audit, name), "utf8"))
@@ -313,7 +271,7 @@ test.each([
 ])("concord hub %j with %j is rejected before it creates anything", async (argv, env, status, message) => {
   const dataDir = join(directory, "rejected");
   const places = { CONCORD_HUB_DATA_DIR: dataDir, CONCORD_HUB_LISTEN: unused, CONCORD_HUB_URL: `http://${unused}` };
-  const result = await call(argv, { env: { ...places, ...env } });
+  const result = await runHubCommand(argv, { env: { ...places, ...env } });
   expect(result).toMatchObject({ status, err: expect.stringContaining(message) });
   expect(existsSync(dataDir)).toBe(false);
 });
@@ -331,7 +289,7 @@ describe("other settings", () => {
     await runCommand(["cert", "ca", `--dir=${certs}`]);
     for (const name of ["old", "new"])
       await runCommand(["cert", "member", name, "--hosts=localhost", `--dir=${certs}`]);
-    const hub = await startHub(["--data-dir=tls", "--cert-file=certs/old.crt", "--key-file=certs/old.key"]);
+    await using hub = await startHub(["--data-dir=tls", "--cert-file=certs/old.crt", "--key-file=certs/old.key"]);
     const subject = async (maxVersion: "TLSv1.2" | "TLSv1.3") => {
       const ca = readFileSync(join(certs, "ca.crt"));
       const socket = connect({ host: "127.0.0.1", port: Number(new URL(hub.url).port), ca, maxVersion });
@@ -344,24 +302,23 @@ describe("other settings", () => {
     expect(await subject("TLSv1.3")).toBe("old");
     for (const kind of ["crt", "key"]) renameSync(join(certs, `new.${kind}`), join(certs, `old.${kind}`));
     await expect.poll(() => subject("TLSv1.3")).toBe("new");
-    const sql = ["hub", "--data-dir=tls", "sql", "ann", "select 7 as n", `--url=${hub.url}`, "--cacert=certs/ca.crt"];
-    expect(await run(sql)).toEqual({ status: 0, out: "n\n7\n", err: "" });
+    const sql = ["sql", "ann", "select 7 as n", `--url=${hub.url}`, `--cacert=${certs}/ca.crt`];
+    expect(await runHubCommand([`--data-dir=${directory}/tls`, ...sql])).toEqual({ status: 0, out: "n\n7\n", err: "" });
   });
 
   test("a data directory whose path is too long for a socket works, also with auth off", async () => {
     const hub = await startHub([`--data-dir=${"long name ".repeat(12)}`, "--auth=off"]);
-    expect(hub.output.out).toContain("Auth is off");
+    expect(hub.out).toContain("Auth is off");
     expect((await fetch(`${hub.url}/v1/people`)).status).toBe(200);
-    hub.child.kill("SIGINT");
-    expect(await hub.ended).toMatchObject({ status: 0 });
+    expect(await hub.stop("SIGINT")).toMatchObject({ status: 0 });
     expect(existsSync(new URL("./", hub.storeUrl).pathname)).toBe(false);
   });
 
   test.runIf(programPath("prlimit") !== undefined)("the hub exits when its store cannot write", async () => {
     const hub = await startHub(["--data-dir=failing"]);
     await using history = await History.connect({ url: hub.url, tokenFile: hub.tokenFile, timeoutMs: 2000 });
-    execFileSync("prlimit", [`--pid=${hub.child.pid}`, "--fsize=0"]);
+    execFileSync("prlimit", [`--pid=${hub.pid}`, "--fsize=0"]);
     await expect(history.append("ann", { text: "lost" })).rejects.toThrow();
-    expect(await hub.ended).toMatchObject({ status: 74, err: expect.stringContaining("its store failed") });
+    expect(await hub.exited).toMatchObject({ status: 74, err: expect.stringContaining("its store failed") });
   });
 });

@@ -1,20 +1,20 @@
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Users } from "../../hub/api/access/users.ts";
-import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
 import { Concord } from "../../node/index.ts";
+import { runHubCommand } from "../support/hub/command.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { runCommand } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { startTestHub } from "../support/hub/hub.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "hub-cluster-"));
+const directory = temporaryFolder();
 const rootFile = join(directory, "cluster", "root-token");
 const listenClientUrls = ["http://127.0.0.1:0"];
 let cluster: Concord;
@@ -26,10 +26,7 @@ beforeAll(async () => {
   root = readFileSync(rootFile, "utf8").trim();
   closedUrl = `http://127.0.0.1:${await freePort()}`;
 });
-afterAll(async () => {
-  await cluster.close();
-  rmSync(directory, { recursive: true });
-});
+afterAll(() => cluster.close());
 
 async function tokenFile(user: string, permissions: string) {
   const argv = ["token", "create", user, ...permissions.split(" "), `--token-file=${rootFile}`];
@@ -114,13 +111,12 @@ test("a hub authenticates with a certificate, and follows a change of the CA wit
   expect(await append()).toBe(503);
   await issue();
   await secure.restart(0);
-  await expect.poll(append, { timeout: 60_000 }).toBe(201);
+  await expect.poll(append).toBe(201);
 });
 
 test("client commands do not take the server's token, and the server does not ignore a cluster flag", async () => {
   await using hub = await startTestHub();
-  const run = (argv: string[], env = {}) =>
-    runCommand(["hub", ...argv], { env, program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor } });
+  const run = (argv: string[], env = {}) => runHubCommand(argv, { env });
   const list = ["account", "list", `--url=${hub.url}`, `--data-dir=${directory}`];
   const env = { CONCORD_HUB_TOKEN_FILE: hub.rootTokenFile };
   expect((await run(list, env)).status).toBe(0);

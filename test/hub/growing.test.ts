@@ -1,13 +1,12 @@
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { unzipSync } from "fflate";
 import { expect, onTestFinished, test } from "vitest";
 import { createSelfSigned } from "../../common/certificates/pki.ts";
-import { packagePath } from "../../common/package.ts";
+import { startHubProcess } from "../support/hub/command.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { Child, killChildren } from "../support/child.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { FakeBucket } from "../support/aws/fake-bucket.ts";
 import { freePort } from "../support/free-port.ts";
@@ -21,38 +20,17 @@ import { send } from "../support/hub/hub.ts";
 
 const CUSTOMERS = ["1", "2", "3"];
 const PEOPLE = ["ann", "bob", "team", ...CUSTOMERS.map((address) => `shop:${address}`)];
-const until = <Value>(read: () => Value | Promise<Value>) => expect.poll(read, { timeout: 60_000, interval: 50 });
 
 /** Runs `concord` commands in a new directory, and kills those that are left when the test ends. */
 function shell(env: Record<string, string>) {
-  const cwd = mkdtempSync(join(tmpdir(), "hub-growing-"));
-  onTestFinished(() => rmSync(cwd, { recursive: true }));
-  function start(line: string) {
-    const child = spawn(process.execPath, [packagePath("node/cli/concord.js"), ...line.split(" ")], { cwd, env });
-    const output = { out: "", err: "" };
-    child.stdout.setEncoding("utf8").on("data", (text: string) => (output.out += text));
-    child.stderr.setEncoding("utf8").on("data", (text: string) => (output.err += text));
-    const ended = once(child, "close").then(([status]) => ({ status: status as number | null, ...output }));
-    const stop = (signal: NodeJS.Signals) => (child.kill(signal), ended);
-    onTestFinished(async () => {
-      await stop("SIGKILL");
-    });
-    return { child, output, ended, stop };
-  }
+  const cwd = temporaryFolder();
+  onTestFinished(killChildren);
+  const start = (line: string) => Child.concord(line.split(" "), { cwd, env });
   return {
     start,
     path: (name: string) => join(cwd, name),
-    run: async (line: string) => {
-      const { status, out, err } = await start(line).ended;
-      expect(status, err).toBe(0);
-      return out;
-    },
-    async hub(flags: string) {
-      const hub = start(`hub --listen=127.0.0.1:0 ${flags}`);
-      await until(() => hub.output.out.includes("Try it") || hub.child.exitCode !== null).toBe(true);
-      expect(hub.child.exitCode, hub.output.err).toBeNull();
-      return { ...hub, url: /ready at (.+)/.exec(hub.output.out)![1]! };
-    },
+    run: (line: string) => start(line).output(),
+    hub: (flags: string) => startHubProcess(flags.split(" "), { cwd, env }),
   };
 }
 
@@ -75,7 +53,7 @@ async function startCluster({ start, run, path }: ReturnType<typeof shell>, stor
   const endpoints = `--endpoints=${plans.map(({ url }) => url).join()}`;
   const rootFile = `${store ?? "n1"}/root-token`;
   const asRoot = `${endpoints} --cacert=tls.crt --token-file=${rootFile}`;
-  await until(async () => (await start(`user list ${asRoot}`).ended).status).toBe(0);
+  await expect.poll(async () => (await start(`user list ${asRoot}`).exited).status).toBe(0);
   writeFileSync(path("hub.token"), await run(`token create hub --write hub/data/ ${asRoot}`));
   return { members, endpoints, rootFile, asRoot };
 }
@@ -133,12 +111,12 @@ test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
     token = readFileSync(sh.path(cluster.rootFile), "utf8").trim();
     const target = `${cluster.endpoints} --store-cacert=tls.crt --token-file=hub.token --history=s3://bucket/hub`;
     const killed = sh.start(`hub migrate --data-dir=single ${target}`);
-    bucket.breaks = (request, isDone) => isDone && /^PUT .*parquet/.test(request) && killed.child.kill("SIGKILL");
-    expect((await killed.ended).status).toBeNull();
+    bucket.breaks = (request, isDone) => isDone && /^PUT .*parquet/.test(request) && killed.process.kill("SIGKILL");
+    expect((await killed.exited).status).toBeNull();
     bucket.breaks = () => false;
     console.log(await sh.run(`hub migrate --data-dir=single ${target}`));
-    expect((await sh.start("hub --listen=127.0.0.1:0 --data-dir=single").ended).err).toContain("was migrated");
-    const stray = await sh.start(`hub --listen=127.0.0.1:0 ${target}`).ended;
+    expect((await sh.start("hub --listen=127.0.0.1:0 --data-dir=single").exited).err).toContain("was migrated");
+    const stray = await sh.start(`hub --listen=127.0.0.1:0 ${target}`).exited;
     expect(stray.err).toContain("--history and --encryption-key-file");
 
     const shared = `${target} --encryption-key-file=single/encryption.key`;
@@ -147,25 +125,25 @@ test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
     expect(await exports()).toEqual(expected);
     console.log(`Cluster: ${Object.keys(expected).length} exported files are equal`);
 
-    for (const { child } of cluster.members) {
+    for (const { process: child } of cluster.members) {
       // A new token is in no cache, so the hubs must find a member that responds.
       const fresh = (await sh.run(`token create root --expires 1h ${cluster.asRoot}`)).trim();
       child.kill("SIGSTOP");
       const statuses = () =>
         Promise.all(hubs.map(async ({ url }) => (await send(url, fresh, "GET /v1/status")).status));
-      await until(statuses).toEqual([200, 200]);
+      await expect.poll(statuses).toEqual([200, 200]);
       child.kill("SIGCONT");
     }
 
     await using kafka = await KafkaCluster.start();
     const withKafka = ` --kafka=${kafka.addresses.join()}`;
-    const early = await sh.start(`hub --listen=127.0.0.1:0 ${shared}${withKafka}`).ended;
+    const early = await sh.start(`hub --listen=127.0.0.1:0 ${shared}${withKafka}`).exited;
     expect(early.err).toContain("Other hubs (2) run with another journal");
     await write("on the cluster");
     expected = await exports();
     await stopAll("SIGKILL");
     hubs = await startTwo(withKafka);
-    const moves = hubs.flatMap(({ output }) => output.err.match(/.*Moved the journal.*/g) ?? []);
+    const moves = hubs.flatMap(({ err }) => err.match(/.*Moved the journal.*/g) ?? []);
     expect(moves).toEqual([expect.stringMatching(/"records":[1-9]/)]);
     expect(await exports()).toEqual(expected);
     console.log(`Kafka: ${Object.keys(expected).length} exported files are equal\n${moves[0]}`);
@@ -176,13 +154,13 @@ test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
     hubs = await startTwo(withKafka);
     expect(await exports()).toEqual(expected);
     for (const end of faults) end();
-    await until(async () => (await call("GET accounts/shop"))["waiting"]).toBe(0);
-    await until(async () => (await call("GET endpoints/app"))["waiting"]).toBe(0);
+    await expect.poll(async () => (await call("GET accounts/shop"))["waiting"]).toBe(0);
+    await expect.poll(async () => (await call("GET endpoints/app"))["waiting"]).toBe(0);
     expected = await exports();
     await call("POST flush");
     for (const hub of hubs) await hub.stop("SIGTERM");
 
-    const id = /in Kafka \((.+?)\)/.exec((await sh.start(`hub --listen=127.0.0.1:0 ${shared}`).ended).err)![1];
+    const id = /in Kafka \((.+?)\)/.exec((await sh.start(`hub --listen=127.0.0.1:0 ${shared}`).exited).err)![1];
     await kafka.close();
     hubs = await startTwo(` --abandon-journal=${id}`);
     expect(await exports()).toEqual(expected);

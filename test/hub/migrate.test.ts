@@ -1,11 +1,11 @@
-import { cpSync, existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { HUB_COMMANDS, hubAdviceFor } from "../../hub/cli/hub.ts";
 import { History } from "../../hub/history/index.ts";
 import { Concord } from "../../node/index.ts";
+import { runHubCommand } from "../support/hub/command.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { runCommand } from "../support/command.ts";
 import { FakeBucket } from "../support/aws/fake-bucket.ts";
 
@@ -19,8 +19,7 @@ async function newCluster(dataDir?: string) {
 
 /** Returns a stopped history with a file and an attachment. */
 async function newSource() {
-  const directory = mkdtempSync(join(tmpdir(), "hub-migrate-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   const dataDir = join(directory, "single");
   await using history = await History.open({ dataDir, partitions: 2 });
   const file = await history.upload("ann", Buffer.from("content"), { name: "a.txt" });
@@ -30,10 +29,7 @@ async function newSource() {
     dataDir,
     directory,
     migrate: (cluster: Concord, flags: readonly string[], env = {}) =>
-      runCommand(["hub", "migrate", `--data-dir=${dataDir}`, `--endpoints=${cluster.clientUrls[0]}`, ...flags], {
-        env,
-        program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor },
-      }),
+      runHubCommand(["migrate", `--data-dir=${dataDir}`, `--endpoints=${cluster.clientUrls[0]}`, ...flags], { env }),
     async expectCopy(store: Concord, folder: string, env = {}) {
       const encryptionKeyFile = join(dataDir, "encryption.key");
       await using copy = await History.open({ store, history: folder, encryptionKeyFile, env, partitions: 2 });

@@ -1,14 +1,13 @@
-import { mkdtemp, rm, stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { stat } from "node:fs/promises";
 import { join, relative } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { History } from "../../hub/history/index.ts";
+import { temporaryFolder } from "../support/folder.ts";
 import { runCommand } from "../support/command.ts";
 import { startTestHub } from "../support/hub/hub.ts";
 
 let folder = "";
-beforeEach(async () => void (folder = await mkdtemp(join(tmpdir(), "hub-"))));
-afterEach(() => rm(folder, { recursive: true }));
+beforeEach(() => void (folder = temporaryFolder()));
 
 test("the library and the hub open each other's data directory, and tokens survive", async () => {
   const dataDir = relative(process.cwd(), folder);

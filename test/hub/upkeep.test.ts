@@ -12,7 +12,6 @@ afterEach(() => vi.useRealTimers());
 const DAY_MS = 86_400_000;
 const PAGER = { type: "pager", token: "first-token", id: "1" };
 const EVENTS = [{ kind: "message", address: "ann", text: "Hi" }] as const;
-const QUICKLY = { interval: 2 };
 type Result = Checked<Record<string, unknown>> | Retry;
 
 /** Each test has its own store, because one that is still open would tick through a whole day of fake time. */
@@ -42,7 +41,7 @@ async function heldChannel(step: "poll" | "check") {
     },
   });
   async function next(path: string) {
-    await expect.poll(() => held.length, QUICKLY).toBeGreaterThan(0);
+    await expect.poll(() => held.length).toBeGreaterThan(0);
     const request = held.shift() ?? expect.unreachable();
     expect(request.path).toBe(path);
     const closed = once(request.response, "close");
@@ -76,7 +75,7 @@ describe("polling", () => {
     first.start();
     await first.put("bot", PAGER);
     (await next("/first-token/")).respond({ result: "polled", events: EVENTS, after: "7" });
-    await expect.poll(() => first.get("bot"), QUICKLY).toMatchObject({ problem: "The disk is full" });
+    await expect.poll(() => first.get("bot")).toMatchObject({ problem: "The disk is full" });
     await first.upkeep.close();
 
     const second = await hub.accounts(connectors, { hooks: { ingest } });
@@ -173,7 +172,7 @@ describe("checks", () => {
     await first.applyConfig({ bot: PAGER });
     first.start();
     (await next("/first-token/")).respond(RENEWED);
-    await expect.poll(() => first.require("bot"), QUICKLY).toMatchObject(token("renewed-token"));
+    await expect.poll(() => first.require("bot")).toMatchObject(token("renewed-token"));
     expect(first.require("bot").redact("first-token renewed-token")).toBe("*** ***");
     await first.upkeep.close();
 
@@ -197,7 +196,7 @@ describe("checks", () => {
     });
     await accounts.put("bot", PAGER);
     accounts.start();
-    await expect.poll(() => check, QUICKLY).toHaveBeenCalledTimes(2);
+    await expect.poll(() => check).toHaveBeenCalledTimes(2);
     expect(accounts.require("bot")).toMatchObject(expected);
   });
 });

@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -7,6 +6,7 @@ import { Webhook } from "standardwebhooks";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import type { EndpointInfo, FailedEvent } from "../../hub/delivery/schema.ts";
 import type { MessageEvent, Page } from "../../hub/history/model/schema.ts";
+import { Child } from "../support/child.ts";
 import { freePort } from "../support/free-port.ts";
 import { startTestHub, type TestHub } from "../support/hub/hub.ts";
 import { ROOT, textOf } from "../repository/documents.ts";
@@ -14,8 +14,6 @@ import { ROOT, textOf } from "../repository/documents.ts";
 const TIMES = { retryMs: 5, retryMaxMs: 20, setAsideMs: 60, checkpointMs: 20 };
 const shared = await startTestHub({ delivery: { testing: TIMES } });
 afterAll(() => shared[Symbol.asyncDispose]());
-
-const until = <Value>(read: () => Value) => expect.poll(read, { interval: 5 });
 
 async function call<Result>(hub: TestHub, method: string, path: string, json?: unknown): Promise<Result> {
   const response = await hub.fetch(method, `/v1${path}`, { json });
@@ -67,7 +65,7 @@ async function startApp(fields: object = {}, hub = shared) {
 
 /** Lets other events get through until this many events that start with "bad" have been set aside. */
 async function setAside(app: Awaited<ReturnType<typeof startApp>>, count: number) {
-  await until(async () => (await append("other", "fine"), app.info())).toMatchObject({ failed: count });
+  await expect.poll(async () => (await append("other", "fine"), app.info())).toMatchObject({ failed: count });
 }
 const rejectBad = ({ data }: Verified) => (data.text?.startsWith("bad") === true ? 500 : 200);
 
@@ -82,10 +80,10 @@ describe("an endpoint", () => {
       to: "ann",
       text: "Hi",
     });
-    await until(() => all.events.at(-1)?.type).toBe("message.read");
+    await expect.poll(() => all.events.at(-1)?.type).toBe("message.read");
     await call(shared, "PATCH", `/people/sandbox:ann/messages/${id}`, { text: "Hello" });
     await call(shared, "DELETE", `/people/sandbox:ann/messages/${id}`);
-    await until(() => all.events.at(-1)?.type).toBe("message.deleted");
+    await expect.poll(() => all.events.at(-1)?.type).toBe("message.deleted");
     expect(all.events.map(({ type, data }) => [type, data.changed, data.text])).toEqual([
       ["message.received", 1, text],
       ["message.accepted", 2, "Hi"],
@@ -97,7 +95,7 @@ describe("an endpoint", () => {
     expect(new Set(all.events.map((event) => event.id)).size).toBe(6);
 
     await call(shared, "POST", "/messages", { account: "sandbox", to: "unreachable", text: "Hi" });
-    await until(() => some.events.map(({ type }) => type).sort()).toEqual(["message.failed", "message.received"]);
+    await expect.poll(() => some.events.map(({ type }) => type).sort()).toEqual(["message.failed", "message.received"]);
   });
 
   it("gets an open message when it starts and when it ends, without its deltas", async () => {
@@ -105,10 +103,12 @@ describe("an endpoint", () => {
     await call(shared, "POST", "/people/ai/messages", { id: "a", status: "open", text: "One" });
     await call(shared, "PATCH", "/people/ai/messages/a", { delta: " two" });
     await call(shared, "PATCH", "/people/ai/messages/a", { delta: " three", status: "complete" });
-    await until(() => app.events.map(({ type, data }) => [type, data.text])).toEqual([
-      ["message.stored", "One"],
-      ["message.updated", "One two three"],
-    ]);
+    await expect
+      .poll(() => app.events.map(({ type, data }) => [type, data.text]))
+      .toEqual([
+        ["message.stored", "One"],
+        ["message.updated", "One two three"],
+      ]);
   });
 
   it("gets a failed event again with the same id, before the person's next one", async () => {
@@ -116,9 +116,9 @@ describe("an endpoint", () => {
     const statuses = [500, 302, 404, 429];
     app.respond = () => statuses.shift() ?? 200;
     for (const text of ["1", "2"]) await append("bea", text);
-    await until(() => app.texts("bea")).toEqual(["1", "2"]);
+    await expect.poll(() => app.texts("bea")).toEqual(["1", "2"]);
     expect(app.attempts.slice(0, 5)).toEqual(Array(5).fill(app.events[0]));
-    await until(app.info).toMatchObject({ state: "active", waiting: 0, failed: 0 });
+    await expect.poll(app.info).toMatchObject({ state: "active", waiting: 0, failed: 0 });
     expect(await app.info()).not.toHaveProperty("problem");
   });
 
@@ -128,22 +128,22 @@ describe("an endpoint", () => {
     slow.respond = ({ data }) => (data.text === "hangs" ? new Promise((resolve) => (release = resolve)) : 200);
     for (const text of ["hangs", "waits"]) await append("cem", text);
     await append("dan", "passes");
-    await until(() => [slow.texts("dan"), quick.texts("cem")]).toEqual([["passes"], ["hangs", "waits"]]);
-    await until(() => slow.attempts).toHaveLength(2);
+    await expect.poll(() => [slow.texts("dan"), quick.texts("cem")]).toEqual([["passes"], ["hangs", "waits"]]);
+    await expect.poll(() => slow.attempts).toHaveLength(2);
     release(200);
-    await until(() => slow.texts("cem")).toEqual(["hangs", "waits"]);
+    await expect.poll(() => slow.texts("cem")).toEqual(["hangs", "waits"]);
   });
 
   it("is paused while it is down, and then gets everything", async () => {
     const app = await startApp();
     app.respond = () => 503;
     for (const text of ["1", "2"]) for (const person of ["eva", "fay"]) await append(person, text);
-    await until(() => app.attempts.length).toBeGreaterThan(30);
+    await expect.poll(() => app.attempts.length).toBeGreaterThan(30);
     const info = await app.info();
     expect(info).toMatchObject({ state: "paused", waiting: 4, failed: 0 });
     expect(info.problem).toContain("503");
     app.respond = () => 200;
-    await until(app.info).toMatchObject({ state: "active", waiting: 0, failed: 0 });
+    await expect.poll(app.info).toMatchObject({ state: "active", waiting: 0, failed: 0 });
     expect([...app.texts("eva"), ...app.texts("fay")]).toEqual(["1", "2", "1", "2"]);
     for (const secret of [app.secret, "URL-KEY"]) expect(JSON.stringify(shared.log)).not.toContain(secret);
   });
@@ -155,9 +155,9 @@ describe("an endpoint", () => {
     await setAside(app, 1);
     await append("gus", "bad 2");
     await call(shared, "DELETE", app.path);
-    await until(() => shared.fetch("GET", `/v1${app.path}/failed`)).toMatchObject({ status: 404 });
+    await expect.poll(() => shared.fetch("GET", `/v1${app.path}/failed`)).toMatchObject({ status: 404 });
     await call(shared, "PUT", app.path, { url: `${shared.url}/livez` });
-    await until(app.info).toMatchObject({ waiting: 0, failed: 0 });
+    await expect.poll(app.info).toMatchObject({ waiting: 0, failed: 0 });
   });
 
   it("retries after a timeout, and is disabled if too much waits", async () => {
@@ -166,15 +166,15 @@ describe("an endpoint", () => {
     const app = await startApp({}, hub);
     app.respond = () => new Promise(() => undefined);
     await append("hal", "lost", hub);
-    await until(async () => (await app.info()).problem).toContain("did not respond within 0.03 s");
+    await expect.poll(async () => (await app.info()).problem).toContain("did not respond within 0.03 s");
     await append("hal", "x".repeat(20_000), hub);
-    await until(app.info).toMatchObject({ state: "disabled", waiting: 0 });
+    await expect.poll(app.info).toMatchObject({ state: "disabled", waiting: 0 });
     await append("hal", "missed", hub);
     expect(await app.info()).toMatchObject({ waiting: 0 });
     expect(await app.save()).toMatchObject({ state: "active" });
     app.respond = () => 200;
     await append("hal", "new", hub);
-    await until(() => app.texts("hal")).toContain("new");
+    await expect.poll(() => app.texts("hal")).toContain("new");
     expect(app.texts("hal")).not.toContain("missed");
   });
 });
@@ -185,7 +185,7 @@ describe("an event that keeps failing", () => {
     app.respond = rejectBad;
     for (const text of ["bad 1", "bad 2", "bad 3", "good"]) await append("ida", text);
     await setAside(app, 3);
-    await until(() => app.texts("ida")).toEqual(["good"]);
+    await expect.poll(() => app.texts("ida")).toEqual(["good"]);
     const first = await app.failed("?limit=2");
     const failed = [...first.items, ...(await app.failed(`?cursor=${first.cursor ?? ""}`)).items];
     const times = failed.map(({ timestamp }) => timestamp);
@@ -197,10 +197,10 @@ describe("an event that keeps failing", () => {
 
     app.respond = () => 200;
     expect(await app.retry({ ids: [failed[1]?.id, "unknown"] })).toEqual({ retried: 1 });
-    await until(() => app.texts("ida")).toEqual(["good", "bad 2"]);
+    await expect.poll(() => app.texts("ida")).toEqual(["good", "bad 2"]);
     expect(await app.retry()).toEqual({ retried: 2 });
-    await until(() => app.texts("ida")).toEqual(["good", "bad 2", "bad 1", "bad 3"]);
-    await until(app.info).toMatchObject({ waiting: 0, failed: 0 });
+    await expect.poll(() => app.texts("ida")).toEqual(["good", "bad 2", "bad 1", "bad 3"]);
+    await expect.poll(app.info).toMatchObject({ waiting: 0, failed: 0 });
   });
 
   it("does not bring back content that was deleted or erased meanwhile", async () => {
@@ -216,7 +216,7 @@ describe("an event that keeps failing", () => {
     expect(await app.info()).toMatchObject({ failed: 1 });
     app.respond = () => 200;
     await app.retry({});
-    await until(app.info).toMatchObject({ waiting: 0, failed: 0 });
+    await expect.poll(app.info).toMatchObject({ waiting: 0, failed: 0 });
     expect([...app.texts("jan"), ...app.texts("kim")].join()).not.toContain("bad");
   });
 });
@@ -234,15 +234,16 @@ it.each(EXAMPLES)("the $language example of the manual replies", async ({ langua
   const { secret } = await call<EndpointInfo>(shared, "PUT", "/endpoints/example", { url });
   const code = textOf("docs/hub/webhooks.md").split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
   const env = { WEBHOOK_SECRET: secret, HUB_URL: shared.url, TOKEN: shared.token, PORT: String(port) };
-  const child = spawn(program, [flag, code], { cwd: ROOT, env, stdio: "ignore" });
+  await using _ = new Child(program, [flag, code], { cwd: ROOT, env });
   onTestFinished(async () => {
     await call(shared, "DELETE", "/endpoints/example");
-    child.kill();
   });
   const forge = () => fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body: "{}" });
-  await until(forge).toMatchObject({ status: 401 });
+  await expect.poll(forge).toMatchObject({ status: 401 });
   await call(shared, "POST", "/hooks/sandbox", { messages: [{ from: language, text: "Grüße" }] });
-  await until(() => call(shared, "GET", `/people/sandbox:${language}/messages`)).toMatchObject({
-    items: [{ text: "You wrote: Grüße", status: "read" }, { text: "Grüße" }],
-  });
+  await expect
+    .poll(() => call(shared, "GET", `/people/sandbox:${language}/messages`))
+    .toMatchObject({
+      items: [{ text: "You wrote: Grüße", status: "read" }, { text: "Grüße" }],
+    });
 });

@@ -54,7 +54,11 @@ export class AddressResolver {
    * Rows by pseudonym. Most addresses have none, and every message would otherwise read the store to find that out.
    * Only the owner of a pseudonym reads and writes its row, so the cache is never stale.
    */
-  readonly #rows = new LRUCache<string, Promise<Alias | undefined>>({ max: CACHED_ADDRESSES });
+  readonly #rows = new LRUCache<string, Promise<Alias | undefined>>({
+    // With `max`, creating and clearing the cache would write arrays of its full size.
+    maxSize: CACHED_ADDRESSES,
+    sizeCalculation: () => 1,
+  });
   readonly #read: ForPerson<undefined, Alias | undefined>;
   readonly #write: ForPerson<Alias, void>;
   readonly #scanning = new Mutex();

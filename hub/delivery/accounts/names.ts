@@ -27,7 +27,7 @@ export class Names implements PeopleByName {
   readonly #engine: Engine;
   readonly #accounts: Accounts;
   readonly #resolver: AddressResolver;
-  readonly #exact = new LRUCache<string, true>({ max: EXACT_NAMES, ttl: EXACT_MS });
+  readonly #exact = new LRUCache<string, true>({ maxSize: EXACT_NAMES, sizeCalculation: () => 1, ttl: EXACT_MS });
 
   constructor(engine: Engine, accounts: Accounts, resolver: AddressResolver) {
     this.#engine = engine;

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { HUB_COMMANDS, hubAdviceFor } from "../../../hub/cli/hub.ts";
+import { runAtHub } from "../../support/hub/command.ts";
 import { runCommand } from "../../support/command.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { type Fields, startTestHub } from "../../support/hub/hub.ts";
@@ -48,9 +48,7 @@ test("the commands control a campaign, and print its name and the channel's erro
   await using hub = await startTestHub();
   const name = "50% off/\u202e?#";
   const run = async (...argv: string[]) => {
-    const env = { CONCORD_HUB_URL: hub.url, CONCORD_HUB_DATA_DIR: hub.dataDir };
-    const program = { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor };
-    const { out, err } = await runCommand(["hub", "campaign", ...argv], { env, program });
+    const { out, err } = await runAtHub(hub, ["campaign", ...argv]);
     return out + err;
   };
   const send = (campaign: string) =>

@@ -1,11 +1,10 @@
-import { spawn } from "node:child_process";
 import { on, once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
-import { createInterface } from "node:readline";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type ClientOptions, WebSocket } from "ws";
 import type { HistoryEvent } from "../../../hub/history/model/schema.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { Child } from "../../support/child.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 
@@ -14,8 +13,6 @@ beforeAll(async () => void (hub = await startTestHub({ api: { allowOrigins: ["ht
 afterAll(() => hub[Symbol.asyncDispose]());
 
 const report = (person: string, text: string) => hub.engine.append(person, [{ text }]);
-const finished = (requestId: string) =>
-  vi.waitUntil(() => hub.log.find((line) => line["requestId"] === requestId), { timeout: 60_000, interval: 5 });
 
 async function tokenOf(person: string, ttlSeconds = 3600) {
   const response = await hub.fetch("POST", `/v1/people/${person}/tokens`, { json: { ttlSeconds } });
@@ -55,16 +52,14 @@ test("Node's EventSource misses nothing when it is disconnected before its first
     source.onopen = () => setImmediate(() => console.log("open"));
     source.onmessage = ({ data, lastEventId }) => console.log(lastEventId, JSON.parse(data).data.text);`;
   const url = `${proxy.url}/v1/people/browser/events?token=${await tokenOf("browser")}`;
-  const child = spawn(process.execPath, ["--experimental-eventsource", "--no-warnings", "-e", script, url]);
-  onTestFinished(() => void child.kill());
-  const lines: string[] = [];
-  createInterface(child.stdout).on("line", (line) => lines.push(line));
-  await expect.poll(() => lines).toEqual(["open"]);
+  await using child = Child.node(["--experimental-eventsource", "--no-warnings", "-e", script, url]);
+  const lines = () => child.out.split("\n").slice(0, -1);
+  await expect.poll(lines).toEqual(["open"]);
   proxy.cut();
   await report("browser", "missed");
-  await expect.poll(() => lines).toContain("2 missed");
+  await expect.poll(lines).toContain("2 missed");
   await report("browser", "live");
-  await expect.poll(() => lines.filter((line) => line !== "open")).toEqual(["2 missed", "3 live"]);
+  await expect.poll(() => lines().filter((line) => line !== "open")).toEqual(["2 missed", "3 live"]);
 });
 
 test("Last-Event-ID overrides after, and a quiet stream has heartbeats", async () => {
@@ -90,7 +85,7 @@ test("a WebSocket catches up, goes on live, and is closed when it sends data", a
   expect(await next()).toMatchObject({ type: "message.stored", data: { text: "b" } });
   socket.send("hello");
   expect(await closed).toEqual([1003, "This stream accepts no messages"]);
-  expect(await finished("socket")).toMatchObject({ status: 101, rows: 2 });
+  expect(await hub.finished("socket")).toMatchObject({ status: 101, rows: 2 });
 });
 
 test("a WebSocket handshake gets the same checks as any request", async () => {
@@ -112,7 +107,8 @@ test("followers that stop reading are disconnected", async () => {
   (await webSocket(events, { headers })).socket.pause();
   const batch = Array.from({ length: 8 }, () => ({ text: "a".repeat(250_000) }));
   while (hub.engine.status().followers > 0) await hub.engine.append("slow", batch);
-  for (const id of ["slow-1", "slow-2"]) expect(await finished(id)).toMatchObject({ code: "CONCORD_REQUEST_TOO_SLOW" });
+  for (const id of ["slow-1", "slow-2"])
+    expect(await hub.finished(id)).toMatchObject({ code: "CONCORD_REQUEST_TOO_SLOW" });
 });
 
 test("streams end when their token expires", async () => {

@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readdir, readFile } from "node:fs/promises";
@@ -10,7 +9,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { Overload } from "../../../hub/load/overload.ts";
 import type { ApiOptions } from "../../../hub/api/server.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { packagePath } from "../../../common/package.ts";
+import { startHubProcess } from "../../support/hub/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { until } from "../../support/wait.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { serverTls } from "../../support/server-tls.ts";
@@ -34,8 +35,6 @@ afterAll(async () => {
   await hub[Symbol.asyncDispose]();
 });
 
-const until = <T>(condition: () => T) => vi.waitUntil(condition, { timeout: 60_000, interval: 5 });
-const finished = (requestId: string) => until(() => hub.log.find((line) => line["requestId"] === requestId));
 const rest = async (path: string) => (await (await hub.fetch("GET", path)).json()) as Fields;
 const bearer = (token: unknown) => ({ authorization: `Bearer ${token as string}` });
 const dataOf = (chunks: Fields[]) => Buffer.concat(chunks.map(({ data = Buffer.alloc(0) }) => data as Buffer));
@@ -109,13 +108,12 @@ describe("history", () => {
     await client.ok("Erase", { person });
     expect(await client.ok("List", { person })).toEqual({ changed: 0 });
     const { pseudonym } = await client.ok("Pseudonym", { person });
-    await vi.waitFor(async () => {
+    const erasureLine = async () => {
       const [file = ""] = await readdir(join(hub.dataDir, "audit"));
       const lines = (await readFile(join(hub.dataDir, "audit", file), "utf8")).split("\n");
-      expect(lines.find((line) => line.includes('"erase"') && line.includes(pseudonym as string))).toContain(
-        "127.0.0.1",
-      );
-    }, 60_000);
+      return lines.find((line) => line.includes('"erase"') && line.includes(pseudonym as string));
+    };
+    await expect.poll(erasureLine).toContain("127.0.0.1");
   });
 
   test("Query returns rows, or Arrow", async () => {
@@ -245,7 +243,7 @@ describe("files", () => {
     if (how !== "deadline") await until(() => upload.mock.calls.length > 0);
     if (how === "cancel") stream.cancel();
     if (how === "disconnect") proxy.cut();
-    expect(await finished(how)).toHaveProperty("code");
+    expect(await hub.finished(how)).toHaveProperty("code");
     expect(upload.mock.settledResults.map(({ type }) => type)).not.toContain("fulfilled");
   });
 
@@ -257,7 +255,7 @@ describe("files", () => {
     const parts = Array.from({ length: 8 }, () => ({ data: Buffer.alloc(MIB) }));
     const { id } = await client.ok("Upload", [{ person: "stalled", name: "a" }, ...parts]);
     other.open("Download", { "x-request-id": "unread" }).stream.end({ person: "stalled", id }).read();
-    const line = await finished("unread");
+    const line = await hub.finished("unread");
     expect(line).toMatchObject({ code: "CONCORD_REQUEST_TOO_SLOW" });
     expect(line["bytes"]).toBeLessThan(8 * MIB);
   });
@@ -281,7 +279,7 @@ describe("Follow", () => {
       { person: "followed", changed: 0 },
     ]);
     for (const { stream } of [all, live]) stream.cancel();
-    expect(await finished("all")).toMatchObject({ operation: "follow", status: 200, rows: 3 });
+    expect(await hub.finished("all")).toMatchObject({ operation: "follow", status: 200, rows: 3 });
     await until(() => hub.engine.status().followers === 0);
   });
 
@@ -309,7 +307,7 @@ describe("Follow", () => {
     const messages = Array.from({ length: 100 }, () => ({ text: "x".repeat(20_000) }));
     await hub.engine.append("slow", messages);
     other.open("Follow", { "x-request-id": "slow" }).stream.end({ person: "slow", after: 0 }).read();
-    expect(await finished("slow")).toMatchObject({ code: "CONCORD_REQUEST_TOO_SLOW" });
+    expect(await hub.finished("slow")).toMatchObject({ code: "CONCORD_REQUEST_TOO_SLOW" });
     await until(() => hub.engine.status().followers === 0);
   });
 });
@@ -358,7 +356,7 @@ describe("errors", () => {
     const outcome = await client.call(method, request);
     expect(outcome).toMatchObject({ code: `CONCORD_${code}`, metadata: { "concord-outcome": "failed" } });
     expect(outcome.details).toContain(text);
-    expect(await finished(outcome.metadata["x-request-id"] as string)).toMatchObject({ code: `CONCORD_${code}` });
+    expect(await hub.finished(outcome.metadata["x-request-id"] as string)).toMatchObject({ code: `CONCORD_${code}` });
   });
 
   test("a write with an unknown outcome does not get a status that clients retry", async () => {
@@ -379,7 +377,7 @@ describe("errors", () => {
   test("logs and metrics count calls with REST's operations, and have no names", async () => {
     await client.ok("Append", { person: "Confidential", text: "Confidential" }, { "x-request-id": "logged" });
     const route = "/concord.hub.v1.Hub/Append";
-    expect(await finished("logged")).toMatchObject({ operation: "append", route, status: 201, rows: 1 });
+    expect(await hub.finished("logged")).toMatchObject({ operation: "append", route, status: 201, rows: 1 });
     expect(JSON.stringify(hub.log)).not.toContain("Confidential");
     expect(await (await hub.fetch("GET", "/metrics")).text()).toContain('{operation="append",status="201"}');
   });
@@ -456,23 +454,14 @@ describe("the server", () => {
   });
 
   test("the built program serves gRPC, and ends its streams on SIGTERM", async () => {
-    const flags = [
-      "--listen=127.0.0.1:0",
-      "--listen-grpc=127.0.0.1:0",
-      "--auth=off",
-      `--data-dir=${hub.dataDir}/built`,
-    ];
-    const child = spawn(process.execPath, [packagePath("node/cli/concord.js"), "hub", ...flags], { env: {} });
-    onTestFinished(() => void child.kill("SIGKILL"));
-    let output = "";
-    for (const pipe of [child.stdout, child.stderr]) pipe.on("data", (chunk: Buffer) => (output += chunk.toString()));
-    using other = grpcClient(await until(() => /gRPC is at (.+)\n/.exec(output)?.[1]), "");
+    const flags = ["--listen-grpc=127.0.0.1:0", "--auth=off", `--data-dir=${temporaryFolder()}`];
+    await using child = await startHubProcess(flags, { env: {} });
+    using other = grpcClient((await child.printed(/gRPC is at (.+)\n/))[1], "");
     await other.ok("Send", { account: "sandbox", to: "ann", text: "a" });
     const following = await other.follow({ person: "sandbox:ann" });
-    const exited = once(child, "close");
-    child.kill("SIGTERM");
+    const exited = child.stop("SIGTERM");
     expect((await following.ended).code).toBe("CONCORD_STOPPED");
-    expect(await exited).toEqual([0, null]);
+    expect(await exited).toMatchObject({ status: 0, signal: null });
   });
 
   test("both transports share one rate limit", async () => {

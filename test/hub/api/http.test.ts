@@ -15,7 +15,9 @@ import { ROUTES } from "../../../hub/api/routes.ts";
 import { Shares } from "../../../hub/api/shares.ts";
 import { History } from "../../../hub/history/index.ts";
 import { LIMITS } from "../../../hub/history/model/limits.ts";
+import { DEFAULT_LIMITS } from "../../../hub/history/sql/runner.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { until } from "../../support/wait.ts";
 import { startTestHub, type TestHub, type TestRequest } from "../../support/hub/hub.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
@@ -30,8 +32,6 @@ afterAll(() => hub[Symbol.asyncDispose]());
 const post = (person: string, body: unknown, headers = {}) =>
   hub.fetch("POST", `/v1/people/${person}/messages`, { json: body, headers });
 const texts = async (person: string) => (await hub.engine.list(person)).items.map((message) => message.text);
-const finished = (requestId: string) =>
-  vi.waitUntil(() => hub.log.find((line) => line["requestId"] === requestId), { timeout: 60_000, interval: 5 });
 
 /** Unlike `fetch`, this leaves the path and the headers as they are, and the body to the caller. */
 function open(method: string, path: string, headers: OutgoingHttpHeaders = {}, url = hub.url) {
@@ -118,7 +118,7 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("putAccount", { name: "wa" }, { json: { ...whatsApp.account, businessAccountId } });
   await call("listTemplates", { name: "wa" });
   await call("deleteAccount", { name: "wa" });
-  await vi.waitUntil(async () => (await hub.delivery.failed("described")).items.length > 0, { timeout: 60_000 });
+  await until(async () => (await hub.delivery.failed("described")).items.length > 0);
   const meta = { token: "token", appSecret: "secret", verifyToken: "verify", apiUrl: hub.url };
   await call("putAccount", { name: "page" }, { json: { type: "messenger", pageId: "1", ...meta } });
   await call("verifyHook", { account: "page" }, {}, "?hub.mode=subscribe&hub.verify_token=verify&hub.challenge=1");
@@ -249,9 +249,12 @@ describe("limits and errors", () => {
     expect(Number(limited.headers.get("retry-after"))).toBeGreaterThan(1);
   });
 
-  test("a query is stopped after 30 seconds", async () => {
+  test("a query is stopped at its time limit, which is 30 seconds", async () => {
+    expect(DEFAULT_LIMITS.queryMs).toBe(30_000);
+    using _ = vi.spyOn(DEFAULT_LIMITS, "queryMs", "get").mockReturnValue(200);
+    await using impatient = await startTestHub();
     const json = { sql: "select sum(range) from range(1e13::bigint)" };
-    const response = await hub.fetch("POST", "/v1/people/limits/sql", { json });
+    const response = await impatient.fetch("POST", "/v1/people/limits/sql", { json });
     expect(await response.json()).toMatchObject({ status: 504, code: "CONCORD_TIMEOUT" });
   });
 
@@ -360,10 +363,10 @@ describe("files", () => {
     });
     await once(request, "continue");
     request.write(Buffer.alloc(300_000), () => request.destroy());
-    expect(await finished("aborted")).toMatchObject({ status: 499 });
+    expect(await hub.finished("aborted")).toMatchObject({ status: 499 });
     const { url } = await hub.serve({ testing: { stalledMs: 100 } });
     open("POST", "/v1/people/aborted/files?name=a", { "x-request-id": "stalled" }, url).request.write("a");
-    expect(await finished("stalled")).toMatchObject({ status: 499 });
+    expect(await hub.finished("stalled")).toMatchObject({ status: 499 });
     expect(stored()).toBe(before);
   });
 
@@ -371,7 +374,7 @@ describe("files", () => {
     const { request, response } = open("GET", await fileOf("leaving", 24 << 20), { "x-request-id": "leaving" });
     request.end();
     (await response).destroy();
-    expect(await finished("leaving")).toMatchObject({
+    expect(await hub.finished("leaving")).toMatchObject({
       status: 499,
       bytes: expect.toSatisfy((bytes: number) => bytes < 24 << 20),
     });
@@ -399,7 +402,7 @@ test("a query is aborted when its client leaves", async () => {
   request.end(JSON.stringify({ sql: "select sum(range) from range(1e13::bigint)" }));
   await expect.poll(() => sql.mock.calls.length).toBe(1);
   request.destroy();
-  expect(await finished("slow")).toMatchObject({ code: "CONCORD_CANCELLED" });
+  expect(await hub.finished("slow")).toMatchObject({ code: "CONCORD_CANCELLED" });
 });
 
 test("an allowed origin gets CORS headers, also for a preflight and an error", async () => {
@@ -420,7 +423,7 @@ test("the log names a rejected origin", async () => {
   const headers = { origin: "https://shop.example.org", "x-request-id": "preflight" };
   await fetch(`${hub.url}/v1/me`, { method: "OPTIONS", headers });
   const detail = 'The origin "https://shop.example.org" is not allowed. Add it to --allow-origins';
-  expect(await finished("preflight")).toMatchObject({ status: 403, detail });
+  expect(await hub.finished("preflight")).toMatchObject({ status: 403, detail });
 });
 
 test("without authentication, a web page can neither write nor read", async () => {
@@ -470,7 +473,7 @@ describe("closing", () => {
     );
     await once(request, "continue");
     await api.close();
-    expect(await finished("late")).toMatchObject({ status: 499 });
+    expect(await hub.finished("late")).toMatchObject({ status: 499 });
   });
 
   test("does not wait for pipelined requests whose client has left", async () => {
@@ -479,7 +482,7 @@ describe("closing", () => {
     const head = (path: string, more = "") =>
       `GET ${path} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${hub.token}\r\n${more}\r\n`;
     socket.write(head("/v1/people") + head("/livez", "X-Request-Id: pipelined\r\n") + head("/v1/people/ann/events"));
-    expect(await finished("pipelined")).toMatchObject({ status: 499 });
+    expect(await hub.finished("pipelined")).toMatchObject({ status: 499 });
     await api.close();
   });
 });
@@ -491,10 +494,13 @@ test("an address in use is reported", async () => {
 test("the overload monitor notices a thread that keeps computing", async () => {
   const overload = new Overload();
   onTestFinished(overload.monitor());
-  for (let round = 0; round < 12; round += 1) {
-    const start = process.threadCpuUsage();
-    while (process.threadCpuUsage(start).user < 400_000) JSON.stringify(ROUTES);
-    await setImmediate();
-  }
-  expect(() => overload.admit("query")).toThrow("The hub is overloaded");
+  const compute = async () => {
+    for (let round = 0; round < 12; round += 1) {
+      const start = process.threadCpuUsage();
+      while (process.threadCpuUsage(start).user < 400_000) JSON.stringify(ROUTES);
+      await setImmediate();
+      overload.admit("query");
+    }
+  };
+  await expect(compute()).rejects.toThrow("The hub is overloaded");
 });

@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempDisposableSync, readFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { connect, type PersonToken } from "../../../hub/client/index.ts";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { freePort } from "../../support/free-port.ts";
 import { hasPython } from "../../support/python.ts";
 
@@ -14,28 +13,19 @@ test.for([["TypeScript"], ["Python", "--python"]])(
   "one command starts the %s bot, which answers in the sandbox and in the web chat",
   async ([language, ...flags], { skip }) => {
     skip(language === "Python" && !hasPython());
-    using directory = mkdtempDisposableSync(join(tmpdir(), "concord-example-"));
+    const directory = temporaryFolder();
     const [port, hubPort] = [await freePort(), await freePort()];
-    const args = ["examples/start.ts", `--port=${port}`, `--hub-port=${hubPort}`, `--data-dir=${directory.path}`];
+    const args = ["examples/start.ts", `--port=${port}`, `--hub-port=${hubPort}`, `--data-dir=${directory}`];
     const env = { ...process.env, MODEL_URL: undefined, no_proxy: "127.0.0.1" };
-    const child = spawn(process.execPath, [...args, ...flags], {
-      cwd: ROOT,
-      env,
-      stdio: ["ignore", "pipe", "inherit"],
+    const child = Child.node([...args, ...flags], { cwd: ROOT, env });
+    // SIGKILL would leave the hub and the bot running.
+    onTestFinished(async () => {
+      await child.stop("SIGTERM");
     });
-    const closed = once(child, "close");
-    await using _ = {
-      [Symbol.asyncDispose]: async () => {
-        child.kill();
-        await closed;
-      },
-    };
-    let output = "";
-    child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
-    await expect.poll(() => output).toContain(`Web chat: http://127.0.0.1:${port}`);
+    await child.printed(new RegExp(`Web chat: http://127\\.0\\.0\\.1:${port}`));
 
     const url = `http://127.0.0.1:${hubPort}`;
-    await using root = await connect({ url, tokenFile: join(directory.path, "store/root-token") });
+    await using root = await connect({ url, tokenFile: join(directory, "store/root-token") });
     const { token } = (await (await fetch(`http://127.0.0.1:${port}/token`, { method: "POST" })).json()) as PersonToken;
     await using page = await connect({ url, token });
     const visitor = (await page.me()).person!;
@@ -52,8 +42,7 @@ test.for([["TypeScript"], ["Python", "--python"]])(
     await expect
       .poll(async () => (await root.list(visitor)).items)
       .toMatchObject([{ ...answer, status: "complete" }, {}]);
-    child.kill();
-    expect(await closed).toEqual([0, null]);
+    expect(await child.stop("SIGTERM")).toMatchObject({ status: 0, signal: null });
   },
 );
 

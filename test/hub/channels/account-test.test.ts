@@ -1,12 +1,11 @@
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { HUB_COMMANDS, hubAdviceFor } from "../../../hub/cli/hub.ts";
 import type { Step } from "../../../hub/cli/account-test/trial.ts";
-import { runCommand } from "../../support/command.ts";
+import { runAtHub } from "../../support/hub/command.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { MockInstagram, MockMessenger } from "./messenger-mock.ts";
 import { graphError } from "./meta-mock.ts";
 import type { MockChannel } from "./mock.ts";
-import { eventually, restOf } from "./rest.ts";
+import { restOf } from "./rest.ts";
 import { MockTelegram, telegramError } from "./telegram-mock.ts";
 import { MockService } from "./webhook-mock.ts";
 import { MockWhatsApp } from "./whatsapp-mock.ts";
@@ -28,11 +27,7 @@ async function add<Mock extends MockChannel & { readonly account: object }>(mock
   return { name, mock };
 }
 
-const call = (...argv: string[]) =>
-  runCommand(["hub", "account", "test", ...argv], {
-    env: { CONCORD_HUB_URL: hub.url, CONCORD_HUB_DATA_DIR: hub.dataDir },
-    program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor },
-  });
+const call = (...argv: string[]) => runAtHub(hub, ["account", "test", ...argv]);
 
 async function trial(name: string, ...flags: string[]) {
   const { status, out, err } = await call(name, "--to", ANN, "-o", "json", ...flags);
@@ -42,7 +37,7 @@ async function trial(name: string, ...flags: string[]) {
 }
 
 /** Resolves when the person has been asked for a reply. */
-const asked = (mock: MockChannel) => eventually(() => mock.texts(ANN)).toContain("Please reply to finish the test.");
+const asked = (mock: MockChannel) => expect.poll(() => mock.texts(ANN)).toContain("Please reply to finish the test.");
 
 test("a sandbox passes on its own, and each step is a line", async () => {
   const { status, out } = await call("sandbox", "--to=ann");
@@ -54,7 +49,7 @@ test("a Telegram bot waits until the person has started it", async () => {
   const { name, mock } = await add(new MockTelegram());
   mock.blocked.add(ANN);
   const running = trial(name);
-  await eventually(() => mock.calls("sendMessage")).toHaveLength(1);
+  await expect.poll(() => mock.calls("sendMessage")).toHaveLength(1);
   mock.blocked.clear();
   mock.say(ANN, "/start");
   const { results, err } = await running;
@@ -67,7 +62,7 @@ test("a Telegram bot waits until the person has started it", async () => {
 
 test.each([new MockMessenger(), new MockInstagram()])("an account of $id passes after a reply", async (given) => {
   const { name, mock } = await add(given);
-  await eventually(() => mock.subscriptions.size).toBe(1);
+  await expect.poll(() => mock.subscriptions.size).toBe(1);
   const running = trial(name);
   await asked(mock);
   await rest.hook(name, mock.hook(mock.message(ANN, "Yes")));
@@ -78,7 +73,7 @@ test("WhatsApp's receipts reveal a closed window, and a file that fails later", 
   const { name, mock } = await add(new MockWhatsApp());
   const running = trial(name);
   for (let at = 0; at < 9; at++) {
-    await eventually(() => mock.seen(ANN).length).toBeGreaterThan(at);
+    await expect.poll(() => mock.seen(ANN).length).toBeGreaterThan(at);
     const seen = mock.seen(ANN)[at];
     const code = at === 0 ? 131047 : seen?.request.fields["type"] === "video" ? 131053 : undefined;
     const fields = code ? { errors: [{ code, title: "Mock error" }] } : {};

@@ -1,5 +1,6 @@
-import { afterAll, describe, expect, test, vi } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { BUILT_IN } from "../../../hub/connectors/index.ts";
+import { until } from "../../support/wait.ts";
 import { sized } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { Prng } from "../../support/prng.ts";
@@ -57,7 +58,7 @@ const CHANNELS: Channel[] = [
 const hub = await startTestHub({ delivery: { publicUrl: "https://hub.example", testing: { retryMs: 10 } } });
 const rest = restOf(hub);
 for (const { mock } of CHANNELS) await rest.put((await mock.start()).account.type, mock.account);
-await vi.waitUntil(() => telegram.webhook, { timeout: 60_000 });
+await until(() => telegram.webhook);
 afterAll(async () => {
   await hub[Symbol.asyncDispose]();
   for (const { mock } of CHANNELS) await mock[Symbol.asyncDispose]();

@@ -1,34 +1,23 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { BUILT_IN } from "../../../hub/connectors/index.ts";
-import { Delivery } from "../../../hub/delivery/delivery.ts";
-import { openEngine } from "../../../hub/history/open.ts";
-import { Concord } from "../../../node/index.ts";
+import { TIMES } from "../../../hub/delivery/context.ts";
+import { openDelivery, started } from "../../support/hub/delivery.ts";
+import { TestHistory } from "../../support/hub/history.ts";
 import { allMessages } from "./expected.ts";
 import type { MockGraph } from "./meta-mock.ts";
 
-const quiet = () => undefined;
-const logger = { debug: quiet, info: quiet, warn: quiet, error: quiet };
-
-export const until: typeof expect.poll = (read) => expect.poll(read, { interval: 5 });
-
 /** Starts the mock and a hub with its account `shop`, until the test ends. The hub can restart on the same data. */
 export async function startWith<Mock extends MockGraph>(mock: Mock, settings: object = {}) {
-  const dataDir = await mkdtemp(join(tmpdir(), "meta-"));
-  const store = await Concord.open({ memory: true });
+  const history = await TestHistory.open();
   const open = async () => {
-    const engine = await openEngine({ dataDir, store, partitions: 1 });
-    const options = { prefix: "hub/", connectors: BUILT_IN, isOnLoopback: true, testing: { retryMs: 5, graceMs: 0 } };
-    return { engine, delivery: await Delivery.open({ engine, store, logger, ...options }) };
+    const { engine, store } = history;
+    return { engine, delivery: await openDelivery(engine, store, { testing: { ...TIMES, retryMs: 5, graceMs: 0 } }) };
   };
-  const close = () => hub.delivery.close().then(() => hub.engine.close());
   const hub = {
     ...(await open()),
-    mock: await mock.start(),
+    mock: await started(mock),
     async restart() {
-      await close();
+      await hub.delivery.close();
+      await history.restart();
       Object.assign(hub, await open());
     },
     send: async (to: string | number, fields: object) =>
@@ -36,7 +25,7 @@ export async function startWith<Mock extends MockGraph>(mock: Mock, settings: ob
     /** Resolves with the message once the channel has accepted or rejected it. */
     async settle(to: string | number, fields: object) {
       const { person, id } = await hub.send(to, fields);
-      await until(async () => (await hub.engine.get(person, id))?.status).not.toBe("accepted");
+      await expect.poll(async () => (await hub.engine.get(person, id))?.status).not.toBe("accepted");
       return (await hub.engine.get(person, id))!;
     },
     upload: (person: string, name: string, content: string, type?: string) =>
@@ -46,8 +35,8 @@ export async function startWith<Mock extends MockGraph>(mock: Mock, settings: ob
     messages: () => allMessages(hub.engine),
   };
   onTestFinished(async () => {
-    await close();
-    await Promise.all([store.close(), mock[Symbol.asyncDispose](), rm(dataDir, { recursive: true })]);
+    await hub.delivery.close();
+    await history[Symbol.asyncDispose]();
   });
   await hub.delivery.accounts.put("shop", { ...mock.account, ...settings });
   return hub;

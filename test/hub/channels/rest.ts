@@ -3,13 +3,6 @@ import type { AccountInfo } from "../../../hub/delivery/schema.ts";
 import type { FileInfo, Message } from "../../../hub/history/model/schema.ts";
 import type { TestHub } from "../../support/hub/hub.ts";
 
-const QUICKLY = { interval: 5 };
-
-/** Polls more often than `expect.poll` does by default. */
-export function eventually<Value>(read: () => Value | Promise<Value>): ReturnType<typeof expect.poll<Value>> {
-  return expect.poll(read, QUICKLY);
-}
-
 /** Uses a hub's channels through its REST API, as an application and a channel would. */
 export function restOf(hub: TestHub) {
   async function call<Result>(method: string, path: string, status: number, request = {}): Promise<Result> {
@@ -30,14 +23,14 @@ export function restOf(hub: TestHub) {
     /** Resolves with the message once it is no longer waiting. */
     async send(json: object): Promise<Message> {
       const message = await accept(json);
-      await eventually(async () => (await get(message)).status).not.toBe("accepted");
+      await expect.poll(async () => (await get(message)).status).not.toBe("accepted");
       return get(message);
     },
 
     /** Returns the messages of a conversation, oldest first. With `count`, it waits until there are that many. */
     async messages(person: string, conversation: string, count?: number): Promise<Message[]> {
       const list = async () => (await hub.engine.list(person, { conversation, limit: 1000 })).items.toReversed();
-      if (count !== undefined) await eventually(list).toHaveLength(count);
+      if (count !== undefined) await expect.poll(list).toHaveLength(count);
       return list();
     },
 

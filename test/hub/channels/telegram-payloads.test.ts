@@ -5,7 +5,7 @@ import { UPDATE_TYPES } from "../../../hub/connectors/telegram/updates.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { allMessages, deliveriesOf, expectStored, responsesOf } from "./expected.ts";
 import { HAS_SAMPLES } from "../../support/hub/samples.ts";
-import { eventually, restOf } from "./rest.ts";
+import { restOf } from "./rest.ts";
 import { MockTelegram } from "./telegram-mock.ts";
 import { departuresOf, SPEC } from "./telegram-spec.ts";
 
@@ -23,7 +23,7 @@ describe.skipIf(!HAS_SAMPLES)("recorded payloads", () => {
     async (file, payload) => {
       const name = file.replace(/\W/g, "-");
       const { hookUrl } = await rest.put(name, mock.account);
-      await eventually(() => mock.webhook?.url).toBe(hookUrl);
+      await expect.poll(() => mock.webhook?.url).toBe(hookUrl);
       const deliver = async (body: unknown) => expect(await rest.hook(name, mock.hook(body))).toBe(200);
       await expectStored(payload, {
         deliver,
@@ -33,9 +33,11 @@ describe.skipIf(!HAS_SAMPLES)("recorded payloads", () => {
       });
       for (const { callback_id, new_address, address } of payload.events) {
         if (callback_id !== undefined)
-          await eventually(() => mock.requests.map(({ fields }) => fields)).toContainEqual({
-            callback_query_id: callback_id,
-          });
+          await expect
+            .poll(() => mock.requests.map(({ fields }) => fields))
+            .toContainEqual({
+              callback_query_id: callback_id,
+            });
         if (new_address !== undefined)
           expect(await rest.send({ account: name, to: address, text: "Hi" })).toMatchObject({ address: new_address });
       }

@@ -1,6 +1,6 @@
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
-import { eventually, restOf } from "./rest.ts";
+import { restOf } from "./rest.ts";
 import { MockTelegram, telegramError } from "./telegram-mock.ts";
 import { departuresOf } from "./telegram-spec.ts";
 
@@ -27,7 +27,7 @@ async function newBot(hub: TestHub = polling, prepare?: (mock: MockTelegram) => 
   await prepare?.(mock);
   const rest = restOf(hub);
   await rest.put(name, mock.account);
-  await eventually(() => mock.calls(hub === hooked ? "setWebhook" : "getUpdates")).not.toEqual([]);
+  await expect.poll(() => mock.calls(hub === hooked ? "setWebhook" : "getUpdates")).not.toEqual([]);
   return {
     name,
     mock,
@@ -58,7 +58,7 @@ describe.each([
     });
     expect(await send({ text: "On its way", replyTo: question?.id })).toMatchObject({ status: "sent", channelId: "2" });
     expect(shown()).toMatchObject([{ text: "On its way", reply_parameters: { message_id: 1 } }]);
-    await eventually(() => mock.updates).toEqual([]);
+    await expect.poll(() => mock.updates).toEqual([]);
   });
 
   test("a pressed button is acknowledged while the conversation's messages wait", async () => {
@@ -66,9 +66,9 @@ describe.each([
     const question = await send({ text: "Today?", choices: [{ id: "yes", text: "Yes, please" }] });
     mock.fault("hang");
     await rest.accept({ account: name, to: "4711", text: "Stuck" });
-    await eventually(() => mock.calls("sendMessage")).toHaveLength(2);
+    await expect.poll(() => mock.calls("sendMessage")).toHaveLength(2);
     const id = mock.press("4711", "Yes, please");
-    await eventually(() => mock.calls("answerCallbackQuery")).toMatchObject([{ fields: { callback_query_id: id } }]);
+    await expect.poll(() => mock.calls("answerCallbackQuery")).toMatchObject([{ fields: { callback_query_id: id } }]);
     expect((await messages(3)).slice(1)).toMatchObject([
       { status: "accepted" },
       { choice: "yes", text: "Yes, please", replyTo: question.id },
@@ -79,10 +79,12 @@ describe.each([
     const { mock, messages } = await newBot(hub);
     mock.say("4711", { document: { ...mock.file(60e6), file_name: "Film.mov" }, caption: "Look" });
     mock.say("4711", "Did you get it?");
-    await eventually(() => messages(2)).toMatchObject([
-      { text: "Look", files: [{ name: "Film.mov", error: expect.stringContaining("20 MB") as string }] },
-      { text: "Did you get it?" },
-    ]);
+    await expect
+      .poll(() => messages(2))
+      .toMatchObject([
+        { text: "Look", files: [{ name: "Film.mov", error: expect.stringContaining("20 MB") as string }] },
+        { text: "Did you get it?" },
+      ]);
   });
 
   test("reactions arrive, because the hub subscribes to them", async () => {
@@ -177,13 +179,13 @@ describe("sending", () => {
     const { name, mock, rest, info } = await newBot();
     await rest.put(name, { ...mock.account, token: "123456:revoked" });
     await rest.accept({ account: name, to: "4711", text: "Later" });
-    await eventually(info).toMatchObject({
+    await expect.poll(info).toMatchObject({
       state: "attention",
       problem: expect.stringContaining("@BotFather") as string,
     });
     expect(JSON.stringify([await info(), polling.log])).not.toContain("revoked");
     await rest.put(name, mock.account);
-    await eventually(() => mock.texts("4711")).toEqual(["Later"]);
+    await expect.poll(() => mock.texts("4711")).toEqual(["Later"]);
   });
 
   test("a channel's name and its id lead to one history", async () => {
@@ -199,7 +201,7 @@ test("the files of an album are downloaded into the history", async () => {
   const { mock, messages } = await newBot();
   const contents = [Buffer.from("one"), Buffer.from("two")];
   for (const content of contents) mock.say("4711", { photo: [mock.file(content)], media_group_id: "135" });
-  await eventually(async () => (await messages(2)).filter(({ files }) => files?.[0]?.id)).toHaveLength(2);
+  await expect.poll(async () => (await messages(2)).filter(({ files }) => files?.[0]?.id)).toHaveLength(2);
   for (const [at, { album, files }] of (await messages(2)).entries()) {
     const response = await polling.fetch("GET", `/v1/people/telegram:4711/files/${files?.[0]?.id}`);
     expect([album, files?.[0]?.type, await response.text()]).toEqual(["135", "image/jpeg", String(contents[at])]);
@@ -236,19 +238,19 @@ test("another poller is named, sending goes on, and polling resumes", async () =
   const conflict = telegramError(409, "Conflict: terminated by other getUpdates request");
   const stop = mock.fault({ respond: conflict }, { times: Infinity, when: ({ path }) => path.endsWith("getUpdates") });
   mock.say("4711", "First");
-  await eventually(info).toMatchObject({ state: "attention", problem: expect.stringContaining("polls") as string });
+  await expect.poll(info).toMatchObject({ state: "attention", problem: expect.stringContaining("polls") as string });
   expect(await send({ text: "Still sending" })).toMatchObject({ status: "sent" });
   stop();
   mock.say("4711", "Second");
   await messages(3);
-  await eventually(info).toMatchObject({ state: "active" });
+  await expect.poll(info).toMatchObject({ state: "active" });
 });
 
 test("another program's webhook is named and stays, even at the path of a hub", async () => {
   const url = `https://other.example/v1/hooks/bot-${count + 1}`;
   const { mock, send, info } = await newBot(polling, (telegram) => (telegram.webhook = { url }));
   const problem = expect.stringMatching(/webhook at other\.example,.*deleteWebhook/) as string;
-  await eventually(info).toMatchObject({ state: "attention", problem });
+  await expect.poll(info).toMatchObject({ state: "attention", problem });
   expect(await send({ text: "Still sending" })).toMatchObject({ status: "sent" });
   expect(mock.webhook).toEqual({ url });
 });
@@ -288,7 +290,7 @@ test("the same id in other chats and bots is another message", async () => {
   for (const [at, { messages, chat }] of places.entries())
     expect(await messages(1, chat)).toMatchObject([{ channelId: "17", text: `Text ${at}` }]);
   second.mock.emit({ edited_message: second.mock.message("4711", { message_id: 17, text: "Edited" }) });
-  await eventually(() => second.messages(1)).toMatchObject([{ text: "Edited" }]);
+  await expect.poll(() => second.messages(1)).toMatchObject([{ text: "Edited" }]);
   expect(await first.messages(1)).toMatchObject([{ text: "Text 0" }]);
 });
 
@@ -331,7 +333,7 @@ test("an answer is not posted if its ephemeral original is deleted while it wait
     answers.push(await rest.accept({ account: name, to: "-1077", text, replyTo: question?.id }));
   for (const { person, id } of questions) await polling.engine.delete(person, id);
   release();
-  await eventually(() => mock.texts("-1077")).toEqual(["First", "At six"]);
+  await expect.poll(() => mock.texts("-1077")).toEqual(["First", "At six"]);
   expect(await rest.get(answers[1]!)).toMatchObject({ status: "failed", error: { reason: "content" } });
 });
 

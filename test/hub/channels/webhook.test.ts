@@ -1,19 +1,18 @@
-import { spawn } from "node:child_process";
 import { createHmac } from "node:crypto";
-import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { loadConnectors } from "../../../hub/connectors/load.ts";
 import { webhook } from "../../../hub/connectors/webhook.ts";
+import { Child } from "../../support/child.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
-import { eventually, restOf } from "./rest.ts";
+import { restOf } from "./rest.ts";
 import { MockService } from "./webhook-mock.ts";
 
 // The channels that need no account elsewhere: webhook accounts, the sandbox and loaded connectors.
 
-const folder = mkdtempSync(join(tmpdir(), "channels-"));
+const folder = temporaryFolder();
 
 /** Saves the example of a page, so that the tested code is the documented code. */
 function saveExample(page: string, adapt = (code: string) => code): string {
@@ -32,7 +31,6 @@ await rest.put("shop", service.account);
 afterAll(async () => {
   await hub[Symbol.asyncDispose]();
   await service[Symbol.asyncDispose]();
-  rmSync(folder, { recursive: true });
 });
 
 describe("a webhook account", () => {
@@ -116,15 +114,13 @@ describe("a webhook account", () => {
         .replace("http://127.0.0.1:8480/v1/hooks/sms", `${hub.url}/v1/hooks/manual`)
         .replace('3000, "127.0.0.1"', '0, "127.0.0.1", function () { console.log(this.address().port) }'),
     );
-    const child = spawn(process.execPath, [path], { cwd: folder, stdio: ["ignore", "pipe", "inherit"] });
-    onTestFinished(() => void child.kill());
-    const port = parseInt(String(await once(child.stdout, "data")).replace(/^.*?(\d{4,5}).*/s, "$1"));
+    await using child = Child.node([path], { cwd: folder });
+    const [, port] = await child.printed(/(\d{4,5})\D/);
     await rest.put("manual", { ...service.account, url: `http://127.0.0.1:${port}` });
     await rest.send({ account: "manual", to: "15555550101", text: "On its way" });
-    await eventually(() => rest.messages("manual:15555550101", "manual")).toMatchObject([
-      { status: "delivered" },
-      { text: "Thanks!" },
-    ]);
+    await expect
+      .poll(() => rest.messages("manual:15555550101", "manual"))
+      .toMatchObject([{ status: "delivered" }, { text: "Thanks!" }]);
   });
 });
 

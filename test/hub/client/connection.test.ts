@@ -58,7 +58,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
       proxy.answersToPass = proxy.answersLost = 0;
       const result = call();
       result.catch(() => undefined);
-      await expect.poll(() => proxy.answersLost, { interval: 5 }).toBeGreaterThan(0);
+      await expect.poll(() => proxy.answersLost).toBeGreaterThan(0);
       proxy.cut();
       proxy.answersToPass = Infinity;
       return result;

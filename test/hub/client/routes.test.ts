@@ -1,9 +1,7 @@
-import { mkdtempDisposable } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { ROUTES } from "../../../hub/api/routes.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { CONNECTS, requestsOf, TRANSPORTS } from "./clients.ts";
 
@@ -100,8 +98,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
 
     await client.flush();
     expect(await client.convert()).toMatchObject({ fileFormat: 2 });
-    await using folder = await mkdtempDisposable(join(tmpdir(), "backup-"));
-    expect(await client.backup(folder.path)).toMatchObject({ damagedFiles: [] });
+    expect(await client.backup(temporaryFolder())).toMatchObject({ damagedFiles: [] });
     expect(await client.status()).toMatchObject({ failedPartitions: 0 });
     for (const probe of ["livez", "readyz", "writez"] as const) await client.probe(probe);
     expect(await client.metrics()).toContain("# TYPE");

@@ -1,9 +1,9 @@
-import { cp, mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { cp } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openEngine } from "../../../hub/history/open.ts";
 import { Concord } from "../../../node/index.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 import { runCommand } from "../../support/command.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { MockEndpoint } from "./endpoint-mock.ts";
@@ -12,7 +12,7 @@ import { openDelivery, started } from "../../support/hub/delivery.ts";
 /** Restores a backup from `../formats`, and opens it as a hub does. */
 async function restored(parts: AsyncDisposableStack, name: string) {
   const recorded = (path: string) => join(import.meta.dirname, "../formats", name, path);
-  const dataDir = parts.adopt(await mkdtemp(join(tmpdir(), "hub-format-")), (path) => rm(path, { recursive: true }));
+  const dataDir = temporaryFolder();
   const restore = ["snapshot", "restore", recorded("backup/store.zst"), `--data-dir=${dataDir}/store`];
   expect(await runCommand(restore)).toMatchObject({ status: 0 });
   await cp(recorded("backup/history"), join(dataDir, "history"), { recursive: true });

@@ -14,6 +14,7 @@ import { Concord } from "../../../node/index.ts";
 import { jsonLogger } from "../../../common/observability/log.ts";
 import { runCommand } from "../command.ts";
 import { temporaryFolder } from "../folder.ts";
+import { until } from "../wait.ts";
 
 export type Fields = Record<string, unknown>;
 
@@ -127,6 +128,8 @@ export async function startTestHub(options: TestHubOptions = {}) {
         ...(json === undefined ? {} : { body: JSON.stringify(json) }),
         ...rest,
       }),
+    /** Waits for the log line of a request. */
+    finished: (requestId: string) => until(() => log.find((line) => line["requestId"] === requestId)),
     /** Creates a user with a role of the same name, and returns a token. A grant is like `read hub/admin`. */
     async user(name: string, ...grants: string[]) {
       await concord(`role add ${name}`);
