@@ -9,6 +9,12 @@ const LOG_SHARE = 0.2;
 const CHECKPOINT_SHARE = 0.3;
 const CHECKPOINT_LOG_BYTES_MAX = 32 * MIB;
 
+/**
+ * Tests set this internal variable to start every log with the smallest segment, also in child processes. Filling the
+ * usual first segments with zeros is most of the cost of opening a store.
+ */
+const SMALL_LOG_VARIABLE = "_CONCORD_SMALL_LOG";
+
 /** Capacity of a file system. */
 export interface Capacity {
   readonly totalBytes: number;
@@ -17,7 +23,10 @@ export interface Capacity {
 }
 
 /** Sizes of a log that leaves the rest of its volume to the checkpoints. */
-export function logSizes({ totalBytes }: Capacity): Pick<WalOptions, "segmentBytes" | "bytesMax"> & {
+export function logSizes({ totalBytes }: Capacity): Pick<
+  WalOptions,
+  "segmentBytes" | "firstSegmentBytes" | "bytesMax"
+> & {
   /** Log growth after which a checkpoint is due. */
   readonly checkpointLogBytes: number;
 } {
@@ -26,6 +35,7 @@ export function logSizes({ totalBytes }: Capacity): Pick<WalOptions, "segmentByt
   const bytesMax = LOG_SHARE * totalBytes;
   return {
     segmentBytes,
+    ...(process.env[SMALL_LOG_VARIABLE] === "1" && { firstSegmentBytes: SEGMENT_BYTES_MIN }),
     bytesMax,
     checkpointLogBytes: Math.min(CHECKPOINT_LOG_BYTES_MAX, checkpointSpanMax(totalBytes)),
   };

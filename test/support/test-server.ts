@@ -188,7 +188,7 @@ interface RawService {
 }
 
 /** Loads all gRPC services of the etcd API from their proto files. */
-function etcdServices(): Readonly<Record<string, RawService>> {
+function loadServices(): Readonly<Record<string, RawService>> {
   const includeDirs = [fileURLToPath(new URL("../../node/api/etcd/", import.meta.url))];
   const form = { keepCase: true, longs: String, enums: String, defaults: true, oneofs: true, includeDirs };
   const loaded = loadPackageDefinition(
@@ -197,6 +197,9 @@ function etcdServices(): Readonly<Record<string, RawService>> {
   const { health } = loaded["grpc"] as unknown as { readonly health: { readonly v1: (typeof loaded)[string] } };
   return { ...loaded["etcdserverpb"], ...loaded["v3lockpb"], ...loaded["v3electionpb"], ...health.v1 };
 }
+
+let loadedServices: ReturnType<typeof loadServices> | undefined;
+const etcdServices = (): ReturnType<typeof loadServices> => (loadedServices ??= loadServices());
 
 /** Lists every method that a client can call. */
 export const etcdMethods = (): readonly {

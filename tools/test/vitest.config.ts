@@ -49,7 +49,8 @@ export const SHARED = {
   // mocks a module, so the loader that would parse every test file for `vi.mock` is off.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   isolate: false,
-  env: { NODE_COMPILE_CACHE, ...WITHOUT_AWS },
+  // `node/storage/volume.ts` explains the variable for small logs.
+  env: { NODE_COMPILE_CACHE, _CONCORD_SMALL_LOG: "1", ...WITHOUT_AWS },
   setupFiles: [tool("file-setup.ts")],
   globalSetup: [tool("fresh-program.ts"), tool("run-folders.ts")],
 } satisfies ViteUserConfig["test"];
