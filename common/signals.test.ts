@@ -1,7 +1,6 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { forwardSignals, stopSignals } from "./signals.ts";
+import { Child } from "../test/support/child.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM"] as const;
 let listeners: Set<unknown>;
@@ -38,10 +37,10 @@ test("a Ctrl-C that is delivered twice counts once", () => {
 test("SIGHUP goes to the child process, and no listener remains", async () => {
   const before = process.listenerCount("SIGHUP");
   {
-    const child = spawn("cat");
-    using _signals = forwardSignals(child);
+    const child = new Child("cat");
+    using _signals = forwardSignals(child.process);
     process.kill(process.pid, "SIGHUP");
-    expect(await once(child, "exit")).toEqual([null, "SIGHUP"]);
+    expect(await child.exited).toMatchObject({ status: null, signal: "SIGHUP" });
   }
   expect(process.listenerCount("SIGHUP")).toBe(before);
 });

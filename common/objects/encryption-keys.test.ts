@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { KeyFile, parseKeys } from "./encryption-keys.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
 const SECRET = Buffer.alloc(32, "fbff3e", "hex");
 const [BASE64, HEX] = [SECRET.toString("base64"), SECRET.toString("hex")];
@@ -45,8 +45,7 @@ test("does not reveal a key that is passed as the path", async () => {
 });
 
 test("keeps the current keys if the file becomes unusable", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-keys-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   const path = join(directory, "seal.key");
   await expect(KeyFile.open(path)).rejects.toThrow("cannot be read: ENOENT");
   writeFileSync(path, HEX);

@@ -1,13 +1,13 @@
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import { SILENT_LOGGER } from "../../test/support/silent-logger.ts";
 import { CopyReader, textLines } from "./copies.ts";
 import { auditFiles, FileSink, type FileSizes } from "./file-sink.ts";
 import { type AuditEvent, type AuditLine, chained, type Link, newChain, readLine } from "./line.ts";
 import { AuditLog } from "./log.ts";
 import { type Verification, verify } from "./verify.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
 const GRACE_PERIOD_MS = 120_000;
 const LARGE_SIZES: FileSizes = { bytesMax: 1 << 30, reserveBytes: 0 };
@@ -20,8 +20,7 @@ const times = (length: number, event: AuditEvent): AuditEvent[] => Array.from({ 
 
 describe("the file-based audit log", () => {
   let directory: string;
-  beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "concord-audit-"))));
-  afterEach(() => rmSync(directory, { recursive: true, force: true }));
+  beforeEach(() => void (directory = temporaryFolder()));
 
   const paths = async (): Promise<string[]> => (await auditFiles(directory)).map(({ path }) => path);
   const text = async (): Promise<string> => (await paths()).map((path) => readFileSync(path, "utf8")).join("");

@@ -1,5 +1,4 @@
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, readdirSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
@@ -19,6 +18,7 @@ import { Bucket } from "../../common/objects/s3/bucket.ts";
 import { type SaveOptions, saveSnapshot } from "./save.ts";
 import { readSnapshotFile, type SnapshotState, stateOf } from "./snapshot-file.ts";
 import { stoppedMember } from "./stopped-member.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
 const RELEASED = fileURLToPath(new URL("../../test/compat/released/0.1.0/backups/whole.snap", import.meta.url));
 const [EAST, WEST] = ["000000000000000e", "000000000000000f"];
@@ -34,15 +34,12 @@ let directory: string;
 let bucket: FakeBucket;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-owner-"));
+  directory = temporaryFolder();
   bucket = await FakeBucket.open();
   return awsVariables({});
 });
 
-afterEach(async () => {
-  await bucket.close();
-  rmSync(directory, { recursive: true });
-});
+afterEach(() => bucket.close());
 
 function backupOf(clusterId: string, bytes = 1): Buffer {
   const meta = stateOf(template);

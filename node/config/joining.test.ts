@@ -1,11 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { authWarnings } from "./auth-defaults.ts";
 import type { Configuration } from "./configuration.ts";
 import { readSecrets } from "./joining.ts";
 import { loadConfiguration } from "./load.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
 const JOIN = "--join=10.0.0.1:2390,10.0.0.2:2390";
 const VALID = `${JOIN} --cluster-secret-file=secret`;
@@ -14,8 +14,7 @@ const load = (line: string, env: Record<string, string> = {}): Configuration =>
   loadConfiguration(line.split(" "), env, { ownAddress: () => "10.0.0.7", chosenName: "web-1a2b3c" });
 
 function fileWith(content: string | Uint8Array): string {
-  const directory = mkdtempSync(join(tmpdir(), "concord-secret-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   writeFileSync(join(directory, "secret"), content);
   return join(directory, "secret");
 }

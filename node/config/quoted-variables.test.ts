@@ -1,8 +1,7 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { mkdirSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { loadConfiguration } from "./load.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
 test.each([
   [{ ETCD_DATA_DIR: '"/var/lib/concord"' }, { dataDir: "/var/lib/concord" }],
@@ -27,12 +26,11 @@ test("a member that may have run with quotation marks keeps its name and token",
 });
 
 test("a data directory that exists with quotation marks in its path stays in use", () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-quoted-"));
+  const directory = temporaryFolder();
   const before = process.cwd();
   process.chdir(directory);
   onTestFinished(() => {
     process.chdir(before);
-    rmSync(directory, { recursive: true });
   });
   mkdirSync('"/data"', { recursive: true });
   expect(loadConfiguration([], { ETCD_DATA_DIR: '"/data"' }).dataDir).toContain('"/data"');

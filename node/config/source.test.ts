@@ -1,12 +1,12 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { ConcordError } from "../../common/errors.ts";
 import { loadConfiguration } from "./load.ts";
 import { ConfigurationSource } from "./source.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
 let directory: string;
 let path: string;
@@ -29,15 +29,12 @@ function change(text: string): void {
 }
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-config-"));
+  directory = temporaryFolder();
   path = join(directory, "concord.yaml");
   [log, rejected] = [[], []];
 });
 
-afterEach(() => {
-  source.close();
-  rmSync(directory, { recursive: true });
-});
+afterEach(() => source.close());
 
 test("reloads a changed file automatically, updating the configuration and its hash in place", async () => {
   start("log-level: info\n");

@@ -1,15 +1,14 @@
 import { once } from "node:events";
-import { chmodSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { X509Certificate } from "node:crypto";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { parseCertificate } from "../../common/certificates/certificate.ts";
 import { createCa, issueCertificate, type KeyPair } from "../../common/certificates/pki.ts";
 import { roleUri, memberUri } from "./identity.ts";
 import { type TlsFiles, TlsSource } from "./tls.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
 
-const WAIT = { timeout: 60_000, interval: 5 };
 const rootCa = await createCa({ commonName: "ca", days: 10 });
 const usages = ["serverAuth", "clientAuth"] as const;
 const leaf = (uris: string[] = [memberUri("u", "m1")], days = 1, now = new Date()): Promise<KeyPair> =>
@@ -23,7 +22,7 @@ let log: string[];
 const open: TlsSource[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
+  directory = temporaryFolder();
   files = {
     certificateFile: join(directory, "tls.crt"),
     privateKeyFile: join(directory, "tls.key"),
@@ -34,7 +33,6 @@ beforeEach(() => {
 });
 afterEach(() => {
   for (const source of open.splice(0)) source.close();
-  rmSync(directory, { recursive: true });
 });
 
 function write(pair: KeyPair, ca = rootCa.certificate): void {
@@ -107,7 +105,7 @@ describe("a change to the TLS files", () => {
     expect(given).toEqual([first.certificate, second.certificate]);
     detach();
     write(first);
-    await vi.waitFor(() => expect(source.status.certificate).toBe(fingerprint(first)), WAIT);
+    await expect.poll(() => source.status.certificate).toBe(fingerprint(first));
     expect(given).toHaveLength(2);
   });
 
@@ -131,7 +129,7 @@ describe("a change to the TLS files", () => {
   });
 
   it("is detected by polling if the file system sends no event", async () => {
-    const elsewhere = mkdtempSync(join(tmpdir(), "concord-tls-"));
+    const elsewhere = temporaryFolder();
     const target = join(elsewhere, "target");
     writeFileSync(target, first.certificate);
     rmSync(files.certificateFile);
@@ -144,7 +142,6 @@ describe("a change to the TLS files", () => {
     writeFileSync(target, `${first.certificate}${renewed.certificate}`);
     await changed;
     expect(source.material().cert).toContain(renewed.certificate);
-    rmSync(elsewhere, { recursive: true });
   });
 
   it("is reported once if it is invalid, and the previous files stay in use", async () => {

@@ -1,53 +1,31 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import {
-  chmodSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import { hasData, openDataDirectory, openRestoredDirectory } from "./data-directory.ts";
 import { NodeDisk } from "./node-disk.ts";
 import { NoteFiles } from "./note-files.ts";
 import { replicaName } from "./replica-name.ts";
 import { createLog } from "./wal/open.ts";
+import { temporaryFolder } from "../../test/support/folder.ts";
+import { Child } from "../../test/support/child.ts";
 
 let root: string;
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "concord-data-"));
+  root = temporaryFolder();
 });
-afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const MODULE = new URL("./data-directory.ts", import.meta.url).href;
 
 /** Starts a process that holds the directory until it is killed. */
-async function holder(path: string): Promise<{ pid: number; kill: () => Promise<void> }> {
+async function holder(path: string): Promise<Child> {
   const script = `
     const { openDataDirectory } = await import(${JSON.stringify(MODULE)});
     globalThis.held = await openDataDirectory(${JSON.stringify(path)});
     console.log("held");
     setInterval(() => undefined, 1000);`;
-  const child = spawn(process.execPath, ["--input-type=module", "--eval", script], {
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  const exited = once(child, "exit");
-  await Promise.race([once(child.stdout, "data"), exited]);
-  expect(child.exitCode).toBeNull();
-  return {
-    pid: child.pid ?? 0,
-    kill: async () => {
-      child.kill("SIGKILL");
-      await exited;
-    },
-  };
+  const child = Child.node(["--input-type=module", "--eval", script]);
+  await child.printed(/^held/);
+  return child;
 }
 
 describe("data directory", () => {
@@ -98,7 +76,7 @@ describe("data directory", () => {
       details: { path: root, pid: other.pid },
     });
     expect(existsSync(join(root, "lock"))).toBe(true);
-    await other.kill();
+    await other.stop();
     const directory = await openDataDirectory(root);
     directory.close();
   });

@@ -1,14 +1,14 @@
 import { spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it } from "vitest";
 import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { OPEN_ATTEMPTS_MAX } from "../../node/storage/level/guard.ts";
 import { sized } from "../support/depth.ts";
 import { Prng } from "../support/prng.ts";
 import { close, open, write } from "./checkpoint-calls.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const SEED = Number(process.env["CONCORD_SEED"] ?? 20_260_104);
 const CHILD = fileURLToPath(new URL("checkpoint-damage.child.ts", import.meta.url));
@@ -46,7 +46,7 @@ function loadAll(directories: readonly string[]): (Outcome | "aborted")[] {
 }
 
 describe("a checkpoint with damaged files", () => {
-  const root = mkdtempSync(join(tmpdir(), "concord-damage-"));
+  const root = temporaryFolder();
   const original = join(root, "original");
   let intact: Outcome;
   let older: string;
@@ -67,7 +67,6 @@ describe("a checkpoint with damaged files", () => {
     const [outcome] = loadAll([original]);
     intact = outcome as Outcome;
   });
-  afterAll(() => rmSync(root, { recursive: true, force: true }));
 
   const filesOf = (directory: string): string[] => {
     const checkpoint = join(directory, "checkpoint-1");

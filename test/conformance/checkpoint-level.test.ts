@@ -1,19 +1,18 @@
-import { mkdirSync, mkdtempSync, rmdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import { ConcordError } from "../../common/errors.ts";
 import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { Database } from "../../node/storage/level/database.ts";
 import { JobQueue } from "../../node/storage/level/job-queue.ts";
 import { close, commit, load, metaAt, open, page, put, remove, verify, write } from "./checkpoint-calls.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const DIRECTORY = "checkpoint-1";
 
 describe("checkpoints in LevelDB", () => {
   let root: string;
-  beforeEach(() => (root = mkdtempSync(join(tmpdir(), "concord-level-"))));
-  afterEach(() => rmSync(root, { recursive: true, force: true }));
+  beforeEach(() => (root = temporaryFolder()));
 
   const openStore = () => open(new LevelCheckpoints(root), DIRECTORY);
 

@@ -1,5 +1,4 @@
-import { rmSync } from "node:fs";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it } from "vitest";
 import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { type Image, readImage, scratchDirectory, writeImage } from "../chaos/power-cuts/image.ts";
 import { close, load, open, write } from "./checkpoint-calls.ts";
@@ -23,7 +22,6 @@ describe("a checkpoint whose list of files a power cut has interrupted", () => {
     await close(again);
     reopened = readImage(root);
   });
-  afterAll(() => rmSync(root, { recursive: true }));
 
   async function textIn(image: Image): Promise<string | undefined> {
     writeImage(image, root);

@@ -1,10 +1,10 @@
-import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { MemoryCheckpoints } from "../../node/storage/memory/checkpoint-store.ts";
 import { sized } from "../support/depth.ts";
 import { checkpointStoreSuite } from "./checkpoint-store.suite.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 checkpointStoreSuite("memory", 25, () => {
   const checkpoints = new MemoryCheckpoints((run) => setImmediate(run));
@@ -23,11 +23,11 @@ checkpointStoreSuite("memory", 25, () => {
 });
 
 checkpointStoreSuite("classic-level", sized(8, 25), () => {
-  const root = mkdtempSync(join(tmpdir(), "concord-checkpoint-"));
+  const root = temporaryFolder({ onDisk: true });
   let life = 0;
   const data = (): string => join(root, String(life));
   const checkpointsOf = (): LevelCheckpoints => new LevelCheckpoints(data());
-  cpSync(mkdtempSync(join(root, "empty-")), data(), { recursive: true });
+  cpSync(temporaryFolder(), data(), { recursive: true });
   let checkpoints = checkpointsOf();
   return Promise.resolve({
     factory: () => checkpoints,
@@ -48,7 +48,6 @@ checkpointStoreSuite("classic-level", sized(8, 25), () => {
       return Promise.resolve();
     },
     dispose: () => {
-      rmSync(root, { recursive: true, force: true });
       return Promise.resolve();
     },
   });

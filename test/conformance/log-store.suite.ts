@@ -16,7 +16,7 @@ export interface LogStoreLocation {
   create(): LogStore;
   /** Reopens the closed store. Undefined for a store that does not persist anything. */
   readonly open?: () => OpenedLog;
-  tearDown(): void;
+  readonly tearDown?: () => void;
 }
 
 export function append(store: LogStore, group: LogGroup): Promise<void> {
@@ -56,7 +56,7 @@ export function describeLogStore(implementation: LogStoreCase): void {
       location = implementation.setUp();
       store = location.create();
     });
-    afterEach(() => location.tearDown());
+    afterEach(() => location.tearDown?.());
 
     it("completes appends in order, and never synchronously", async () => {
       const completed: number[] = [];

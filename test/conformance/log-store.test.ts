@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { NO_CHECKPOINT } from "../../node/storage/log-state.ts";
@@ -11,6 +9,7 @@ import { IDENTITY, LOG_DIRECTORY, SMALL_LOG } from "../support/log-history.ts";
 import { Prng } from "../support/prng.ts";
 import { ManualSchedule, SimDisk } from "../support/simulated/disk.ts";
 import { append, close, describeLogStore, normal } from "./log-store.suite.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const later = (_delayMs: number, action: () => void): void => {
   setImmediate(action);
@@ -18,7 +17,7 @@ const later = (_delayMs: number, action: () => void): void => {
 
 describeLogStore({
   name: "memory",
-  setUp: () => ({ create: () => new MemoryLogStore(IDENTITY), tearDown: () => undefined }),
+  setUp: () => ({ create: () => new MemoryLogStore(IDENTITY) }),
 });
 
 describeLogStore({
@@ -40,13 +39,12 @@ describeLogStore({
 describeLogStore({
   name: "write-ahead log on a disk",
   setUp: () => {
-    const root = mkdtempSync(join(tmpdir(), "concord-log-"));
+    const root = temporaryFolder({ onDisk: true });
     const directory = join(root, "data", "log");
     const disk = new NodeDisk();
     return {
       create: () => createLog(disk, directory, IDENTITY, SMALL_LOG),
       open: () => openLog(disk, directory, SMALL_LOG),
-      tearDown: () => rmSync(root, { recursive: true, force: true }),
     };
   },
 });

@@ -300,12 +300,12 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     const index = { ...all, path: "/env" } as const;
     await store.createIndex("by-env", index);
     await expect
-      .poll(() => store.indexes(), { timeout: LONG_MS, interval: 5 })
+      .poll(() => store.indexes(), { timeout: LONG_MS })
       .toMatchObject([{ name: "by-env", ...index, state: "ready", reason: "", entries: 4 }]);
     const { rows, explanation } = await store.page(all, { where: { "/env": "test" }, explain: true });
     expect([names(rows), explanation]).toMatchObject(["b", { index: "by-env", entries: 1, looked: 1 }]);
     expect([await store.deleteIndex("by-env"), await store.deleteIndex("by-env")]).toEqual([true, false]);
-    await expect.poll(() => store.indexes(), { timeout: LONG_MS, interval: 5 }).toEqual([]);
+    await expect.poll(() => store.indexes(), { timeout: LONG_MS }).toEqual([]);
   });
 
   test.each<[string, unknown, string]>([

@@ -1,5 +1,5 @@
 /** Tests the contract that every transport must fulfill. */
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { afterEach, describe, expect, it } from "vitest";
 import type { ProbeResponse, Transport, TransportHandler, TransportIdentity } from "../../node/transport/transport.ts";
 
 export interface TransportKind {
@@ -90,13 +90,12 @@ export async function startMember(kind: TransportKind, given: TransportIdentity,
 
 /** Waits until a frame from `from` reaches `to`. */
 export async function connected(from: Member, to: Member): Promise<void> {
-  await vi.waitFor(() => expect(from.transport.send(to.id, text("hi"))).toBe(true), WAIT);
-  await vi.waitFor(() => expect(to.recorder.frames).toContain(`${from.id}:hi`), WAIT);
+  await expect.poll(() => from.transport.send(to.id, text("hi"))).toBe(true);
+  await expect.poll(() => to.recorder.frames).toContain(`${from.id}:hi`);
 }
 
-export const WAIT = { timeout: 60_000, interval: 5 };
 /** Members retry a handshake that timed out during a pause of the machine, but these tests do not. */
-export const PATIENT = { handshakeTimeoutMs: WAIT.timeout };
+export const PATIENT = { handshakeTimeoutMs: 60_000 };
 
 export function transportSuite(title: string, kind: TransportKind): void {
   describe(title, () => {
@@ -131,8 +130,8 @@ export function transportSuite(title: string, kind: TransportKind): void {
         for (const frame of expected) expect(a.transport.send(b.id, text(frame))).toBe(true);
         expect(b.transport.send(a.id, [Buffer.from("two "), new Uint8Array(), Buffer.from("chunks")])).toBe(true);
         expect(b.transport.send(a.id, [])).toBe(true);
-        await vi.waitFor(() => expect(b.recorder.frames).toHaveLength(500), WAIT);
-        await vi.waitFor(() => expect(a.recorder.frames).toEqual([`${b.id}:two chunks`, `${b.id}:`]), WAIT);
+        await expect.poll(() => b.recorder.frames).toHaveLength(500);
+        await expect.poll(() => a.recorder.frames).toEqual([`${b.id}:two chunks`, `${b.id}:`]);
         expect(b.recorder.frames).toEqual(expected.map((frame) => `${a.id}:${frame}`));
       });
 
@@ -142,7 +141,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         await connected(a, b);
         const large = "0123456789abcdef".repeat(1 << 18);
         expect(a.transport.send(b.id, text(large))).toBe(true);
-        await vi.waitFor(() => expect(b.recorder.frames).toHaveLength(2), WAIT);
+        await expect.poll(() => b.recorder.frames).toHaveLength(2);
         expect(b.recorder.frames[1] === `${a.id}:${large}`).toBe(true);
       });
 
@@ -152,7 +151,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         for (let count = 0; count < 10; count += 1) expect(a.transport.send(idOf(2), text("x"))).toBe(false);
         expect(a.transport.send(idOf(9), text("x"))).toBe(false);
         expect(a.recorder.unreachable).toEqual([]);
-        await vi.waitFor(() => expect(a.recorder.unreachable).toEqual([idOf(2), idOf(9)]), WAIT);
+        await expect.poll(() => a.recorder.unreachable).toEqual([idOf(2), idOf(9)]);
       });
     });
 
@@ -175,7 +174,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         await connected(a, b);
         await connected(b, a);
         await close(b.transport);
-        await vi.waitFor(() => expect(a.recorder.lost).toEqual([b.id]), WAIT);
+        await expect.poll(() => a.recorder.lost).toEqual([b.id]);
         expect(b.recorder.lost).toEqual([]);
         expect(a.transport.send(b.id, text("x"))).toBe(false);
         const again = await start(identity(2), b.urls[0]);
@@ -191,7 +190,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         expect(a.transport.send(b.id, text("still"))).toBe(true);
         a.transport.setPeers([]);
         expect(a.transport.send(b.id, text("not"))).toBe(false);
-        await vi.waitFor(() => expect(b.recorder.frames).toContain(`${a.id}:still`), WAIT);
+        await expect.poll(() => b.recorder.frames).toContain(`${a.id}:still`);
       });
 
       it("are denied to a removed member, which is notified [C110]", async () => {
@@ -202,7 +201,7 @@ export function transportSuite(title: string, kind: TransportKind): void {
         await connected(b, a);
         a.recorder.removedMembers.add(b.id);
         a.transport.setPeers([]);
-        await vi.waitFor(() => expect(b.recorder.removedTimes).toBeGreaterThan(0), WAIT);
+        await expect.poll(() => b.recorder.removedTimes).toBeGreaterThan(0);
         expect(a.recorder.removedTimes).toBe(0);
         expect(b.transport.send(a.id, text("x"))).toBe(false);
       });
@@ -223,13 +222,13 @@ export function transportSuite(title: string, kind: TransportKind): void {
         expect(await probe(a.transport, b.urls)).toMatchObject({ state: "member", clusterId: CLUSTER });
         // It can respond although it knows no peers yet.
         expect(b.transport.send(a.id, text("thanks"))).toBe(true);
-        await vi.waitFor(() => expect(a.recorder.frames).toEqual([`${b.id}:thanks`]), WAIT);
+        await expect.poll(() => a.recorder.frames).toEqual([`${b.id}:thanks`]);
       });
 
       it("may decline", async () => {
         const [a, b] = [await start(identity(1)), await start(waiting())];
         a.transport.setPeers([peerOf(b)]);
-        await vi.waitFor(() => expect(b.recorder.adoptions).toContain(`${CLUSTER} ${a.id} m1`), WAIT);
+        await expect.poll(() => b.recorder.adoptions).toContain(`${CLUSTER} ${a.id} m1`);
         await expectNoSession(a, b);
       });
 

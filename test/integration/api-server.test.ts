@@ -1,10 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
 import { credentials } from "@grpc/grpc-js";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { HttpConnection } from "../../node/client/http-connection.ts";
@@ -17,10 +16,11 @@ import { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { etcdClient, startTestServer, rawExchange, type TestServer } from "../support/test-server.ts";
 import { RestKv } from "../support/rest-kv.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const UID = "test-uid";
 
-let directory: string;
+const directory = temporaryFolder();
 let ca: KeyPair;
 let otherCa: KeyPair;
 const leaf = (issuer: KeyPair, uris: readonly string[], days = 1): Promise<KeyPair> =>
@@ -34,13 +34,8 @@ const leaf = (issuer: KeyPair, uris: readonly string[], days = 1): Promise<KeyPa
   });
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-api-server-"));
   ca = await createCa({ commonName: "clients", days: 1 });
   otherCa = await createCa({ commonName: "another", days: 1 });
-});
-
-afterAll(() => {
-  rmSync(directory, { recursive: true, force: true });
 });
 
 describe("one port with TLS", () => {

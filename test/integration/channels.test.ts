@@ -9,8 +9,6 @@ import { channelReferences } from "../../tools/generate/channels.ts";
 
 // These tests check the events that real members publish to a program that embeds them.
 
-const WAIT = { timeout: 30_000, interval: 10 };
-
 let recorder: EventRecorder;
 
 beforeEach(() => {
@@ -103,11 +101,11 @@ test("publishes a bootstrap with its snapshots, a write forwarded to the leader,
     const { term } = leading.status();
     const next = await leading.admin.transfer(follower.status().memberId);
     const won = (): { step: string }[] => recorder.of("election", follower.handle).filter((each) => each.term > term);
-    await expect.poll(() => won().map(({ step }) => step), WAIT).toEqual(expect.arrayContaining(["won", "office"]));
+    await expect.poll(() => won().map(({ step }) => step)).toEqual(expect.arrayContaining(["won", "office"]));
     expect(recorder.of("role", follower.handle)).toContainEqual(expect.objectContaining({ role: "leader" }));
     for (const store of stores) {
       await expect
-        .poll(() => recorder.of("leader", store.handle).filter((each) => each.term > term), WAIT)
+        .poll(() => recorder.of("leader", store.handle).filter((each) => each.term > term))
         .toContainEqual(expect.objectContaining({ leaderId: next }));
       expect(recorder.of("term", store.handle).some((each) => each.term > term)).toBe(true);
     }
@@ -123,7 +121,7 @@ test("publishes expirations, compactions and checkpoints", async () => {
   await using store = await Concord.open({ memory: true, name: "alone", compressValuesOver: 0 });
   await store.put("short", "v", { ttlMs: 50 });
   await expect
-    .poll(() => recorder.of("expiry", store.handle), WAIT)
+    .poll(() => recorder.of("expiry", store.handle))
     .toMatchObject([{ kind: "row", leaseId: "", deleted: 1, revision: 3 }]);
   await store.compact(3);
   expect(recorder.of("compaction", store.handle)).toMatchObject([{ revision: 3 }]);
@@ -132,7 +130,7 @@ test("publishes expirations, compactions and checkpoints", async () => {
   for (let written = 0; written < 33; written += 1) await store.put("large", new Uint8Array(1 << 20));
   // A stall between the writes counts as idle time and can trigger an extra checkpoint, so only the first is checked.
   const steps = () => recorder.of("checkpoint", store.handle).map(({ step }) => step);
-  await expect.poll(() => steps().slice(0, 2), WAIT).toEqual(["started", "written"]);
+  await expect.poll(() => steps().slice(0, 2)).toEqual(["started", "written"]);
   const [started, written] = recorder.of("checkpoint", store.handle);
   expect(written?.index).toBe(started?.index);
   expect(written?.durationMs).toBeGreaterThanOrEqual(written?.commitMs ?? Infinity);
@@ -152,14 +150,14 @@ test("publishes a lease expiry, an alarm, and a snapshot taken for a backup", as
     for (let written = 0; written < 3; written += 1) await node.propose({ ...put, ...plain });
     const memberId = node.info().memberId;
     await expect
-      .poll(() => recorder.of("alarm", node.handle), WAIT)
+      .poll(() => recorder.of("alarm", node.handle))
       .toMatchObject([{ action: "set", alarm: "noSpace", memberId }]);
     let bytes = 0;
     for await (const chunk of node.snapshot()) bytes += chunk.length;
     expect(bytes).toBeGreaterThan(1_500_000);
     expect(recorder.of("snapshot", node.handle)).toMatchObject([{ step: "taken", memberId: "" }]);
     await expect
-      .poll(() => recorder.of("expiry", node.handle), WAIT)
+      .poll(() => recorder.of("expiry", node.handle))
       .toMatchObject([{ kind: "lease", leaseId: "0000000000000007", deleted: 1 }]);
   } finally {
     await assembled.close();

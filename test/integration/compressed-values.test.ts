@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Concord, type OpenOptions, op } from "../../node/index.ts";
 import { openServer } from "../conformance/apis/member.ts";
@@ -8,6 +5,7 @@ import { runCommand } from "../support/command.ts";
 import { EventRecorder } from "../support/event-recorder.ts";
 import { freePort } from "../support/free-port.ts";
 import { put, SessionTester } from "../support/session-tester.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 // These tests cover how compressed values are stored and replicated. The conformance suite checks that the APIs return
 // values unchanged.
@@ -16,10 +14,9 @@ const LONG = "a value that says the same again and again; ".repeat(200);
 const open: Concord[] = [];
 let directory: string;
 
-beforeEach(() => (directory = mkdtempSync(join(tmpdir(), "concord-values-"))));
+beforeEach(() => (directory = temporaryFolder()));
 afterEach(async () => {
   await Promise.all(open.splice(0).map(async (store) => store.close()));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function start(options: OpenOptions): Promise<Concord> {

@@ -1,19 +1,15 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { clientUrl, memberName } from "../../operator/resources/names.ts";
 import { CONSOLE_BUILD, writeConsoleBuild } from "../support/console-build.ts";
 import { startTestServer } from "../support/test-server.ts";
 import { serverForAll } from "../support/server-fixture.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "concord-console-"));
+const directory = temporaryFolder();
 const consoleFolder = writeConsoleBuild(join(directory, "console"));
 const server = serverForAll({ consoleFolder });
-
-afterAll(() => {
-  rmSync(directory, { recursive: true });
-});
 
 async function another(options: Parameters<typeof startTestServer>[0]): Promise<string> {
   const other = await startTestServer({ consoleFolder, ...options });

@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
@@ -9,26 +7,25 @@ import { Concord } from "../../node/index.ts";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { runCommand } from "../support/command.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
+import { temporaryFolder } from "../support/folder.ts";
+import { until } from "../support/wait.ts";
 
 // These tests fill a store to its quota, and check that it accepts writes again however space is freed.
 
 const TIMEOUT_MS = 120_000;
-const WAIT = { timeout: 60_000, interval: 50 };
 const QUOTA = 2_000_000;
 /** An incompressible value. */
 const VALUE = Buffer.from(Array.from({ length: 200_000 }, (_, at) => (at * 2_654_435_761) >>> 24));
 
-let directory: string;
+const directory = temporaryFolder();
 let cluster: ServerCluster;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-full-"));
   cluster = await ServerCluster.start(SILENT_LOGGER, [`--quota-backend-bytes=${QUOTA}`, "--compress-values-over=0"]);
 }, TIMEOUT_MS);
 
 afterAll(async () => {
   await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
 }, TIMEOUT_MS);
 
 /** Writes until a put is rejected, and returns the error. */
@@ -61,14 +58,14 @@ test(
       /^Writes are rejected \(NOSPACE\): default uses [\d.]+ of 1.9 MiB of its quota, [\d.]+ MiB of it old revisions; automatic compaction is off\. .*: concord compact \d+$/,
     );
     await store.compact((await store.delete("same")).revision);
-    await vi.waitFor(async () => store.put("again", "1"), WAIT);
+    await until(() => store.put("again", "1"));
 
     let count = 0;
     const full = await fill(store, () => `key/${(count += 1)}`);
     expect(full.message).toMatch(/nearly all of it live keys.*--quota-backend-bytes/);
     await store.close();
     store = await open(10 * QUOTA);
-    await vi.waitFor(async () => store.put("again", "2"), WAIT);
+    await until(() => store.put("again", "2"));
     expect(store.status().alarms).toEqual([]);
     await store.close();
   },
@@ -93,10 +90,7 @@ test(
     expect(await run("alarm", "list")).toEqual({ status: 0, out: "No alarms are active\n", err: "" });
     await using client = await connect({ endpoints: cluster.urls });
     expect((await fill(client, () => "same")).message).toContain("NOSPACE");
-    await vi.waitFor(
-      async () => expect((await run("alarm")).out).toBe("NOSPACE at a\nNOSPACE at b\nNOSPACE at c\n"),
-      WAIT,
-    );
+    await expect.poll(async () => (await run("alarm")).out).toBe("NOSPACE at a\nNOSPACE at b\nNOSPACE at c\n");
 
     const status = await run("status");
     expect(status).toMatchObject({ status: 1, err: "" });
@@ -110,7 +104,7 @@ test(
 
     // The suggested command is run exactly as it was printed.
     expect(await runCommand(command.split(" "))).toMatchObject({ status: 0, err: "" });
-    await vi.waitFor(async () => client.put("again", "1"), WAIT);
+    await until(() => client.put("again", "1"));
     expect(await run("alarm", "list")).toMatchObject({ out: "No alarms are active\n" });
   },
 );
@@ -119,13 +113,13 @@ test("a command clears the alarm of a member that is down", { timeout: TIMEOUT_M
   await using client = await connect({ endpoints: cluster.urls.slice(0, 2) });
   await using admin = new AdminClient(cluster.urls[0]!);
   // A write can still be rejected by an earlier alarm before all members are full, so this is retried.
-  await vi.waitFor(async () => {
+  await until(async () => {
     await fill(client, () => "same");
-    expect((await admin.alarms()).alarms).toHaveLength(3);
-  }, WAIT);
+    return (await admin.alarms()).alarms.length === 3;
+  });
   await cluster.servers[2]!.stop();
   await client.compact((await client.delete("same")).revision);
-  await vi.waitFor(async () => expect((await admin.alarms()).alarms).toMatchObject([{ memberName: "c" }]), WAIT);
+  await expect.poll(async () => (await admin.alarms()).alarms).toMatchObject([{ memberName: "c" }]);
   await expect(client.put("again", "2")).rejects.toThrow(
     "Writes are rejected (NOSPACE): c ran out of space. For the next steps, run: concord status",
   );

@@ -15,7 +15,7 @@ import { SimMember } from "../support/simulated/member.ts";
 import { SimNetwork } from "../support/simulated/network.ts";
 
 async function built(node: LocalNode): Promise<void> {
-  await vi.waitFor(async () => expect(await node.indexes()).toMatchObject([{ state: "ready" }]), 60_000);
+  await expect.poll(() => node.indexes()).toMatchObject([{ state: "ready" }]);
 }
 
 test("an index reveals nothing about keys that the user may not read", async () => {

@@ -1,10 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { request as requestPlain, type RequestOptions } from "node:http";
 import { request as requestSecure } from "node:https";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { credentials } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -17,12 +16,13 @@ import { roleUri } from "../../node/security/identity.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
 import { etcdClient } from "../support/test-server.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const UID = "uid-of-listeners";
 /** A path that only administrators may request, and one that every client may. */
 const [ADMINISTER, READ] = ["/admin/v1/snapshot", "/api/v1/kv/none"];
 
-let directory: string;
+const directory = temporaryFolder();
 let server: NodeServer;
 let clientCa: KeyPair;
 let client: KeyPair;
@@ -50,7 +50,6 @@ function query(
 }
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-listeners-"));
   clientCa = await createCa({ commonName: "clients", days: 1 });
   const leaf = (uris: readonly string[]): Promise<KeyPair> =>
     issueCertificate(clientCa, {
@@ -88,10 +87,7 @@ beforeAll(async () => {
   await server.ready();
 });
 
-afterAll(async () => {
-  await server.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => server.stop());
 
 describe("each listener enforces its own rules, whatever the others allow", () => {
   test("with TLS, a certificate is required, and only administrators can use the admin API", async () => {

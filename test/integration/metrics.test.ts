@@ -1,12 +1,11 @@
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { LEFT_OUT, MONITORS } from "../support/etcd-monitoring.ts";
 import { etcdClient } from "../support/test-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
+import { until } from "../support/wait.ts";
 
 // These tests scrape real members, each with its own disk and connections.
-
-const WAIT = { timeout: 60_000, interval: 50 };
 
 let cluster: ServerCluster;
 let urls: readonly string[];
@@ -57,12 +56,15 @@ test("leader changes, syncs and calls are counted on the member where they happe
 test("every member reports the round-trip time to its peers", async () => {
   for (const url of urls) {
     await expect
-      .poll(async () => {
-        const series = [...(await scrape(url))].filter(([name]) =>
-          name.startsWith("etcd_network_peer_round_trip_time_seconds_count"),
-        );
-        return series.filter(([, count]) => count > 0).length;
-      }, WAIT)
+      .poll(
+        async () => {
+          const series = [...(await scrape(url))].filter(([name]) =>
+            name.startsWith("etcd_network_peer_round_trip_time_seconds_count"),
+          );
+          return series.filter(([, count]) => count > 0).length;
+        },
+        { interval: 50 },
+      )
       .toBe(2);
   }
 });
@@ -76,10 +78,13 @@ describe("a member exports the series that etcd monitoring uses", () => {
     client.close();
     expect((await fetch(`${urls[0]}/health`)).status).toBe(200);
     // The round-trip series appears only after a periodic ping.
-    await vi.waitFor(async () => {
-      for (const series of (await scrape(urls[0]!)).keys()) known.add(namesOf(series));
-      expect([...known].filter((name) => name.startsWith("etcd_network_peer_round_trip_time"))).not.toEqual([]);
-    }, WAIT);
+    await until(
+      async () => {
+        for (const series of (await scrape(urls[0]!)).keys()) known.add(namesOf(series));
+        return [...known].some((name) => name.startsWith("etcd_network_peer_round_trip_time"));
+      },
+      { intervalMs: 50 },
+    );
   });
 
   test.each(Object.entries(MONITORS))("%s", (_monitor, expected) => {

@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, afterEach, expect, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
@@ -11,6 +10,7 @@ import { freePort } from "../support/free-port.ts";
 import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { RestKv } from "../support/rest-kv.ts";
 import { SessionTester } from "../support/session-tester.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 // These tests change the configuration file of a running member.
 
@@ -29,7 +29,7 @@ const metric = async (name: string): Promise<string | undefined> =>
   new RegExp(`^${name} (.*)$`, "m").exec(await (await fetch(`${url}/metrics`)).text())?.[1];
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-reload-"));
+  directory = temporaryFolder();
   url = `http://127.0.0.1:${await freePort()}`;
   writeFileSync(join(directory, "concord.yaml"), FIRST);
   const flags = [
@@ -48,7 +48,6 @@ beforeEach(async () => {
 afterEach(async () => {
   etcd.close();
   await server.stop();
-  rmSync(directory, { recursive: true });
 });
 
 test("a reload changes the limits of every API, and the quota", async () => {

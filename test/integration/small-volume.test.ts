@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { loadConfiguration } from "../../node/config/load.ts";
@@ -8,11 +6,11 @@ import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
 import { RestKv } from "../support/rest-kv.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 // These tests run a member without a configured quota on a small disk.
 
 const MIB = 1 << 20;
-const WAIT_MS = 60_000;
 let directory: string;
 let url: string;
 let diskBytes: number;
@@ -20,7 +18,7 @@ let source: ConfigurationSource;
 let server: NodeServer;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-small-"));
+  directory = temporaryFolder();
   url = `http://127.0.0.1:${await freePort()}`;
   diskBytes = 36 * MIB;
   const flags = [
@@ -35,10 +33,7 @@ beforeEach(async () => {
   await server.ready();
 });
 
-afterEach(async () => {
-  await server.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterEach(() => server.stop());
 
 async function fill(kv: RestKv): Promise<number> {
   for (let at = 0; at < 100; at += 1) {
@@ -55,13 +50,11 @@ async function fill(kv: RestKv): Promise<number> {
 
 const takesWrites = (kv: RestKv): Promise<void> =>
   expect
-    .poll(
-      () =>
-        kv.put("again", "1").then(
-          () => true,
-          () => false,
-        ),
-      { timeout: WAIT_MS },
+    .poll(() =>
+      kv.put("again", "1").then(
+        () => true,
+        () => false,
+      ),
     )
     .toBe(true);
 

@@ -6,7 +6,6 @@ import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
 
 // These tests check the traces that real members send to an OTLP/HTTP receiver.
 
-const WAIT = { timeout: 60_000, interval: 50 };
 const tracestate = "ot=th:8,vendor=a";
 const CLIENT_SPAN = "00f067aa0ba902b7";
 
@@ -41,7 +40,7 @@ function newTrace(): { readonly traceId: string; readonly traceparent: string } 
 
 async function traceOf(traceId: string, count: number): Promise<ReceivedSpan[]> {
   const found = (): ReceivedSpan[] => receiver.spans.filter((span) => span.traceId === traceId);
-  await expect.poll(() => found().length, WAIT).toBeGreaterThanOrEqual(count);
+  await expect.poll(() => found().length).toBeGreaterThanOrEqual(count);
   return found();
 }
 
@@ -109,6 +108,6 @@ test("the log entry for a slow request includes its trace", async () => {
     .poll(async () => {
       await fetch(`${url}/api/v1/kv/k`, { method: "PUT", body: "v", headers: { traceparent } });
       return lines.find((line) => line["trace_id"] === traceId);
-    }, WAIT)
+    })
     .toMatchObject({ level: "warn", message: "Slow request", door: "http", operation: "kv", status: 200 });
 });

@@ -1,8 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
-import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { LOGGER_OFF } from "../../node/api/embed/options.ts";
 import { connect } from "../../node/client/connect.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
@@ -13,6 +12,7 @@ import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { close, commit, load, open } from "../conformance/checkpoint-calls.ts";
 import { asNewer, filesWith, flipBytes } from "../support/data-files.ts";
 import { freePort } from "../support/free-port.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 // A single member's disk holds the only copy of its data, so anything that it cannot read must be preserved.
 
@@ -23,15 +23,13 @@ let data: string;
 let urls: { readonly client: string; readonly peer: string };
 
 beforeEach(async () => {
-  data = mkdtempSync(join(tmpdir(), "concord-unreadable-"));
+  data = temporaryFolder();
   urls = { client: `http://127.0.0.1:${await freePort()}`, peer: `http://127.0.0.1:${await freePort()}` };
   await serving(async (store) => {
     await store.put("kept", "value");
     await store.put("much", randomBytes(100_000));
   });
 });
-
-afterEach(() => rmSync(data, { recursive: true, force: true }));
 
 function member(): NodeServer {
   const flags = [`--data-dir=${data}`, `--listen-client-urls=${urls.client}`, `--listen-peer-urls=${urls.peer}`];

@@ -1,7 +1,4 @@
 import { hash } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { FileSink } from "../../node/audit/file-sink.ts";
 import { type AuditLine, readLine } from "../../node/audit/line.ts";
@@ -14,6 +11,7 @@ import { Authorizer } from "../../node/service/access/authorizer.ts";
 import { type CommandResult, runCommand } from "../support/command.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { ServerCluster, STEADY_LEADER } from "../support/server-cluster.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const PASSWORD = "correct horse battery";
 
@@ -217,8 +215,7 @@ it("records whether a hashed key was put or deleted, also through a txn, a prefi
 });
 
 it("records the outcome of a write that got no response as unknown", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-audit-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);
   const authorizer = new Authorizer(new LocalNode(), false, {
     log,

@@ -1,19 +1,18 @@
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { locationOf } from "../../common/objects/locations.ts";
 import { awsVariables } from "../support/aws/variables.ts";
 import { FakeBucket } from "../support/aws/fake-bucket.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 // A backup must be written to the location that its owner named, and nowhere else.
 
-const directory = mkdtempSync(join(tmpdir(), "concord-places-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryFolder();
 
 const save = async (name: string, env = {}): Promise<unknown> =>
   (await locationOf(name, env)).write(Readable.from([Buffer.from("backup")]));

@@ -1,10 +1,7 @@
 /** JWTs that match several users, and JWTs that are bound to a client certificate. */
 import { generateKeyPairSync } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { SignJWT } from "jose";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { FileSink } from "../../node/audit/file-sink.ts";
 import { AuditLog } from "../../node/audit/log.ts";
 import type { AccessObject, Role, User } from "../../node/machine/access/objects.ts";
@@ -15,6 +12,7 @@ import { newIssuer } from "../../node/service/access/issuers.ts";
 import type { Principal } from "../../node/service/principal.ts";
 import { allow, tenant } from "../model/access/fixture.ts";
 import { codeOf, Follower, Leader, servicesOf } from "./lagging-member.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const ADMIN: Principal = { kind: "admin", name: "operator" };
 const NOBODY: Principal = { kind: "anonymous", local: false, secure: false, clusterUid: "test-uid" };
@@ -103,8 +101,7 @@ test("a write does not overtake an earlier one that needs several users", async 
 
 test("the audit log names the user that a write acted as, and the others", async () => {
   const { leader, both } = await cluster();
-  const directory = mkdtempSync(join(tmpdir(), "concord-jwt-audit-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);
   const record = vi.spyOn(log, "record");
   const { kv } = servicesOf(leader, { log, settings: { audit: "writes", auditKeys: "plain" } });

@@ -1,10 +1,9 @@
 /** Tests JWTs at every API, with an OpenID provider on loopback and a member that trusts it. */
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SignJWT } from "jose";
 import { afterAll, afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
@@ -12,11 +11,12 @@ import { connect } from "../../node/client/index.ts";
 import { KEY_REFRESH_LIMITS } from "../../node/service/access/key-refresh.ts";
 import { runCommand } from "../support/command.ts";
 import { etcdClient, type EtcdTestClient, startTestServer, type TestServer } from "../support/test-server.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 const PAIRS = { old: generateKeyPairSync("ed25519"), next: generateKeyPairSync("ed25519") };
 type Kid = keyof typeof PAIRS;
 const HOUR_MS = 3_600_000;
-const directory = mkdtempSync(join(tmpdir(), "concord-jwt-"));
+const directory = temporaryFolder();
 let published: Kid[];
 let isDown: boolean;
 let downloads: number;
@@ -87,10 +87,7 @@ afterEach(async () => {
   await server.close();
 });
 
-afterAll(() => {
-  provider.close();
-  rmSync(directory, { recursive: true });
-});
+afterAll(() => provider.close());
 
 test("a JWT has the permissions of its user, also as an etcd client's password", async () => {
   const token = await jwt();
@@ -189,7 +186,7 @@ test("a member downloads an unknown key immediately, but limits how often it doe
 });
 
 test("a member refreshes keys periodically, and keeps them and reports the failure while the provider is down", async () => {
-  const soon = (line: string) => expect.poll(() => ok(line), { timeout: 60_000, interval: 100 });
+  const soon = (line: string) => expect.poll(() => ok(line), { interval: 100 });
   await ok(`issuer set id --url ${url} --audiences concord --refresh-every 1s --keys-url ${url}/keys`);
   isDown = true;
   await soon("issuer list").toMatch(/Cannot refresh the keys of id: .* status 503/);

@@ -77,7 +77,7 @@ test("a watch that is rejected after a reconnect resumes when the limit allows",
   await exhaust();
   const count = vi.spyOn(RequestRates.prototype, "count");
   proxy.cut();
-  await expect.poll(() => count.mock.results[0]?.type, { timeout: 60_000 }).toBe("throw");
+  await expect.poll(() => count.mock.results[0]?.type).toBe("throw");
   vi.restoreAllMocks();
   await admin.access.putTenant("shop", { prefix: "shop/" });
   const { revision } = await store.put("shop/b", "1");

@@ -1,5 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -9,11 +8,12 @@ import { NodeServer } from "../../node/server.ts";
 import { freePort } from "../support/free-port.ts";
 import { etcdClient, rawExchange } from "../support/test-server.ts";
 import { SessionTester, utf8 } from "../support/session-tester.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 // Sends unusual credentials and keys as raw bytes to a complete member that has auth on and audits everything.
 
 const PASSWORD = "correct horse";
-const directory = mkdtempSync(join(tmpdir(), "concord-requests-"));
+const directory = temporaryFolder();
 const port = await freePort();
 const url = `http://127.0.0.1:${port}`;
 /** Collects the log, and the response to every rejected request. */
@@ -68,10 +68,7 @@ beforeAll(async () => {
   for (const key of ["app/1", "hidden/1", "hidden/2"]) await asRoot(`PUT /api/v1/kv/${key}`, {});
 });
 
-afterAll(async () => {
-  await server.stop();
-  rmSync(directory, { recursive: true });
-});
+afterAll(() => server.stop());
 
 describe("credentials", () => {
   const read = (...headers: string[]): Promise<number> => statusOf("GET /api/v1/kv/app/1", headers);

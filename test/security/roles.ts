@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createCa, issueCertificate, type KeyPair } from "../../common/certificates/pki.ts";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
@@ -8,6 +7,7 @@ import { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { keepUsers, TOKENS } from "./users.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 /** How a caller reaches a member: the URL and the credentials of its connection. */
 export interface Caller {
@@ -32,7 +32,7 @@ const UID = "test-uid";
 
 /** Starts members with and without a cluster uid and TLS, and returns every kind of caller that can connect. */
 export async function openCallers(): Promise<Callers> {
-  const directory = mkdtempSync(join(tmpdir(), "concord-roles-"));
+  const directory = temporaryFolder();
   const authority = await createCa({ commonName: "clients", days: 1 });
   const leaf = (uris: readonly string[], commonName = "test"): Promise<KeyPair> =>
     issueCertificate(authority, {
@@ -96,7 +96,6 @@ export async function openCallers(): Promise<Callers> {
     close: async () => {
       await Promise.all(opened.map((server) => server.close()));
       tls.close();
-      rmSync(directory, { recursive: true, force: true });
     },
   };
 }

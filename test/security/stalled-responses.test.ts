@@ -1,11 +1,9 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { type IncomingMessage, request as plainRequest } from "node:http";
 import type { IncomingHttpHeaders } from "node:http2";
 import { request as secureRequest } from "node:https";
 import { connect } from "node:net";
 import type { Readable } from "node:stream";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { randomBytes } from "node:crypto";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -14,6 +12,7 @@ import { Http2Client } from "../support/http2-client.ts";
 import { startTestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { put } from "../support/session-tester.ts";
+import { temporaryFolder } from "../support/folder.ts";
 
 // Only the member's intervals use fake timers. A Unix socket has small buffers that do not grow, so a response of a few
 // megabytes has to wait for its reader.
@@ -30,7 +29,7 @@ type Protocol = "HTTP/1.1" | "HTTP/1.1 with TLS" | "HTTP/2";
 async function openFull(protocol: Protocol): Promise<Query> {
   const scheme = protocol === "HTTP/1.1 with TLS" ? "unixs" : "unix";
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
-  const directory = mkdtempSync(join(tmpdir(), "concord-stall-"));
+  const directory = temporaryFolder();
   const socketPath = join(directory, "s");
   const secure = scheme === "unixs" ? await serverTls() : undefined;
   const server = await startTestServer({
@@ -42,7 +41,6 @@ async function openFull(protocol: Protocol): Promise<Query> {
   onTestFinished(async () => {
     await server.close();
     vi.useRealTimers();
-    rmSync(directory, { recursive: true, force: true });
   });
   for (let at = 0; at < ROWS; at += 1) await server.node.propose(put(`k${at}`, randomBytes(MIB)));
   if (protocol === "HTTP/2") return overHttp2(socketPath);

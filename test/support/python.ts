@@ -1,23 +1,35 @@
-import { execFile, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { spawnSync } from "node:child_process";
+import { createHash, randomUUID } from "node:crypto";
+import { existsSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { promisify } from "node:util";
+import { fileURLToPath } from "node:url";
+import { temporaryFolder } from "./folder.ts";
+import { Child } from "./child.ts";
 
 const REQUIREMENTS = ["openapi-python-client==0.29.1", "requests==2.32.5"];
-const execute = promisify(execFile);
+const CACHE = fileURLToPath(new URL("../../node_modules/.cache/python", import.meta.url));
 
 /** Whether this machine has a Python that can install and run the generator. */
 export const hasPython = (): boolean =>
   spawnSync("python3", ["-c", "import ensurepip, sys; assert sys.version_info >= (3, 11)"]).status === 0;
 
-/** A temporary virtual environment, with given packages or with `requests` and a client that is generated from an OpenAPI document. */
+/** Runs Python with given packages, or with `requests` and a client that is generated from an OpenAPI document. */
 export class PythonClient implements Disposable {
-  readonly #folder = mkdtempSync(join(tmpdir(), "concord-python-"));
+  readonly #folder = temporaryFolder();
+  #environment = "";
 
+  /** Selects a virtual environment with these packages. It is cached, because installing takes half a minute. */
   async install(requirements: readonly string[]): Promise<void> {
-    await execute("python3", ["-m", "venv", join(this.#folder, "venv")]);
-    await this.#run("pip", ["install", "--quiet", "--no-compile", ...requirements]);
+    const link = join(CACHE, createHash("sha256").update(requirements.join()).digest("hex").slice(0, 16));
+    if (!existsSync(join(link, "bin/python"))) {
+      // An environment cannot be moved, so a link publishes it once it is complete.
+      this.#environment = `${link}-${randomUUID()}`;
+      await new Child("python3", ["-m", "venv", this.#environment]).output();
+      await this.#run("pip", ["install", "--quiet", "--no-compile", ...requirements]);
+      symlinkSync(this.#environment, `${this.#environment}.link`);
+      renameSync(`${this.#environment}.link`, link);
+    }
+    this.#environment = link;
   }
 
   /** Any warning of the generator is an error, because each one means a missing function or type. */
@@ -38,7 +50,7 @@ export class PythonClient implements Disposable {
   }
 
   async #run(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
-    const PATH = [join(this.#folder, "venv/bin"), env["PATH"] ?? process.env["PATH"]].join(delimiter);
-    return (await execute(program, args, { cwd: this.#folder, env: { ...process.env, ...env, PATH } })).stdout;
+    const PATH = [join(this.#environment, "bin"), env["PATH"] ?? process.env["PATH"]].join(delimiter);
+    return new Child(program, args, { cwd: this.#folder, env: { ...process.env, ...env, PATH } }).output();
   }
 }

@@ -1,27 +1,24 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import { NodeServer } from "../../node/server.ts";
 import { freePort } from "./free-port.ts";
+import { temporaryFolder } from "./folder.ts";
+import { until } from "./wait.ts";
 
 /** Prevents elections in tests that do not retry, where one would leave the outcome of a change unknown. */
 export const STEADY_LEADER = "--election-timeout=20000";
 
 /** Runs members in this process as `concord node` does, each with its own data directory, ports and APIs. */
 export class ServerCluster {
-  readonly #directory: string;
   readonly #make: readonly (() => NodeServer)[];
   readonly servers: NodeServer[];
   /** The client URLs, in the order of the initial cluster list. */
   readonly urls: readonly string[];
 
-  private constructor(directory: string, make: readonly (() => NodeServer)[], urls: readonly string[]) {
-    this.#directory = directory;
+  private constructor(make: readonly (() => NodeServer)[], urls: readonly string[]) {
     this.#make = make;
     this.servers = make.map((each) => each());
     this.urls = urls;
@@ -29,7 +26,7 @@ export class ServerCluster {
 
   /** @param flags - additional flags for every member */
   static async start(logger: Logger, flags: readonly string[] = [], names = ["a", "b", "c"]): Promise<ServerCluster> {
-    const directory = mkdtempSync(join(tmpdir(), "concord-servers-"));
+    const directory = temporaryFolder();
     const members = [];
     for (const name of names) {
       const [client, peer] = [await freePort(), await freePort()];
@@ -47,7 +44,6 @@ export class ServerCluster {
       return () => new NodeServer(new ConfigurationSource(() => loadConfiguration([...own, ...flags], {})), logger);
     });
     const cluster = new ServerCluster(
-      directory,
       make,
       members.map(({ client }) => client),
     );
@@ -60,14 +56,14 @@ export class ServerCluster {
   /** Waits until all members have published their client URLs, which commands that visit every member need. */
   async #published(): Promise<void> {
     for (const url of this.urls) {
-      const admin = new AdminClient(url);
-      const reported = async (): Promise<number | undefined> =>
-        (await admin.storeStatus().catch(() => undefined))?.health?.members.flatMap((each) => each.clientUrls).length;
-      for (const deadline = performance.now() + 60_000; (await reported()) !== this.urls.length;) {
-        if (performance.now() > deadline) throw new Error(`${url} does not know the client URLs of all members`);
-        await delay(20);
-      }
-      await admin.close();
+      await using admin = new AdminClient(url);
+      await until(
+        async () => {
+          const { health } = await admin.storeStatus();
+          return health?.members.flatMap((each) => each.clientUrls).length === this.urls.length;
+        },
+        { intervalMs: 20 },
+      );
     }
   }
 
@@ -80,6 +76,5 @@ export class ServerCluster {
 
   async stop(): Promise<void> {
     await Promise.all(this.servers.map(async (server) => server.stop()));
-    rmSync(this.#directory, { recursive: true, force: true });
   }
 }

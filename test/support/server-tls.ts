@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { createCa, issueCertificate } from "../../common/certificates/pki.ts";
 import { SILENT_LOGGER } from "./silent-logger.ts";
 import { TlsSource } from "../../node/security/tls.ts";
+import { temporaryFolder } from "./folder.ts";
 
 export interface ServerTls {
   /** Valid for a server at `localhost`. */
@@ -16,7 +16,7 @@ export interface ServerTls {
 
 /** Creates a member's TLS configuration, which lasts until the test ends, or as long as `defer` decides. */
 export async function serverTls(defer: (cleanUp: () => void) => void = onTestFinished): Promise<ServerTls> {
-  const directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
+  const directory = temporaryFolder();
   const file = (name: string, text: string): string => {
     writeFileSync(join(directory, name), text, { mode: 0o600 });
     return join(directory, name);
@@ -35,9 +35,6 @@ export async function serverTls(defer: (cleanUp: () => void) => void = onTestFin
   };
   const tls = new TlsSource(files, { logger: SILENT_LOGGER });
   tls.open();
-  defer(() => {
-    tls.close();
-    rmSync(directory, { recursive: true, force: true });
-  });
+  defer(() => tls.close());
   return { tls, ca: ca.certificate, client: { cert: certificate, key: privateKey } };
 }

@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,6 +14,7 @@ import { Bucket } from "./bucket.ts";
 import { download } from "./download.ts";
 import { s3Folder, s3Location } from "./location.ts";
 import { Retries } from "./retries.ts";
+import { temporaryFolder } from "../../../test/support/folder.ts";
 
 const MIB = 1 << 20;
 let bucket: FakeBucket;
@@ -204,7 +204,7 @@ test("an endpoint with a private CA is trusted through AWS_CA_BUNDLE or ca_bundl
   const ca = await createCa({ commonName: "storage", days: 1 });
   const ipAddresses = ["127.0.0.1"];
   const leaf = await issueCertificate(ca, { commonName: "s3", days: 1, ipAddresses, usages: ["serverAuth"] });
-  const directory = mkdtempSync(join(tmpdir(), "concord-ca-"));
+  const directory = temporaryFolder();
   const path = join(directory, "ca.crt");
   writeFileSync(path, ca.certificate);
   const secure = await FakeBucket.open(leaf);
@@ -228,7 +228,6 @@ test("an endpoint with a private CA is trusted through AWS_CA_BUNDLE or ca_bundl
     );
   } finally {
     await secure.close();
-    rmSync(directory, { recursive: true });
   }
 });
 

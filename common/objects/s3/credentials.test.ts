@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
@@ -9,6 +8,7 @@ import { FakeBucket } from "../../../test/support/aws/fake-bucket.ts";
 import { IdentityService, type TemporaryKeys } from "../../../test/support/aws/identity-service.ts";
 import { createCa, issueCertificate } from "../../certificates/pki.ts";
 import { s3Folder, s3Location } from "./location.ts";
+import { temporaryFolder } from "../../../test/support/folder.ts";
 
 const HOUR = 3_600_000;
 /** Nothing listens on this port, so any request that a test does not serve fails locally. */
@@ -21,14 +21,13 @@ let restore: () => void;
 beforeEach(async () => {
   restore = awsVariables({});
   [bucket, identities] = [await FakeBucket.open(), await IdentityService.open()];
-  directory = mkdtempSync(join(tmpdir(), "concord-aws-"));
+  directory = temporaryFolder();
   bucket.keys.clear();
 });
 
 afterEach(async () => {
   restore();
   await Promise.all([bucket.close(), identities.close()]);
-  rmSync(directory, { recursive: true });
 });
 
 /** Returns keys that the bucket accepts. */

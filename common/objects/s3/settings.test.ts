@@ -1,11 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HeadObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { awsVariables } from "../../../test/support/aws/variables.ts";
 import type { Environment } from "./credentials.ts";
 import { addressing, corrected, type Settings, settingsOf } from "./settings.ts";
+import { temporaryFolder } from "../../../test/support/folder.ts";
 
 let restore: () => void;
 beforeEach(() => (restore = awsVariables({})));
@@ -58,7 +58,7 @@ test("switches to virtual-hosted addressing if the service requires it", async (
 });
 
 test("reads the region and the endpoint from the profile", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-aws-"));
+  const directory = temporaryFolder();
   const file = join(directory, "config");
   writeFileSync(
     file,
@@ -74,7 +74,6 @@ test("reads the region and the endpoint from the profile", async () => {
       end();
     }
   } finally {
-    rmSync(directory, { recursive: true });
   }
 });
 

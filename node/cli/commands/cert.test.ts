@@ -1,16 +1,15 @@
 import { X509Certificate } from "node:crypto";
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { loadConfiguration } from "../../config/load.ts";
 import { readRevocations } from "../../security/revocations.ts";
 import { certificateIdentity } from "../../security/identity.ts";
 import { processIo, runProgram } from "../program.ts";
+import { temporaryFolder } from "../../../test/support/folder.ts";
 
-const root = mkdtempSync(join(tmpdir(), "concord-cert-"));
+const root = temporaryFolder();
 const dir = join(root, "certs");
-afterAll(() => rmSync(root, { recursive: true }));
 
 async function concord(...argv: string[]): Promise<{ status: number; out: string; error: string }> {
   let [out, error] = ["", ""];

@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { Concord } from "../../index.ts";
+import { temporaryFolder } from "../../../test/support/folder.ts";
 
 async function filesWith(directory: string, bytes: Buffer): Promise<string[]> {
   const found = [];
@@ -15,8 +15,7 @@ async function filesWith(directory: string, bytes: Buffer): Promise<string[]> {
 }
 
 test("a purge removes compacted values from the log and the checkpoint, and loses no concurrent write", async () => {
-  const dataDir = await mkdtemp(join(tmpdir(), "purge-"));
-  onTestFinished(() => rm(dataDir, { recursive: true, force: true }));
+  const dataDir = temporaryFolder();
   const [inCheckpoint, inLog] = [randomBytes(64), randomBytes(64)];
   let written = 0;
   {

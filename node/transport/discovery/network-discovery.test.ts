@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
 import { NameServer } from "../../../test/support/name-server.ts";
@@ -7,8 +6,9 @@ import { SILENT_LOGGER } from "../../../test/support/silent-logger.ts";
 import type { Discovery, Found } from "../discovery.ts";
 import { NameResolver } from "../tcp/resolver.ts";
 import { NetworkDiscovery, type NetworkDiscoveryOptions } from "./network-discovery.ts";
+import { temporaryFolder } from "../../../test/support/folder.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "concord-discovery-"));
+const directory = temporaryFolder();
 const files = { hosts: join(directory, "hosts"), resolv: join(directory, "resolv.conf") };
 writeFileSync(files.hosts, "127.0.0.7 listed\n127.0.0.8 listed\n");
 writeFileSync(files.resolv, "search shop.svc.test svc.test\noptions ndots:5\n");
@@ -18,10 +18,7 @@ const server = await NameServer.start({
   services: { "_peer._tcp.app.shop.svc.test": [{ host: "app.svc.test", port: 2391 }] },
   failing: ["broken.shop.svc.test"],
 });
-afterAll(async () => {
-  await server.close();
-  rmSync(directory, { recursive: true });
-});
+afterAll(() => server.close());
 
 function discover(entries: readonly string[], options: Partial<NetworkDiscoveryOptions> = {}): Discovery {
   return new NetworkDiscovery({

@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import type { LookupAddress } from "node:dns";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { NameServer } from "../../../test/support/name-server.ts";
 import { candidateNames, hostsAddresses, NameResolver, parseResolvConf, type ServiceTarget } from "./resolver.ts";
+import { temporaryFolder } from "../../../test/support/folder.ts";
 
 const KUBERNETES = "# made by kubelet\nnameserver 10.0.0.10\nsearch ns.svc.test svc.test test\noptions ndots:5 edns0\n";
 
@@ -38,7 +38,7 @@ it("returns all addresses of a name from a hosts file", () => {
 });
 
 describe("resolving", () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-dns-"));
+  const directory = temporaryFolder();
   const files = { hosts: join(directory, "hosts"), resolv: join(directory, "resolv.conf") };
   const zone: Record<string, string> = { "m1.peers.ns.svc.test": "10.1.1.1" };
   const services: Record<string, { host: string; port: number }[]> = {
@@ -56,10 +56,7 @@ describe("resolving", () => {
     server = await NameServer.start({ addresses: zone, services });
     resolver = new NameResolver({ files, servers: [server.address] });
   });
-  afterAll(async () => {
-    await server.close();
-    rmSync(directory, { recursive: true });
-  });
+  afterAll(() => server.close());
 
   const resolve = (host: string): Promise<readonly LookupAddress[]> =>
     new Promise((done, fail) => {

@@ -1,6 +1,5 @@
 /** These tests enable auth on one cluster, and then administer it over REST and with the command line. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -9,9 +8,10 @@ import { AdminClient, type CreatedToken, type Permission } from "../../../node/c
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { ServerCluster, STEADY_LEADER } from "../../support/server-cluster.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const TIMEOUT_MS = 60_000;
-const directory = mkdtempSync(join(tmpdir(), "concord-access-"));
+const directory = temporaryFolder();
 let cluster: ServerCluster;
 let rootToken = "";
 
@@ -19,10 +19,7 @@ beforeAll(async () => {
   cluster = await ServerCluster.start(SILENT_LOGGER, [STEADY_LEADER]);
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => cluster.stop());
 
 function concord(line: string, { token = rootToken, stdin = "" } = {}): Promise<CommandResult> {
   const file = join(directory, crypto.randomUUID());

@@ -1,16 +1,16 @@
-import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { copyFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { text as textOf } from "node:stream/consumers";
 import { brotliCompressSync, gzipSync, zstdCompressSync } from "node:zlib";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { textLines } from "../../../node/audit/copies.ts";
 import { decompress } from "../../../node/audit/decompress.ts";
 import { FileSink } from "../../../node/audit/file-sink.ts";
 import { type AuditLine, chained, type Link, newChain } from "../../../node/audit/line.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const TIME = "2026-12-20T12:00:00.123456789Z";
 const ORDINARY = '{"level":"info","message":"Listening"}';
@@ -49,8 +49,7 @@ const DOCKER = collected(
 const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
 
 let directory: string;
-beforeEach(() => void (directory = mkdtempSync(join(tmpdir(), "concord-audit-"))));
-afterEach(() => rmSync(directory, { recursive: true }));
+beforeEach(() => void (directory = temporaryFolder()));
 
 function save(files: Readonly<Record<string, string | Uint8Array>>): string[] {
   return Object.entries(files).map(([name, content]) => {

@@ -1,36 +1,30 @@
-import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type AuditLine, chained, newChain } from "../../../node/audit/line.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
-import { packagePath } from "../../../common/package.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { Child } from "../../support/child.ts";
 
 describe("the audit log of a process", () => {
   let directory: string;
   let dataDir: string;
   let url: string;
   let peerUrl: string;
-  let child: ChildProcessWithoutNullStreams;
+  let child: Child;
   let store: Client;
 
   async function start(...flags: string[]): Promise<void> {
     const locationFlags = [`--data-dir=${dataDir}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peerUrl}`];
-    child = spawn(process.execPath, [packagePath("node/cli/concord.js"), "node", ...locationFlags, ...flags]);
-    child.stderr.resume();
-    await expect.poll(async () => (await fetch(`${url}/readyz`)).ok).toBe(true);
+    child = Child.concord(["node", ...locationFlags, ...flags]);
+    await child.printed(/ready to serve client requests/);
     store = await connect({ endpoints: [url], timeoutMs: 60_000 });
   }
 
   async function end(signal: "SIGKILL" | "SIGTERM"): Promise<void> {
-    const exit = child.exitCode === null && child.signalCode === null ? once(child, "exit") : undefined;
-    child.kill(signal);
-    await store.close();
-    await exit;
+    await Promise.all([child.stop(signal), store.close()]);
   }
 
   async function written(): Promise<number> {
@@ -39,7 +33,7 @@ describe("the audit log of a process", () => {
   }
 
   beforeEach(async () => {
-    directory = mkdtempSync(join(tmpdir(), "concord-audit-"));
+    directory = temporaryFolder();
     dataDir = join(directory, "data");
     url = `http://127.0.0.1:${await freePort()}`;
     peerUrl = `http://127.0.0.1:${await freePort()}`;
@@ -47,7 +41,6 @@ describe("the audit log of a process", () => {
 
   afterEach(async () => {
     await end("SIGKILL");
-    rmSync(directory, { recursive: true, force: true });
   });
 
   it("remains one chain after a kill under load, survives a restore, and reveals a single changed byte [C106]", async () => {
@@ -115,20 +108,20 @@ describe("the audit log of a process", () => {
 
   it("can go to standard output, where a reader that pauses or exits does not block writes", async () => {
     await start("--audit=writes", "--audit-sink=stdout", "--audit-keys=plain");
+    const stdout = child.process.stdout!.pause();
     await Promise.all(Array.from({ length: 1_000 }, async () => store.put("k".repeat(500), "v")));
     expect(await written()).toBeLessThan(1_000);
-    let collected = "";
-    child.stdout.on("data", (chunk: Buffer) => (collected += chunk.toString()));
-    await expect.poll(() => collected.split("\n").length).toBeGreaterThan(1_001);
-    expect((await runCommand(["audit", "verify", "-"], { stdin: Buffer.from(collected) })).status).toBe(0);
+    stdout.resume();
+    await expect.poll(() => child.out.split("\n").length).toBeGreaterThan(1_001);
+    expect((await runCommand(["audit", "verify", "-"], { stdin: Buffer.from(child.out) })).status).toBe(0);
     expect((await runCommand(["audit", "query", "--timeout=60000"], { endpoints: url })).err).toContain(
       "to standard output",
     );
     expect(readdirSync(dataDir)).not.toContain("audit");
 
-    child.stdout.destroy();
+    stdout.destroy();
     await store.put("k", "v");
     await end("SIGTERM");
-    expect(child.exitCode).toBe(0);
+    expect(child.process.exitCode).toBe(0);
   });
 });

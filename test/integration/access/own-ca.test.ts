@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
@@ -10,6 +9,7 @@ import { changeCa } from "../../../operator/tls/ca.ts";
 import { issueLeaves } from "../../../operator/tls/leaves.ts";
 import { companyAuthorities } from "../../support/company-cas.ts";
 import { startTestServer } from "../../support/test-server.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 /** Returns the server and client certificates from one of a company's CAs, and the CAs that each trusts. */
 async function certificates(root: KeyPair, ca: KeyPair): Promise<Readonly<Record<string, string>>> {
@@ -42,7 +42,7 @@ async function certificates(root: KeyPair, ca: KeyPair): Promise<Readonly<Record
 test("members accept clients of their own CA, but not of the company's other CAs", async () => {
   const [root, ours, theirs] = await companyAuthorities("ours", "theirs");
   const [own, other] = [await certificates(root, ours!), await certificates(root, theirs!)];
-  const directory = mkdtempSync(join(tmpdir(), "concord-given-"));
+  const directory = temporaryFolder();
   for (const name of ["server.crt", "server.key", "client-ca.crt"])
     writeFileSync(join(directory, name), own[name] ?? "");
   const tls = new TlsSource(
@@ -67,5 +67,4 @@ test("members accept clients of their own CA, but not of the company's other CAs
   await expect(status(other, root.certificate)).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
   await api.close();
   tls.close();
-  rmSync(directory, { recursive: true });
 });

@@ -1,44 +1,32 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
+import { afterEach, expect, onTestFinished, test } from "vitest";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { packagePath } from "../../../common/package.ts";
 import { createApiToken } from "../../../node/security/api-token.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { Child } from "../../support/child.ts";
 
 const TIMEOUT = "--timeout=60000";
-const directory = mkdtempSync(join(tmpdir(), "concord-root-token-"));
+const directory = temporaryFolder();
 const port = await freePort();
 const url = `http://127.0.0.1:${port}`;
 const peerUrl = `http://127.0.0.1:${await freePort()}`;
-let child: ChildProcess | undefined;
+let child: Child | undefined;
 
-afterEach(kill);
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+afterEach(() => child?.stop());
 
-async function kill(): Promise<void> {
-  if (child?.kill("SIGKILL") === true) await once(child, "exit");
-}
-
-/** Kills the previous member, starts a new one, and returns its log up to when it is ready or has exited. */
+/** Kills the previous member, starts a new one, and returns its log up to when it is ready. */
 async function start(dataDir: string, listenUrl = url, ...more: string[]): Promise<string> {
-  await kill();
+  await child?.stop();
   const flags = [`--data-dir=${dataDir}`, `--listen-client-urls=${listenUrl}`, `--listen-peer-urls=${peerUrl}`];
-  const member = spawn(process.execPath, [packagePath("node/cli/concord.js"), "node", ...flags, ...more], { env: {} });
-  child = member;
-  let log = "";
-  return new Promise((resolve) => {
-    member.once("close", () => resolve(log));
-    member.stderr.on("data", (chunk: Buffer) => {
-      log += chunk.toString();
-      if (log.includes("ready to serve client requests")) resolve(log);
-    });
+  child = Child.concord(["node", ...flags, ...more], {
+    env: { NODE_COMPILE_CACHE: process.env["NODE_COMPILE_CACHE"] },
   });
+  await child.printed(/ready to serve client requests/);
+  return child.err;
 }
 
 async function concord(...argv: string[]): Promise<string> {

@@ -1,6 +1,5 @@
 /** These tests use the real APIs and the command line against one member that two tenants share. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { AccessClient } from "../../../node/client/access-client.ts";
@@ -10,11 +9,12 @@ import { runCommand } from "../../support/command.ts";
 import { etcdClient, type EtcdTestClient } from "../../support/test-server.ts";
 import { serverForAll } from "../../support/server-fixture.ts";
 import { SessionTester } from "../../support/session-tester.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const TIMEOUT_MS = 60_000;
 const DENIED = { code: "CONCORD_PERMISSION_DENIED" };
 const FULL = { code: "CONCORD_TENANT_FULL" };
-const directory = mkdtempSync(join(tmpdir(), "concord-tenants-"));
+const directory = temporaryFolder();
 const tokens = { root: "", "shop/ann": "", "blog/bob": "" };
 type Who = keyof typeof tokens;
 const server = serverForAll();
@@ -69,10 +69,7 @@ beforeAll(async () => {
   await rest("root", "PUT", "/admin/v1/auth", { mode: "on" });
 });
 
-afterAll(() => {
-  etcd.close();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => etcd.close());
 
 test("a tenant counts the keys that existed before it, and keeps limits that are not specified", async () => {
   expect(await concord("tenant limit shop --bytes 2KiB")).toMatch(/shop +shop\/ +1 of 1 +9 \w+ of 2(\.0)? KiB +-/);

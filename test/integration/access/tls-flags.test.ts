@@ -1,6 +1,5 @@
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -12,6 +11,7 @@ import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { keepSelfSigned } from "../../../node/security/self-signed.ts";
 import { TlsSource, type TlsSourceOptions } from "../../../node/security/tls.ts";
 import { startTestServer, rawExchange } from "../../support/test-server.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 /** These tests check the effect of etcd's TLS flags on real connections. */
 const ca = await createCa({ commonName: "ca", days: 10 });
@@ -27,11 +27,10 @@ const leaf = (commonName: string, dnsNames: readonly string[] = []): Promise<Key
 let directory: string;
 const open: (() => unknown)[] = [];
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-flags-"));
+  directory = temporaryFolder();
 });
 afterEach(async () => {
   for (const end of open.splice(0).reverse()) await end();
-  rmSync(directory, { recursive: true });
 });
 
 async function start(options: Partial<TlsSourceOptions>, more: Readonly<Record<string, Uint8Array | string>> = {}) {

@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { credentials } from "@grpc/grpc-js";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from "vitest";
@@ -10,6 +9,7 @@ import { createCa, issueCertificate, type KeyPair } from "../../../common/certif
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { TlsSource } from "../../../node/security/tls.ts";
 import { etcdClient, startTestServer, type TestServer } from "../../support/test-server.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 /** These tests check that both a rejected client and the member's log get the reason. */
 const DAY_MS = 86_400_000;
@@ -23,13 +23,12 @@ const clientTls = ({ certificate, privateKey }: KeyPair, ca = clientCa): ClientT
   key: privateKey,
 });
 
-let directory: string;
+const directory = temporaryFolder();
 let tls: TlsSource;
 let apis: TestServer;
 let log: string[];
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-refusals-"));
   const server = await leaf(clientCa, { ipAddresses: ["127.0.0.1"], usages: ["serverAuth"] });
   const files = { certificateFile: "tls.crt", privateKeyFile: "tls.key", trustedCaFile: "ca.crt" };
   const path = (name: string): string => join(directory, name);
@@ -49,10 +48,7 @@ beforeEach(async () => {
   apis = await startTestServer({ tls, logger: { ...SILENT_LOGGER, warn } });
 });
 afterEach(() => apis.close());
-afterAll(() => {
-  tls.close();
-  rmSync(directory, { recursive: true });
-});
+afterAll(() => tls.close());
 
 const rejectedAs = async (open: () => Promise<unknown>): Promise<string> => {
   const error: unknown = await open().then(

@@ -1,5 +1,4 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -13,6 +12,7 @@ import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // These tests bootstrap a cluster from a backup on one waiting member, which the others then join.
 
@@ -22,12 +22,11 @@ let directory: string;
 const open: NodeServer[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-founded-"));
+  directory = temporaryFolder();
 });
 
 afterEach(async () => {
   await Promise.all(open.splice(0).map((server) => server.stop()));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function start(name: string, ...flags: string[]): Promise<{ readonly client: string; readonly peer: string }> {

@@ -1,6 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -14,10 +13,11 @@ import { NodeServer } from "../../../node/server.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const [FIRST, SECOND] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
 const SUCCESS = { status: 0, err: "" };
-const GRACE_PERIOD = { timeout: 60_000, interval: 200 };
+const SELDOM = { interval: 200 };
 
 let directory: string;
 let url: string;
@@ -52,14 +52,14 @@ function expectRejection({ status, err }: CommandResult, reason: string): void {
 
 /** Restores a store from the given backup, and returns its value of the key "secret". */
 async function restored(...argv: readonly string[]): Promise<string | undefined> {
-  const dataDir = mkdtempSync(at("restored-"));
+  const dataDir = temporaryFolder();
   expect(await snapshot("restore", ...argv, `--data-dir=${dataDir}`)).toMatchObject(SUCCESS);
   await using copy = await Concord.open({ dataDir });
   return copy.get("secret")?.text();
 }
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-sealed-"));
+  directory = temporaryFolder();
   [first, second] = [keyFlag("first", FIRST), keyFlag("second", SECOND)];
   bucket = await FakeBucket.open();
   url = await startMember("member", "--cluster-uid=ours");
@@ -73,7 +73,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 describe("an encrypted backup", () => {
@@ -185,7 +184,7 @@ describe("an encrypted continuous backup", () => {
   }
 
   async function verifies(...argv: readonly string[]): Promise<void> {
-    await expect.poll(() => snapshot("verify", ...argv), GRACE_PERIOD).toMatchObject(SUCCESS);
+    await expect.poll(() => snapshot("verify", ...argv), SELDOM).toMatchObject(SUCCESS);
   }
 
   /** Writes a value, waits until it can be restored, and returns the flag that selects that revision. */
@@ -204,7 +203,7 @@ describe("an encrypted continuous backup", () => {
     await stop();
     const changing = keyFlag("changing", FIRST);
     stop = ship(folder, changing);
-    await expect.poll(fullBackups, GRACE_PERIOD).toBe(2);
+    await expect.poll(fullBackups, SELDOM).toBe(2);
     expect(await restored(folder, first)).toBe("plain");
     const early = await shipped("early", folder, first);
     await stop();
@@ -212,7 +211,7 @@ describe("an encrypted continuous backup", () => {
     await shipped("resumed", folder, first);
     expect(fullBackups()).toBe(2);
     keyFlag("changing", SECOND, FIRST);
-    await expect.poll(fullBackups, GRACE_PERIOD).toBe(3);
+    await expect.poll(fullBackups, SELDOM).toBe(3);
     await shipped("late", folder, second);
     expect((await stop()).out).not.toContain(SECOND);
 

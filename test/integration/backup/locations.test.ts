@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
@@ -15,6 +13,7 @@ import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
 import { NOW } from "../../support/operator-observed.ts";
 import { ShipperProcess } from "../../support/shipper-process.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 /** Two Kubernetes clusters use the same names and share one bucket. */
 const NAMES = { namespace: "default", name: "demo" } as const;
@@ -48,7 +47,7 @@ async function start(uid: string): Promise<Cluster> {
 }
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-places-"));
+  directory = temporaryFolder();
   bucket = await FakeBucket.open();
   ends.push(() => bucket.close());
   [east, west] = [await start("east"), await start("west")];
@@ -56,7 +55,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** Returns the ConcordBackup `b1` as it is after its manifest was applied. */
@@ -176,7 +174,7 @@ test("each cluster deletes and restores only its own continuous backup when the 
     ends.push(() => shipper.end("SIGKILL"));
     return shipper;
   };
-  const long = { timeout: 60_000, interval: 300 };
+  const long = { interval: 300 };
   const shipper = ship(east!);
   await expect.poll(() => shippedBy("east"), long).toBe(east!.clusterId);
   await shipper.end("SIGTERM");

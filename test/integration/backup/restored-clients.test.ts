@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
@@ -11,18 +9,18 @@ import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const BUMP = 1_000_000_000;
 const cleanups: (() => unknown)[] = [];
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-restored-clients-"));
+  directory = temporaryFolder();
 });
 
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** Starts a single-member cluster in the data directory with this name. */

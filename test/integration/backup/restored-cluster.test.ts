@@ -1,11 +1,6 @@
 import { randomBytes } from "node:crypto";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { LocalMember } from "../../../node/cli/local-cluster.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
@@ -13,21 +8,22 @@ import type { MemberStatus } from "../../../node/contract/admin.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { runCommand } from "../../support/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { until } from "../../support/wait.ts";
+import { Child } from "../../support/child.ts";
 
-const EXECUTABLE = fileURLToPath(new URL("../../../node/cli/concord.js", import.meta.url));
 const BUMP = 1_000_000_000;
 let directory: string;
 let file: string;
 const clusters: ProcessCluster[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-restored-"));
+  directory = temporaryFolder();
   file = join(directory, "backup");
 });
 
 afterEach(async () => {
   await Promise.all(clusters.splice(0).map((cluster) => cluster.stop()));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function start(...parameters: Parameters<typeof ProcessCluster.start>): Promise<ProcessCluster> {
@@ -131,21 +127,14 @@ test("a killed restore leaves a directory that cannot start, and can be repeated
   const target = join(directory, "restored");
   const marker = join(target, "restoring");
   const argv = ["snapshot", "restore", file, "--data-dir", target];
-  const child = spawn(process.execPath, [EXECUTABLE, ...argv], { stdio: "ignore" });
-  const ended = once(child, "exit");
-  while (!existsSync(marker) && child.exitCode === null) await delay(1);
-  child.kill("SIGKILL");
-  await ended;
+  const child = Child.concord(argv);
+  await until(() => existsSync(marker) || !child.isRunning, { intervalMs: 1 });
+  await child.stop();
   // On a fast machine the restore may already have finished, and then there is nothing to check.
   if (existsSync(marker)) {
-    const node = spawn(process.execPath, [EXECUTABLE, "node", `--data-dir=${target}`], { stdio: "pipe" });
-    let reported = "";
-    for (const stream of [node.stdout, node.stderr])
-      stream.on("data", (chunk: Buffer) => {
-        reported += chunk.toString();
-      });
-    expect((await once(node, "close"))[0]).toBe(78);
-    expect(reported).toContain("CONCORD_RESTORE_UNFINISHED");
+    const { status, out, err } = await Child.concord(["node", `--data-dir=${target}`]).exited;
+    expect(status).toBe(78);
+    expect(out + err).toContain("CONCORD_RESTORE_UNFINISHED");
     expect(await runCommand(argv)).toMatchObject({ status: 0 });
   }
   expect(existsSync(marker)).toBe(false);

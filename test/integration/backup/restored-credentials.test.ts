@@ -1,7 +1,6 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterEach, beforeAll, expect, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { ConfigurationSource } from "../../../node/config/source.ts";
@@ -10,12 +9,13 @@ import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const TIMEOUT = "--timeout=60000";
 const ANN = { name: "ann", password: "stolen later" };
 const ALL_BACK = "auth: on, users: 2, passwords: 1, API tokens: 2";
 const NONE_BACK = "auth: on, users: 2, passwords: 0, API tokens: 0";
-const directory = mkdtempSync(join(tmpdir(), "concord-restored-credentials-"));
+const directory = temporaryFolder();
 const backup = join(directory, "backup");
 const running: NodeServer[] = [];
 const old = { root: "", ann: "", login: "" };
@@ -28,7 +28,7 @@ async function concord(...argv: string[]): Promise<string> {
 
 async function member(name: string) {
   const [url, peerUrl] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
-  const dataDir = mkdtempSync(join(directory, name));
+  const dataDir = temporaryFolder();
   const own = [`--name=${name}`, `--data-dir=${dataDir}`, `--initial-advertise-peer-urls=${peerUrl}`];
   const warnings: string[] = [];
   const logger: Logger = { ...SILENT_LOGGER, warn: (...line) => void warnings.push(JSON.stringify(line)) };
@@ -86,7 +86,6 @@ beforeAll(async () => {
 });
 
 afterEach(() => Promise.all(running.splice(0).map((server) => server.stop())));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 test("passwords and API tokens are restored but logins are not, and every command reports that", async () => {
   expect(await concord("snapshot", "verify", backup)).toContain(ALL_BACK);

@@ -1,9 +1,8 @@
 import { randomBytes } from "node:crypto";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
@@ -18,6 +17,7 @@ import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { ShipperProcess } from "../../support/shipper-process.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 let directory: string;
 /** Destination of the shipper. */
@@ -25,13 +25,12 @@ let prefix: string;
 const ends: (() => Promise<unknown>)[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-shipped-"));
+  directory = temporaryFolder();
   prefix = join(directory, "backup");
 });
 
 afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function startCluster(): Promise<ServerCluster> {
@@ -80,10 +79,7 @@ async function verified(location = prefix, env: Record<string, string> = {}): Pr
 
 const shippedUpTo = async (revision: number, location = prefix, env: Record<string, string> = {}): Promise<void> => {
   const last = async (): Promise<number> => (await verified(location, env))?.ranges.at(-1)?.to.revision ?? 0;
-  await vi.waitFor(async () => expect(await last()).toBeGreaterThanOrEqual(revision), {
-    timeout: 60_000,
-    interval: 300,
-  });
+  await expect.poll(last, { interval: 300 }).toBeGreaterThanOrEqual(revision);
 };
 
 const contentsOf = async (store: Client): Promise<Record<string, string>> =>
@@ -231,7 +227,7 @@ describe("a shipper", () => {
       };
       return { shipper, state };
     };
-    const long = { timeout: 60_000, interval: 300 };
+    const long = { interval: 300 };
     const first = await start(bucket.env);
     const { revision } = await store.put("k", "v");
     await expect.poll(async () => (await first.state())?.to?.revision, long).toBe(revision);
@@ -262,7 +258,7 @@ describe("a state that cannot be restored", () => {
 
   /** Ships three full segments and a partial one. That takes seconds, so each test gets a copy. */
   beforeAll(async () => {
-    once = mkdtempSync(join(tmpdir(), "concord-shipped-"));
+    once = temporaryFolder();
     const { url, server } = await startMember(join(once, "a"));
     const store = await connect({ endpoints: [url] });
     const shipper = ship([url], original());
@@ -280,8 +276,6 @@ describe("a state that cannot be restored", () => {
   });
 
   beforeEach(() => cpSync(original(), prefix, { recursive: true }));
-
-  afterAll(() => rmSync(once, { recursive: true, force: true }));
 
   test("is rejected with an error that gives the available range or the cause", async () => {
     const [{ from, to }] = ranges as [Verified["ranges"][0]];

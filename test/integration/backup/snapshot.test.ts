@@ -1,27 +1,23 @@
 import { createHash } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { zstdCompressSync } from "node:zlib";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { compressedValue, COMPRESSION } from "../../../node/codec/value.ts";
 import { openRestoredDirectory, openDataDirectory } from "../../../node/storage/data-directory.ts";
 import { put } from "../../model/machine-fixture.ts";
 import { runCommand } from "../../support/command.ts";
 import { etcdClient, type EtcdMessage } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const server = serverForEach();
 let directory: string;
 let file: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-snapshot-"));
+  directory = temporaryFolder();
   file = join(directory, "snap");
-});
-
-afterEach(() => {
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: server.url });

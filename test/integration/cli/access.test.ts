@@ -1,13 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { loadConfiguration } from "../../../node/config/load.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "concord-cli-access-"));
+const directory = temporaryFolder();
 let cluster: ServerCluster;
 let rootToken = "";
 
@@ -35,10 +33,7 @@ beforeAll(async () => {
   await ok("auth enable");
 });
 
-afterAll(async () => {
-  await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => cluster.stop());
 
 test("one command creates a token for some prefixes, and can be repeated", async () => {
   await ok("set flags/a on");

@@ -1,24 +1,20 @@
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { ConcordError } from "../../../common/errors.ts";
 import { Delays } from "../../../node/observability/delays.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../../support/command.ts";
 import { startTestServer } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const server = serverForEach();
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-cli-"));
-});
-
-afterEach(() => {
-  rmSync(directory, { recursive: true, force: true });
+  directory = temporaryFolder();
 });
 
 const run = (argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> =>

@@ -1,10 +1,9 @@
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { routeTo } from "../../../node/cli/console/route.ts";
 import { ConsoleServer } from "../../../node/cli/console/server.ts";
 import { runCommand } from "../../support/command.ts";
@@ -13,10 +12,11 @@ import { startTestServer, type TestServer } from "../../support/test-server.ts";
 import { runningConsole } from "../../support/running-console.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { SessionTester } from "../../support/session-tester.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { until } from "../../support/wait.ts";
 
 const GRACE_PERIOD_MS = 60_000;
-const directory = mkdtempSync(join(tmpdir(), "concord-console-command-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryFolder();
 
 function file(name: string, text: string): string {
   writeFileSync(join(directory, name), text, { mode: 0o700 });
@@ -227,7 +227,7 @@ test("the browser opens a file that only this user can read, which is removed af
   const given = join(directory, "given");
   const env = { BROWSER: file("browser", `#!/bin/sh\nprintf %s "$*" >${given}.new && mv ${given}.new ${given}\n`) };
   const { url } = await runningConsole((options) => runCommand(["console"], { ...options, endpoints, env }));
-  const page = await vi.waitFor(() => readFileSync(given, "utf8"), GRACE_PERIOD_MS);
+  const page = await until(() => readFileSync(given, "utf8") || undefined);
   expect([statSync(page).mode & 0o777, readFileSync(page, "utf8")]).toEqual([0o600, expect.stringContaining(url)]);
   await fetch(`${url}about.json`);
   expect(existsSync(page)).toBe(false);

@@ -1,21 +1,18 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { hostname, tmpdir } from "node:os";
+import { existsSync, readFileSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { type CommandOptions, runCommand } from "../../support/command.ts";
 import { etcdClient, startTestServer } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const server = serverForEach();
 let directory: string;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-cli-"));
-});
-
-afterEach(() => {
-  rmSync(directory, { recursive: true, force: true });
+  directory = temporaryFolder();
 });
 
 const run = (argv: readonly string[], options: CommandOptions = {}) =>

@@ -1,22 +1,20 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { op } from "../../../node/client/store/operations.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../../support/command.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { programPath } from "../../repository/programs.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { Child, EXECUTABLE } from "../../support/child.ts";
 
 // One member serves all tests. Each test has its own prefix, and the last ones compact and enable auth.
 
-const EXECUTABLE = new URL("../../../node/cli/concord.js", import.meta.url).pathname;
 const YES = { typed: "y\n" };
 const NO = { typed: "\n" };
-const directory = mkdtempSync(join(tmpdir(), "concord-cli-destructive-"));
+const directory = temporaryFolder();
 let cluster: ServerCluster;
 let store: Client;
 
@@ -30,7 +28,6 @@ afterEach(() => void vi.useRealTimers());
 afterAll(async () => {
   await store.close();
   await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** @param line - a command line as typed in a shell, with single quotes */
@@ -266,19 +263,16 @@ test.skipIf(process.platform !== "linux" || programPath("script") === undefined)
     const command = `${process.execPath} ${EXECUTABLE} del tty/ --prefix --timeout=1m\n`;
     writeFileSync(join(directory, "clean.sh"), command);
     const env = { PATH: process.env["PATH"], HOME: directory, CONCORD_ENDPOINTS: cluster.urls[0] };
-    const terminal = spawn("script", ["-qfc", "bash --norc -i", "/dev/null"], { env });
-    onTestFinished(() => void terminal.kill("SIGKILL"));
-    let screen = "";
-    terminal.stdout.on("data", (bytes: Buffer) => (screen += bytes.toString()));
+    await using terminal = new Child("script", ["-qfc", "bash --norc -i", "/dev/null"], { env });
     const type = async (text: string, response: RegExp): Promise<void> => {
-      terminal.stdin.write(text);
-      await expect.poll(() => screen).toMatch(response);
+      terminal.process.stdin!.write(text);
+      await terminal.printed(response);
     };
     await type(command, /tty\/b[^]*Continue\? \[y\/N\]/);
     await type("n\n", /Not confirmed/);
     await type(`bash ${directory}/clean.sh\n`, /OK, 2 deleted/);
-    terminal.stdin.write("exit\n");
-    await once(terminal, "exit");
+    terminal.process.stdin!.write("exit\n");
+    await terminal.exited;
   },
 );
 

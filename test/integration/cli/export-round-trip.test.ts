@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Client, connect } from "../../../node/client/connect.ts";
@@ -10,6 +8,7 @@ import { runCommand } from "../../support/command.ts";
 import { sized } from "../../support/depth.ts";
 import { Prng } from "../../support/prng.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const KEYS = sized(120, 100_000);
 const AWKWARD_KEYS = [
@@ -36,11 +35,10 @@ function sample(index: number, random: Prng) {
 
 let cluster: ServerCluster;
 let store: Client;
-let directory: string;
+const directory = temporaryFolder();
 let endpoints: string;
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-round-trip-"));
   cluster = await ServerCluster.start(SILENT_LOGGER, [], ["a"]);
   endpoints = cluster.urls.join(",");
   store = await connect({ endpoints: [endpoints], timeoutMs: 60_000 });
@@ -49,7 +47,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await store.close();
   await cluster.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 test.each(FORMATS)(`${KEYS} keys survive a round trip byte for byte in the format %s`, async (format) => {

@@ -1,5 +1,4 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type Client, connect } from "../../../node/client/connect.ts";
@@ -8,6 +7,7 @@ import { planImport, runImport } from "../../../node/transfer/steps.ts";
 import { type CommandOptions, runCommand } from "../../support/command.ts";
 import { startTestServer } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const server = serverForEach();
 let store: Client;
@@ -15,13 +15,10 @@ let directory: string;
 
 beforeEach(async () => {
   store = await connect({ endpoints: [server.url] });
-  directory = mkdtempSync(join(tmpdir(), "concord-transfer-"));
+  directory = temporaryFolder();
 });
 
-afterEach(async () => {
-  await store.close();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterEach(() => store.close());
 
 const run = (argv: string[], options: CommandOptions = {}) => runCommand(argv, { endpoints: server.url, ...options });
 const importText = (text: string, flags: string[] = [], options: CommandOptions = {}) =>

@@ -1,28 +1,22 @@
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../../support/command.ts";
 import { serverForAll } from "../../support/server-fixture.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { Child, EXECUTABLE } from "../../support/child.ts";
 
 // These tests cover the arguments, environment variables and standard input of the client commands.
 
-const LAUNCHER = fileURLToPath(new URL("../../../node/cli/concord.js", import.meta.url));
 const server = serverForAll();
-let directory: string;
+const directory = temporaryFolder();
 let host: string;
 
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-input-"));
   host = new URL(server.url).host;
-});
-
-afterAll(() => {
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const run = (argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> =>
@@ -176,7 +170,7 @@ test("an argument in another code page is rejected before it becomes a key", asy
   const before = await keys();
   const command = `exec "$0" "$1" put "$(printf 'stra\\337e')" v --endpoints="$2"`;
   const rejected = () =>
-    execFileSync("sh", ["-c", command, process.execPath, LAUNCHER, server.url], { stdio: "pipe", encoding: "utf8" });
+    execFileSync("sh", ["-c", command, process.execPath, EXECUTABLE, server.url], { stdio: "pipe", encoding: "utf8" });
   expect(rejected).toThrow('The argument "stra\ufffde" is not UTF-8');
   expect(await keys()).toBe(before);
   // A key that already contains this character must remain deletable.
@@ -185,14 +179,9 @@ test("an argument in another code page is rejected before it becomes a key", asy
 });
 
 test("a command whose output pipe is closed exits silently, as if by SIGPIPE", async () => {
-  const child = spawn(process.execPath, [LAUNCHER, "txn", `--endpoints=${server.url}`]);
-  const errors: Buffer[] = [];
-  child.stderr.on("data", (chunk: Buffer) => errors.push(chunk));
-  const ended = once(child, "close");
+  const child = Child.concord(["txn", `--endpoints=${server.url}`]);
   // The command prints only after it has read all input, and by then the pipe is closed.
-  child.stdout.destroy();
-  await once(child.stdout, "close");
-  child.stdin.end('{"success":[{"get":{"keyText":"a"}}]}');
-  expect(await ended).toEqual([141, null]);
-  expect(Buffer.concat(errors).toString()).toBe("");
+  await once(child.process.stdout!.destroy(), "close");
+  child.process.stdin!.end('{"success":[{"get":{"keyText":"a"}}]}');
+  expect(await child.exited).toMatchObject({ status: 141, err: "" });
 });

@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { packagePath } from "../../../common/package.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
+import { EXECUTABLE } from "../../support/child.ts";
 
 // The setting would come too late if Node.js had already used the pool to load the launcher.
 test.runIf(process.platform === "linux")("a member started on Node.js 24 has 16 threads in libuv's pool", async () => {
@@ -24,7 +24,7 @@ test.each([
 ])("with the NODE_OPTIONS %j, each address of a name gets %s ms", (NODE_OPTIONS, expected) => {
   const report = `data:text/javascript,import net from "node:net";
     process.on("exit", () => process.stdout.write(String(net.getDefaultAutoSelectFamilyAttemptTimeout())))`;
-  const argv = ["--import", report, packagePath("node/cli/concord.js"), "--version"];
+  const argv = ["--import", report, EXECUTABLE, "--version"];
   const output = execFileSync(process.execPath, argv, { env: { NODE_OPTIONS }, encoding: "utf8" });
   expect(output.split("\n").at(-1)).toBe(expected);
 });

@@ -1,6 +1,5 @@
 /* oxlint-disable typescript/no-explicit-any, typescript/no-unsafe-return, typescript/no-unsafe-call, typescript/no-unsafe-member-access, typescript/no-unsafe-argument -- these arguments come from JavaScript programs and do not match the types */
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { collectDefaultMetrics, Counter, Registry } from "prom-client";
@@ -9,6 +8,7 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { Concord, op } from "../../../node/index.ts";
 import { openServer } from "../../conformance/apis/member.ts";
 import { runCommand } from "../../support/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // These tests cover common first uses of the library, both embedded and remote.
 
@@ -16,10 +16,9 @@ let embedded: Concord;
 let server: Awaited<ReturnType<typeof openServer>>;
 let session: Client;
 let rest: Client;
-let directory: string;
+const directory = temporaryFolder();
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-programs-"));
   embedded = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
   server = await openServer();
   session = await connect({ endpoints: [server.url], transport: "session", timeoutMs: 60_000 });
@@ -31,7 +30,6 @@ afterAll(async () => {
   await session.close();
   await server.close();
   await embedded.close();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const STORES: readonly (readonly [name: string, store: () => KeyValueStore])[] = [

@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { loadConfiguration } from "../../../node/config/load.ts";
@@ -8,10 +5,11 @@ import { ConfigurationSource } from "../../../node/config/source.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // One member serves all tests, and each test has its own prefix.
 
-const directory = mkdtempSync(join(tmpdir(), "concord-cli-queries-"));
+const directory = temporaryFolder();
 const PROD = `--where '{"/env": "prod"}'`;
 let server: NodeServer;
 let endpoints: string;
@@ -28,10 +26,7 @@ beforeAll(async () => {
   await server.ready();
 });
 
-afterAll(async () => {
-  await server.stop();
-  rmSync(directory, { recursive: true, force: true });
-});
+afterAll(() => server.stop());
 
 /** @param line - a command line as typed in a shell, with single quotes */
 function run(line: string, stdin = ""): Promise<CommandResult> {

@@ -1,16 +1,16 @@
-import { type ChildProcess, spawn, type StdioOptions } from "node:child_process";
+import { type StdioOptions } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DgramSocket } from "node-unix-socket";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LAUNCHER_VARIABLE, ServiceManager } from "../../../common/service-manager.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { packagePath } from "../../../common/package.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { Child, EXECUTABLE } from "../../support/child.ts";
 
-const CONCORD = [process.execPath, packagePath("node/cli/concord.js")];
+const CONCORD = [process.execPath, EXECUTABLE];
 const AS_NODE_20 = 'data:text/javascript,Object.defineProperty(process.versions,"node",{value:"20.0.0"})';
 /** Runs every command in a child process, as on an older Node.js. */
 const LAUNCHER = CONCORD.toSpliced(1, 0, `--import=${AS_NODE_20}`);
@@ -24,10 +24,10 @@ let socket: DgramSocket;
 let received: string[];
 let url: string;
 let member: string[];
-let children: ChildProcess[];
+let children: Child[];
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-notify-"));
+  directory = temporaryFolder();
   [received, children] = [[], []];
   socket = new DgramSocket();
   socket.bind(join(directory, "notify"));
@@ -38,25 +38,18 @@ beforeEach(async () => {
 });
 
 afterEach(async () => {
-  for (const child of children.filter(({ stderr }) => stderr?.closed === false)) {
-    const closed = once(child, "close");
-    process.kill(-child.pid!, "SIGKILL");
-    await closed;
+  for (const child of children.filter((each) => each.process.stderr?.closed === false)) {
+    process.kill(-child.pid, "SIGKILL");
+    await child.exited;
   }
   socket.close();
-  rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
 });
 
-/** Starts a process group. Its "close" event comes when all processes in it have exited. */
-function start(
-  [file = "", ...argv]: readonly string[],
-  env: NodeJS.ProcessEnv = {},
-  extra?: number | "ipc",
-): ChildProcess {
+/** Starts a process group. It counts as exited when all processes in it have. */
+function start([file = "", ...argv]: readonly string[], env: NodeJS.ProcessEnv = {}, extra?: number | "ipc"): Child {
   const stdio: StdioOptions = ["ignore", "ignore", "pipe", extra ?? "ignore"];
   const systemd = { NOTIFY_SOCKET: join(directory, "notify"), WATCHDOG_USEC: "200000" };
-  const child = spawn(file, argv, { stdio, detached: true, env: { ...process.env, ...systemd, ...env } });
-  child.stderr?.resume();
+  const child = new Child(file, argv, { stdio, detached: true, env: { ...process.env, ...systemd, ...env } });
   children.push(child);
   return child;
 }
@@ -74,16 +67,15 @@ test.each([
   await receives("WATCHDOG=1");
 
   received = [];
-  for (const signal of ["SIGUSR1", "SIGUSR2", "SIGHUP"] as const) child.kill(signal);
+  for (const signal of ["SIGUSR1", "SIGUSR2", "SIGHUP"] as const) child.process.kill(signal);
   await receives("READY=1");
   const reload = received.filter((state) => state !== "WATCHDOG=1");
   expect(reload).toEqual(["RELOADING=1", expect.stringMatching(/^MONOTONIC_USEC=\d+$/), "READY=1"]);
   expect((await fetch(`${url}/readyz`)).status).toBe(200);
 
-  const closed = once(child, "close");
-  process.kill(-child.pid!, "SIGTERM");
+  process.kill(-child.pid, "SIGTERM");
   await receives("STOPPING=1");
-  expect(await closed).toEqual([0, null]);
+  expect(await child.exited).toMatchObject({ status: 0 });
 });
 
 test.runIf(process.platform === "linux")(
@@ -93,8 +85,7 @@ test.runIf(process.platform === "linux")(
     const child = start([...SUPERVISED, ...WRAPPER, ...LAUNCHER, ...member], npx);
     await receives("READY=1");
     await receives("WATCHDOG=1");
-    child.kill("SIGTERM");
-    await once(child, "close");
+    await child.stop("SIGTERM");
     await receives("STOPPING=1");
   },
 );
@@ -102,10 +93,10 @@ test.runIf(process.platform === "linux")(
 test("a member leaves its notifications to the launcher, and stops when the launcher is killed", async () => {
   const child = start([...CONCORD, ...member], { [LAUNCHER_VARIABLE]: String(process.pid) }, "ipc");
   const relayed: unknown[] = [];
-  child.on("message", (message) => relayed.push(message));
+  child.process.on("message", (message) => relayed.push(message));
   await expect.poll(() => relayed).toContainEqual({ notify: "READY=1\nSTATUS=Serving clients" });
-  child.disconnect();
-  expect(await once(child, "exit")).toEqual([0, null]);
+  child.process.disconnect();
+  expect(await once(child.process, "exit")).toEqual([0, null]);
   expect(received).toEqual([]);
 });
 
@@ -116,11 +107,11 @@ test.runIf(process.platform === "linux")(
     const child = start([...SUPERVISED, ...LAUNCHER, "snapshot", "ship", `${directory}/`, `--endpoints=${url}`]);
     await receives("READY=1");
     await receives("WATCHDOG=1");
-    child.kill("SIGHUP");
+    child.process.kill("SIGHUP");
     await receives("RELOADING=1");
     const [shipper = ""] = readFileSync(`/proc/${child.pid}/task/${child.pid}/children`, "latin1").split(" ");
     process.kill(Number(shipper), "SIGKILL");
-    expect(await once(child, "close")).toEqual([null, "SIGKILL"]);
+    expect(await child.exited).toMatchObject({ signal: "SIGKILL" });
   },
 );
 
@@ -129,10 +120,7 @@ test("the launcher passes on a descriptor that an argument names, and the exit s
   const fd = openSync(join(directory, "config"), "r");
   const child = start([...LAUNCHER, "node", "--check-config", "--config-file=/dev/fd/3"], {}, fd);
   closeSync(fd);
-  let errors = "";
-  child.stderr?.on("data", (chunk: Buffer) => (errors += chunk.toString()));
-  expect(await once(child, "close")).toEqual([78, null]);
-  expect(errors).toContain('is "loud"');
+  expect(await child.exited).toMatchObject({ status: 78, err: expect.stringContaining('is "loud"') });
 });
 
 test("the watchdog of an unrelated process is not fed", async () => {

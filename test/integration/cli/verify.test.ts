@@ -1,7 +1,6 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import type { Summary } from "../../../node/verify/summary.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
@@ -10,10 +9,10 @@ import { rewritingProxy } from "../../support/rewriting-proxy.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "concord-verify-"));
+const directory = temporaryFolder();
 const timeline = join(directory, "timeline.html");
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const verify = (endpoints: string, flags: string, options: CommandOptions = {}): Promise<CommandResult> =>
   runCommand(["verify", `--timeline=${timeline}`, "--timeout=1m", ...flags.split(" ")], { endpoints, ...options });

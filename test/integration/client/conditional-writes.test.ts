@@ -1,8 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { FileSink } from "../../../node/audit/file-sink.ts";
 import type { AuditEvent } from "../../../node/audit/line.ts";
 import { AuditLog } from "../../../node/audit/log.ts";
@@ -23,6 +20,7 @@ import { Prng } from "../../support/prng.ts";
 import { SimClock } from "../../support/simulated/clock.ts";
 import { SimMember } from "../../support/simulated/member.ts";
 import { SimNetwork } from "../../support/simulated/network.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // These tests inject events between the steps of a conditional write, which no client could time.
 
@@ -256,8 +254,7 @@ test("a request counts once for the rate limit, however many steps it has", asyn
 });
 
 test("the audit log records each write and its user, but no failed attempt, where or patch", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "concord-conditional-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = temporaryFolder();
   const log = new AuditLog("a", new FileSink(directory, { bytesMax: 1 << 20, reserveBytes: 0 }), SILENT_LOGGER);
   service = new Services(node, OPTIONS, { log, settings: { audit: "writes", auditKeys: "plain" } }).conditional;
   await enableAuth();

@@ -1,8 +1,7 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Credentials } from "../../../node/client/credentials.ts";
@@ -12,15 +11,15 @@ import { runCommand } from "../../support/command.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { put, SessionTester, utf8, watchOf } from "../../support/session-tester.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // These tests run clients, sessions and commands with credentials against three members.
 
 const LONG_TIMEOUT = { timeoutMs: 60_000, connectTimeoutMs: 60_000 };
-const SOON = { timeout: 60_000, interval: 5 };
 const PASSWORD = "sésame: ouvre-toi";
 const WEB = { user: "web", password: PASSWORD };
 
-const directory = mkdtempSync(join(tmpdir(), "concord-credentials-"));
+const directory = temporaryFolder();
 let cluster: ServerCluster;
 let url: string;
 let root: AdminClient;
@@ -49,7 +48,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await root.close();
   await cluster.stop();
-  rmSync(directory, { recursive: true });
 });
 
 describe.each(["session", "rest"] as const)("over %s", (transport) => {
@@ -64,7 +62,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     const next = client.lock(`${prefix}lock`, { ttlSeconds: 600, waitMs: Infinity });
     const queue = async (): Promise<number[]> =>
       (await client.list({ prefix: `${prefix}lock/` })).map((row) => row.createRevision);
-    await expect.poll(queue, SOON).toHaveLength(2);
+    await expect.poll(queue).toHaveLength(2);
     const entries = await queue();
     const written: number[] = [];
     for (const change of changes) {
@@ -142,7 +140,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     await using reader = await open(WEB);
     proxy.answersToPass = 0;
     const failure = client.put(`app/${id}`, "").catch((error: unknown) => error);
-    await expect.poll(() => reader.read(`app/${id}`), SOON).toBeDefined();
+    await expect.poll(() => reader.read(`app/${id}`)).toBeDefined();
     await root.access.tokens.revoke(id);
     proxy.cut();
     proxy.answersToPass = Infinity;

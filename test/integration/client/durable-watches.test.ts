@@ -45,7 +45,7 @@ test("each holder renews the position at once, however briefly it runs", async (
   await first.return();
   const stop = new AbortController();
   const end = store.consume("cron", { key: "a" }, { ttlSeconds: 600, signal: stop.signal }).next();
-  await expect.poll(() => store.get(".concord/watch/cron")?.version, { timeout: 40_000 }).toBe(2);
+  await expect.poll(() => store.get(".concord/watch/cron")?.version).toBe(2);
   stop.abort();
   await end;
 });

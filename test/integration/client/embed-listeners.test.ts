@@ -1,14 +1,13 @@
-import { mkdtemp, readFile, rm, stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord } from "../../../node/index.ts";
 import { runCommand } from "../../support/command.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 let folder = "";
-beforeEach(async () => void (folder = await mkdtemp(join(tmpdir(), "listeners-"))));
-afterEach(() => rm(folder, { recursive: true }));
+beforeEach(() => void (folder = temporaryFolder()));
 
 const guarded = () => ({ dataDir: folder, listenClientUrls: [`unix://${folder}/s`], auth: "on" as const });
 const concord = (...argv: string[]) => runCommand(argv, { endpoints: `unix://${folder}/s` });

@@ -1,12 +1,11 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { CHANNELS, Concord, type OpenOptions, op, when } from "../../../node/index.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { NameServer } from "../../support/name-server.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const open: Concord[] = [];
 const directories: string[] = [];
@@ -32,7 +31,7 @@ async function startCluster(): Promise<[Concord, Concord, Concord]> {
 }
 
 function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "concord-embed-"));
+  const directory = temporaryFolder();
   directories.push(directory);
   return directory;
 }

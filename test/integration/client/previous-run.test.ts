@@ -1,15 +1,14 @@
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { Concord, type OpenOptions } from "../../../node/index.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 type Options = Pick<OpenOptions, "auth" | "cluster" | "listenClientUrls">;
 
-const root = mkdtempSync(join(tmpdir(), "concord-previous-run-"));
-afterAll(() => rmSync(root, { recursive: true }));
+const root = temporaryFolder();
 
 const LISTENING: Options = { listenClientUrls: ["http://127.0.0.1:0"] };
 const ALL_HELD = ["jobs/state/claims", "leader", "lock", "own", "own-lock"];
@@ -22,7 +21,7 @@ async function open(dataDir: string, options: Options = {}): Promise<Concord> {
 
 /** Opens a store that holds one of everything, and returns it with its directory. */
 async function holding(options: Options = {}): Promise<[Concord, string]> {
-  const dataDir = mkdtempSync(join(root, "data-"));
+  const dataDir = temporaryFolder();
   const store = await open(dataDir, options);
   const lease = await store.lease(600);
   await store.put("own/key", "1", { lease: lease.id });

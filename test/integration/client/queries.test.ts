@@ -1,13 +1,11 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { Concord } from "../../../node/index.ts";
 import { Release } from "../../compat/released/release.ts";
 import { openServer } from "../../conformance/apis/member.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const LONG_MS = 60_000;
 const where = { "/state": "ready" };
@@ -74,8 +72,7 @@ describe.each(["session", "rest"] as const)("a client that loses its connection:
 });
 
 test("on machine version 1, update keeps the key's attributes, and add requires raiseVersion", async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "concord-update-"));
-  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const dataDir = temporaryFolder();
   execFileSync("tar", ["-xzf", new Release("0.1.0").path("data/stopped.tar.gz"), "-C", dataDir]);
   await using store = await Concord.open({ name: "n1", dataDir });
   // These writes wait for a real disk, which can be slow.

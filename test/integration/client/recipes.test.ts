@@ -1,22 +1,22 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { type ChildProcess } from "node:child_process";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, test } from "vitest";
+import { test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { openServer } from "../../conformance/apis/member.ts";
 import { sized } from "../../support/depth.ts";
 import { Prng } from "../../support/prng.ts";
 import { fencedExamples, ROOT } from "../../repository/documents.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { Child } from "../../support/child.ts";
 
 // The queue and the cron of docs/develop/recipes.md run in real processes, which are killed and paused in the middle of
 // their work.
 
 const ITEMS = sized(6, 150);
 const FAULTS = sized(1, 24);
-const directory = mkdtempSync(join(tmpdir(), "concord-recipes-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = temporaryFolder();
 
 /** The cron recipe is taken from the manual, with the shortest TTL. */
 const RECIPE = join(directory, "cron.mts");
@@ -38,9 +38,9 @@ test.concurrent.for(CASES)(
   async ([kind, signal], { expect, onTestFinished }) => {
     const server = await openServer();
     const store = await connect({ endpoints: [server.url], timeoutMs: 60_000 });
-    const children: ChildProcess[] = [];
+    const children: Child[] = [];
     onTestFinished(async () => {
-      for (const child of children) child.kill("SIGKILL");
+      for (const child of children) await child.stop();
       for (const each of [store, server]) await each.close();
     });
 
@@ -56,8 +56,11 @@ test.concurrent.for(CASES)(
     while (doomed.size < FAULTS) doomed.add(items[random.below(ITEMS - 1)]!);
     const paused = new Map<string, ChildProcess>();
     const spawn = (): void => {
-      const child = fork(new URL("recipes.child.ts", import.meta.url), [kind, server.url, RECIPE], { execArgv: [] });
-      children.push(child);
+      const worker = Child.node([join(import.meta.dirname, "recipes.child.ts"), kind, server.url, RECIPE], {
+        ipc: true,
+      });
+      children.push(worker);
+      const child = worker.process;
       child.on("message", (item: string) => {
         const stale = paused.get(item);
         paused.delete(item);

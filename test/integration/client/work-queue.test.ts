@@ -10,7 +10,6 @@ import { collectWarnings } from "../../support/warnings.ts";
 let store: Concord;
 let queues = 0;
 const newQueue = () => store.queue(`q${(queues += 1)}`, { schema: z.number() });
-const until = (read: () => unknown) => expect.poll(read, { interval: 5 });
 
 beforeAll(async () => {
   store = await Concord.open({ memory: true });
@@ -46,7 +45,7 @@ test("jobs run in order, whether they were added before or after the worker star
   for (const n of [1, 2, 3, 4]) await queue.add(n);
   start(queue, ({ value }) => seen.push(value));
   for (const n of [5, 6]) await queue.add(n);
-  await until(() => queue.count()).toBe(0);
+  await expect.poll(() => queue.count()).toBe(0);
   expect(seen).toEqual([1, 2, 3, 4, 5, 6]);
   expect(await store.count({ prefix: queue.prefix })).toBe(0);
 });
@@ -57,7 +56,7 @@ test("competing workers run each job once", async () => {
   const workers = [1, 2, 3].map(() => start(queue, ({ value }) => seen.push(value), { concurrency: 3 }));
   const values = Array.from({ length: 60 }, (_, n) => n);
   await Promise.all(values.map((n) => queue.add(n)));
-  await until(() => queue.count()).toBe(0);
+  await expect.poll(() => queue.count()).toBe(0);
   expect(seen.toSorted((a, b) => a - b)).toEqual(values);
   expect(workers.flatMap(({ errors }) => errors)).toEqual([]);
 });
@@ -71,10 +70,10 @@ test("a job that keeps failing stops at the limit, and can be retried or deleted
   };
   start(queue, fail, { maxAttempts: 2, retryDelayMs: 1 });
   await queue.add(1, { id: "a/b" });
-  await until(() => queue.failed()).toEqual([{ id: "a/b", attempts: 2, error: "no luck" }]);
+  await expect.poll(() => queue.failed()).toEqual([{ id: "a/b", attempts: 2, error: "no luck" }]);
   expect([await queue.count(), (await queue.add(2, { id: "a/b" })).added]).toEqual([0, false]);
   expect([await queue.retry("a/b"), await queue.retry("other")]).toEqual([true, false]);
-  await until(() => queue.failed()).toHaveLength(1);
+  await expect.poll(() => queue.failed()).toHaveLength(1);
   expect(attempts).toEqual([1, 2, 1, 2]);
   expect([await queue.delete("a/b"), await queue.delete("a/b")]).toEqual([true, false]);
   expect(await store.count({ prefix: queue.prefix })).toBe(0);
@@ -91,7 +90,7 @@ test("delayed jobs and retries wait without holding up other jobs", async () => 
     if (value === 2) throw new Error("later");
   };
   start(queue, handler, { retryDelayMs: 3_600_000 });
-  await until(() => queue.count()).toBe(2);
+  await expect.poll(() => queue.count()).toBe(2);
   expect(seen).toEqual([2, 3, 4]);
 });
 
@@ -107,16 +106,16 @@ test.each(["completes", "throws"])("a worker that lost its claim changes nothing
   };
   const stale = start(queue, handler);
   const { id } = await queue.add(1);
-  await until(() => tokens).toHaveLength(1);
+  await expect.poll(() => tokens).toHaveLength(1);
   start(queue, handler);
   await expireClaim(queue, id);
-  await until(() => tokens).toHaveLength(2);
+  await expect.poll(() => tokens).toHaveLength(2);
   stale.stop.abort();
   resume.open();
   await stale.done;
   expect(stale.errors).toEqual([expect.stringContaining(ending === "throws" ? "stale" : "was not completed")]);
   finish.open();
-  await until(() => queue.count()).toBe(0);
+  await expect.poll(() => queue.count()).toBe(0);
   const result = await store.read(`${queue.prefix}result`);
   expect([result?.text(), result?.version]).toEqual(["attempt 2", 1]);
   expect(tokens).toHaveLength(2);
@@ -133,9 +132,9 @@ test("a job whose workers die stops at the limit too", async () => {
   };
   start(queue, handler, { concurrency: 2, maxAttempts: 1 });
   const { id } = await queue.add(1);
-  await until(() => runs).toBe(1);
+  await expect.poll(() => runs).toBe(1);
   await expireClaim(queue, id);
-  await until(() => queue.failed()).toEqual([{ id, attempts: 1, error: expect.stringContaining("crashed") }]);
+  await expect.poll(() => queue.failed()).toEqual([{ id, attempts: 1, error: expect.stringContaining("crashed") }]);
   hang.open();
   expect(runs).toBe(1);
 });
@@ -148,7 +147,7 @@ test("an invalid job is rejected by add, and fails with a warning if another pro
   await store.txn({ then: await queue.prepare(2) });
   const seen: number[] = [];
   start(queue, ({ value }) => seen.push(value), { maxAttempts: 1, onError: undefined });
-  await until(() => queue.count()).toBe(0);
+  await expect.poll(() => queue.count()).toBe(0);
   expect(seen).toEqual([2]);
   expect(await queue.failed()).toMatchObject([{ id: "bad", error: expect.stringContaining("does not match") }]);
   expect(warnings.take()).toEqual([expect.stringContaining(`Job "bad" of the queue "${queue.prefix}" failed`)]);
@@ -179,7 +178,7 @@ test("the completion of a job is retried for as long as its claim lasts", async 
   await queue.add(1);
   using txn = vi.spyOn(store, "txn");
   start(queue, () => undefined, { ttlSeconds: 60 });
-  await until(() => queue.count()).toBe(0);
+  await expect.poll(() => queue.count()).toBe(0);
   expect(txn).toHaveBeenLastCalledWith(expect.anything(), { timeoutMs: 60_000 });
 });
 
@@ -207,10 +206,12 @@ test.each(["session", "rest"] as const)(
       await job.complete();
       if (job.value === 1) proxy.answersToPass = 0;
     });
-    await until(async () => [await queue.count(), await direct.count({ prefix: "q/state/claims/" })]).toEqual([1, 1]);
+    await expect
+      .poll(async () => [await queue.count(), await direct.count({ prefix: "q/state/claims/" })])
+      .toEqual([1, 1]);
     proxy.cut();
     proxy.answersToPass = Infinity;
-    await until(() => queue.count()).toBe(0);
+    await expect.poll(() => queue.count()).toBe(0);
     expect(seen).toEqual([1, 2]);
   },
 );

@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { loadConfiguration } from "../../../node/config/load.ts";
@@ -9,10 +7,10 @@ import { ConfigurationSource } from "../../../node/config/source.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { freePort } from "../../support/free-port.ts";
 import { STEADY_LEADER } from "../../support/server-cluster.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { until } from "../../support/wait.ts";
 
 // These tests add and remove members in the way that runbooks and scripts for etcd do.
-
-const WAIT = { timeout: 60_000, interval: 50 };
 
 interface MemberAddress {
   readonly name: string;
@@ -38,12 +36,11 @@ let directory: string;
 const open: NodeServer[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-added-"));
+  directory = temporaryFolder();
 });
 
 afterEach(async () => {
   await Promise.all(open.splice(0).map((server) => server.stop()));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function allocate(name: string): Promise<MemberAddress> {
@@ -81,7 +78,7 @@ const put = (at: MemberAddress): Promise<Reply> => call(at, "kv/put", { key: bto
 test("members can be added before they start, and keep the ids that they were assigned", async () => {
   const [a, b, c, never] = [await allocate("a"), await allocate("b"), await allocate("c"), await allocate("never")];
   await start(a, [a], ["--initial-cluster-token=custom-token"]);
-  await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
+  await expect.poll(() => put(a)).toHaveProperty("header");
   const gone = await call(a, "cluster/member/add", { peerURLs: [never.peer] });
   const voter = await call(a, "cluster/member/add", { peerURLs: [b.peer] });
   const learner = await call(a, "cluster/member/add", {
@@ -101,17 +98,19 @@ test("members can be added before they start, and keep the ids that they were as
 
   const list = [a, b, c];
   for (const joins of [c, b]) await start(joins, list, ["--initial-cluster-state=existing"]);
-  await vi.waitFor(async () => {
+  await until(async () => {
     const members = await listed(a);
     expect(members.find(({ name }) => name === "b")).toMatchObject({ ID: voter.member?.ID, peerURLs: [b.peer] });
     expect(members.find(({ name }) => name === "b")?.isLearner ?? false).toBe(false);
     expect(members.find(({ name }) => name === "c")).toMatchObject({ ID: learner.member?.ID, isLearner: true });
-  }, WAIT);
+    return true;
+  });
   expect(await put(b)).toHaveProperty("header");
-  await vi.waitFor(async () => {
+  await until(async () => {
     const { members } = await call(b, "cluster/member/promote", { ID: learner.member?.ID });
     expect(members?.find(({ name }) => name === "c")?.isLearner ?? false).toBe(false);
-  }, WAIT);
+    return true;
+  });
   const left = await call(b, "cluster/member/remove", { ID: gone.member?.ID });
   expect(left.members?.map(({ name }) => name).sort()).toEqual(["a", "b", "c"]);
 });
@@ -120,7 +119,7 @@ test("a member added as a voter never responds as a learner, unlike one added as
   const [a, b, c] = [await allocate("a"), await allocate("b"), await allocate("c")];
   const rejection = "etcdserver: rpc not supported for learner";
   await start(a, [a], []);
-  await vi.waitFor(async () => expect(await put(a)).toHaveProperty("header"), WAIT);
+  await expect.poll(() => put(a)).toHaveProperty("header");
   await call(a, "cluster/member/add", { peerURLs: [b.peer] });
   await call(a, "cluster/member/add", { peerURLs: [c.peer], isLearner: true });
   for (const joins of [c, b]) await start(joins, [a, b, c], ["--initial-cluster-state=existing"]);
@@ -128,7 +127,7 @@ test("a member added as a voter never responds as a learner, unlike one added as
     (await listed(a)).some(({ name, isLearner }) => name === "b" && isLearner !== true);
   // The loop does not pause, so that requests arrive between the member's joining and its promotion.
   while (!(await votes())) expect((await put(b)).message).not.toBe(rejection);
-  await vi.waitFor(async () => expect(await put(c)).toMatchObject({ message: rejection }), WAIT);
+  await expect.poll(() => put(c)).toMatchObject({ message: rejection });
 });
 
 test("a learner is in the member list once it is ready, and the first promotion request succeeds", async () => {
@@ -162,9 +161,9 @@ test("a waiting member joins a cluster that has a custom cluster token", async (
   await start(a, [a], ["--initial-cluster-token=custom-token"]);
   await start(b, [], ["--start-mode=wait"]);
   await using admin = new AdminClient(a.client);
-  const { members } = await vi.waitFor(() => admin.addLearner({ name: "b", peerUrls: [b.peer] }), WAIT);
-  await vi.waitFor(() => admin.promote(members.find(({ name }) => name === "b")?.id ?? ""), WAIT);
-  await vi.waitFor(async () => expect(await put(b)).toHaveProperty("header"), WAIT);
+  const { members } = await until(() => admin.addLearner({ name: "b", peerUrls: [b.peer] }));
+  await until(() => admin.promote(members.find(({ name }) => name === "b")?.id ?? ""));
+  await expect.poll(() => put(b)).toHaveProperty("header");
 });
 
 test("the leader can be removed through itself or another member, and the response has the new member list", async () => {
@@ -179,20 +178,20 @@ test("the leader can be removed through itself or another member, and the respon
   );
   const remaining = new Map(places.map((each) => [each.name, each]));
   for (const asksItself of [false, true]) {
-    const leader = await vi.waitFor(async () => {
+    const leader = await until(async () => {
       const [some] = remaining.values();
       const [status, members] = [await call(some!, "maintenance/status", {}), await listed(some!)];
       const found = remaining.get(members.find(({ ID }) => ID === status.leader)?.name ?? "");
       expect(found).toBeDefined();
       return { ...found!, id: status.leader };
-    }, WAIT);
+    });
     const others = [...remaining.values()].filter(({ name }) => name !== leader.name);
     const response = await call(asksItself ? leader : others[0]!, "cluster/member/remove", { ID: leader.id });
     expect(response.members?.map(({ name }) => name).sort()).toEqual(others.map(({ name }) => name).sort());
     remaining.delete(leader.name);
   }
   const [last] = remaining.values();
-  await vi.waitFor(async () => expect(await put(last!)).toHaveProperty("header"), WAIT);
+  await expect.poll(async () => await put(last!)).toHaveProperty("header");
   const [own] = await listed(last!);
   expect(await call(last!, "cluster/member/remove", { ID: own?.ID })).toMatchObject({
     message: "etcdserver: re-configuration failed due to not enough started members",

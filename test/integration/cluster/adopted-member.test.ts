@@ -1,8 +1,8 @@
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, test } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { type Assembled, openMember } from "../../../node/assembly.ts";
 import { TcpTransport } from "../../../node/transport/tcp/transport.ts";
-import { CLUSTER, close, identity, startMember, WAIT } from "../../conformance/transport.suite.ts";
+import { CLUSTER, close, identity, startMember } from "../../conformance/transport.suite.ts";
 
 // The member under test has been adopted by a cluster, but has not received any state yet. The cluster is a silent
 // transport, so that this phase lasts.
@@ -50,7 +50,7 @@ test("a newly added member reports that it is a learner before it has received a
   const { transport } = member;
   const urls = transport instanceof TcpTransport ? transport.urls : [];
   cluster.transport.setPeers([{ id: member.memberId, name: "m2", urls }]);
-  await vi.waitFor(() => expect(node.info().clusterId).toBe(CLUSTER), WAIT);
+  await expect.poll(() => node.info().clusterId).toBe(CLUSTER);
   expect(node.info()).toMatchObject({ state: "recovering", role: "learner", members: [], appliedIndex: 0 });
   expect(node.header().role).toBe("learner");
 });

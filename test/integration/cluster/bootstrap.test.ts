@@ -1,5 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
@@ -11,6 +9,7 @@ import { systemEnvironment } from "../../../node/runtime/system-environment.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { EtcdClient } from "../../chaos/etcd-client.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // These tests show how clients see a cluster that was bootstrapped for two members and has only one so far.
 
@@ -20,12 +19,11 @@ let directory: string;
 const open: NodeServer[] = [];
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "concord-bootstrap-"));
+  directory = temporaryFolder();
 });
 
 afterEach(async () => {
   await Promise.all(open.splice(0).map((server) => server.stop()));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 async function start(name: string): Promise<{ readonly client: string; readonly peer: string }> {
@@ -49,10 +47,9 @@ test("a write waits for the bootstrap to complete, on every API", async () => {
     message: "the cluster is bootstrapping: not all initial members are voters yet (1 of 2)",
   };
   // If the timeout expires while an attempt is in flight, the outcome is unknown instead.
-  await vi.waitFor(
-    () => expect(session.put("session", "v", { timeoutMs: 2_000 })).rejects.toMatchObject(bootstrap),
-    WAIT_MS,
-  );
+  await expect
+    .poll(() => session.put("session", "v", { timeoutMs: 2_000 }).catch((error: unknown) => error))
+    .toMatchObject(bootstrap);
   const etcd = new EtcdClient(first.client);
   const gateway = (method: string, body: object): Promise<unknown> =>
     fetch(`${first.client}/v3/kv/${method}`, { method: "POST", body: JSON.stringify(body) }).then((it) => it.json());
@@ -107,7 +104,7 @@ test("with two of three members running, the log names the missing one once and 
     return server;
   };
   for (const name of ["a", "c"]) await run(name, initialCluster(["a", "b", "c"]));
-  await vi.waitFor(() => expect(warnings).toHaveLength(2), { timeout: WAIT_MS });
+  await expect.poll(() => warnings).toHaveLength(2);
   const withoutThem = initialCluster(["a", "c"]);
   expect(warnings).toEqual([
     { event: "bootstrap.members_missing", missing: ["b"], withoutThem },

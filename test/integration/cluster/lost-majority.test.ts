@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { jsonLogger } from "../../../common/observability/log.ts";
 import { runCommand } from "../../support/command.ts";
@@ -8,7 +8,6 @@ import { ServerCluster } from "../../support/server-cluster.ts";
 // clients and on the command line.
 
 const TIMEOUT_MS = 120_000;
-const WAIT = { timeout: 60_000, interval: 50 };
 const MISSING = "No leader: 1 of 3 voters is responding, 2 are needed; missing b, c";
 
 interface Line {
@@ -31,7 +30,7 @@ beforeAll(async () => {
 afterAll(async () => cluster.stop(), TIMEOUT_MS);
 
 test("the loss is logged once, as an error that names the missing members", { timeout: TIMEOUT_MS }, async () => {
-  await vi.waitFor(() => expect(reported("noLeader").at(-1)?.message).toBe(MISSING), WAIT);
+  await expect.poll(() => reported("noLeader").at(-1)?.message).toBe(MISSING);
   const [first, ...others] = reported("noLeader").filter(({ message }) => message === MISSING);
   expect(first).toMatchObject({ level: "error", missing: ["b", "c"] });
   expect(others).toEqual([]);
@@ -46,8 +45,8 @@ test("a write and a read both fail definitively, and name the missing members", 
   for (const transport of ["session", "rest"] as const) {
     await using client = await connect({ endpoints: cluster.urls, transport, timeoutMs: 1_500 });
     const expected = { code: "CONCORD_NO_LEADER", message: MISSING, retryable: true, outcome: "failed" };
-    await vi.waitFor(() => expect(client.put("a", "1")).rejects.toMatchObject(expected), WAIT);
-    await vi.waitFor(() => expect(client.list({ key: "a" })).rejects.toMatchObject(expected), WAIT);
+    await expect.poll(() => client.put("a", "1").catch((error: unknown) => error)).toMatchObject(expected);
+    await expect.poll(() => client.list({ key: "a" }).catch((error: unknown) => error)).toMatchObject(expected);
   }
   const argv = ["txn", "--timeout=1500"];
   const stdin = Buffer.from('{"success":[{"put":{"keyText":"a","valueText":"1"}}]}');
@@ -65,7 +64,7 @@ test("waiting for a leader is not logged as a slow request", () => {
 
 test("the log reports when there is a leader again", { timeout: TIMEOUT_MS }, async () => {
   await cluster.restart(1);
-  await vi.waitFor(() => expect(reported("leader")).toHaveLength(1), WAIT);
+  await expect.poll(() => reported("leader")).toHaveLength(1);
   expect(reported("leader")).toMatchObject([{ level: "info", message: "The cluster has a leader again" }]);
   await using client = await connect({ endpoints: cluster.urls });
   await client.put("a", "2");

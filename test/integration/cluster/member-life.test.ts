@@ -1,30 +1,16 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
-import {
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { localMembers, type LocalMember, memberArguments } from "../../../node/cli/local-cluster.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { asNewer, filesWith, flipBytes } from "../../support/data-files.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { until } from "../../support/wait.ts";
+import { Child } from "../../support/child.ts";
 
 // These tests check the output and the exit status of a member process when something goes wrong.
-
-const LAUNCHER = fileURLToPath(new URL("../../../node/cli/concord.js", import.meta.url));
-const WAIT_MS = 60_000;
 
 interface Line {
   readonly level: string;
@@ -37,14 +23,8 @@ interface Line {
 
 /** Runs the executable until it exits by itself. */
 async function runToEnd(argv: readonly string[]): Promise<{ status: number | null; output: string; lines: Line[] }> {
-  const child = spawn(process.execPath, [LAUNCHER, ...argv], { stdio: ["ignore", "pipe", "pipe"] });
-  let output = "";
-  child.stdout.on("data", (chunk: Buffer) => (output += chunk.toString()));
-  child.stderr.on("data", (chunk: Buffer) => (output += chunk.toString()));
-  const giveUp = setTimeout(() => child.kill("SIGKILL"), WAIT_MS);
-  await once(child, "close");
-  clearTimeout(giveUp);
-  return { status: child.exitCode, output, lines: jsonLines(output) };
+  const { status, out, err } = await Child.concord(argv).exited;
+  return { status, output: out + err, lines: jsonLines(out + err) };
 }
 
 function jsonLines(text: string): Line[] {
@@ -54,45 +34,20 @@ function jsonLines(text: string): Line[] {
     .map((line) => JSON.parse(line) as Line);
 }
 
-async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline;) {
-    if (await holds()) return;
-    await delay(20);
-  }
-  throw new Error(`Timed out after ${WAIT_MS} ms waiting until ${what}`);
-}
-
 describe("a single member", () => {
   let directory: string;
   let member: LocalMember;
-  let running: ChildProcess[];
 
   beforeEach(async () => {
-    directory = mkdtempSync(join(tmpdir(), "concord-life-"));
+    directory = temporaryFolder();
     const port = await freePort();
     member = {
       ...alone(directory),
       clientUrl: `http://127.0.0.1:${port}`,
       peerUrl: `http://127.0.0.1:${await freePort()}`,
     };
-    running = [];
   });
 
-  afterEach(async () => {
-    for (const child of running) {
-      if (child.exitCode !== null || child.signalCode !== null) continue;
-      const exit = once(child, "exit");
-      child.kill("SIGKILL");
-      await exit;
-    }
-    rmSync(directory, { recursive: true, force: true });
-  });
-
-  const start = (): ChildProcess => {
-    const child = spawn(process.execPath, [LAUNCHER, ...memberArguments(member, [member])], { stdio: "ignore" });
-    running.push(child);
-    return child;
-  };
   const put = async (): Promise<boolean> => {
     const response = await fetch(`${member.clientUrl}/api/v1/kv/k`, { method: "PUT", body: "v" }).catch(
       () => undefined,
@@ -102,8 +57,8 @@ describe("a single member", () => {
   };
 
   test("a second process on the same data directory reports the holder and exits", async () => {
-    const first = start();
-    await until("the first member accepts a write", put);
+    await using first = Child.concord(memberArguments(member, [member]));
+    await until(put, { intervalMs: 50 });
     const { status, lines } = await runToEnd(memberArguments(member, [member]));
     expect(status).toBe(65);
     const last = lines.at(-1);
@@ -158,9 +113,7 @@ describe("a member of a cluster", () => {
     await cluster.healthy();
   });
 
-  afterAll(async () => {
-    await cluster.stop();
-  });
+  afterAll(() => cluster.stop());
 
   const follower = async (): Promise<LocalMember> => {
     const leader = await cluster.leader();
@@ -180,14 +133,17 @@ describe("a member of a cluster", () => {
         .toString(16)
         .padStart(16, "0"),
     );
-    await until("both connections are open", async () => {
-      const text = await (await fetch(`${leader.clientUrl}/metrics`)).text();
-      const rows = [...text.matchAll(/^concord_peer_connected\{peer="(\w+)"\} 1$/gm)].map(([, peer = ""]) => peer);
-      const received = [...text.matchAll(/^concord_peer_received_bytes_total\{.*\} (\d+)$/gm)].map(([, n]) =>
-        Number(n),
-      );
-      return rows.length === 2 && rows.every((peer) => ids.includes(peer)) && received.every((bytes) => bytes > 0);
-    });
+    await until(
+      async () => {
+        const text = await (await fetch(`${leader.clientUrl}/metrics`)).text();
+        const rows = [...text.matchAll(/^concord_peer_connected\{peer="(\w+)"\} 1$/gm)].map(([, peer = ""]) => peer);
+        const received = [...text.matchAll(/^concord_peer_received_bytes_total\{.*\} (\d+)$/gm)].map(([, n]) =>
+          Number(n),
+        );
+        return rows.length === 2 && rows.every((peer) => ids.includes(peer)) && received.every((bytes) => bytes > 0);
+      },
+      { intervalMs: 50 },
+    );
   });
 
   test("with a damaged log gives up its id, reports the damage and its location, and votes again under a new id", async () => {
@@ -212,7 +168,7 @@ describe("a member of a cluster", () => {
     renameSync(member.dataDir, kept);
     const from = logLength(member);
     const child = cluster.run(member);
-    await until("the member exits", () => child.exitCode !== null);
+    await until(() => child.exitCode !== null);
     expect(child.exitCode).toBe(78);
     expect(logOf(member, from).at(-1)).toMatchObject({
       code: "CONCORD_MEMBER_LOST_DATA",
@@ -243,10 +199,7 @@ describe("a member of a cluster", () => {
     expect(reported?.directory).toMatch(/checkpoint-\d+\.damaged$/);
     expect((await cluster.status(bootstrapper))?.memberId).toBe(id);
     // The damaged checkpoint is kept until the member has a new state.
-    await until(
-      "the damaged checkpoint is removed",
-      () => !readdirSync(bootstrapper.dataDir).some((name) => /damaged$/.test(name)),
-    );
+    await until(() => !readdirSync(bootstrapper.dataDir).some((name) => /damaged$/.test(name)));
   });
 
   test("with data from a newer version reports it and exits, and the newer version can still use the data", async () => {
@@ -261,7 +214,7 @@ describe("a member of a cluster", () => {
     const before = sizes();
     const from = logLength(member);
     const child = cluster.run(member);
-    await until("the member exits", () => child.exitCode !== null);
+    await until(() => child.exitCode !== null);
     expect(child.exitCode).toBe(78);
     expect(logOf(member, from).at(-1)).toMatchObject({
       code: "CONCORD_DATA_NEWER",

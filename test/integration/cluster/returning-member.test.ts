@@ -1,5 +1,4 @@
-import { cpSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { loadConfiguration } from "../../../node/config/load.ts";
@@ -8,6 +7,7 @@ import type { Logger } from "../../../common/observability/log.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // These tests start a member with flags that do not match its data directory.
 
@@ -17,7 +17,7 @@ interface MemberAddress {
   readonly peer: string;
 }
 
-let directory: string;
+const directory = temporaryFolder();
 let addresses: readonly MemberAddress[];
 const running = new Map<string, NodeServer>();
 const warnings: string[] = [];
@@ -47,7 +47,6 @@ async function start(address: MemberAddress, list: readonly MemberAddress[] = ad
 }
 
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-returning-"));
   addresses = await Promise.all(["a", "b", "c"].map(allocate));
   await Promise.all(addresses.map(async (address) => start(address)));
   await Promise.all([...running.values()].map(async (each) => each.ready()));
@@ -55,7 +54,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await Promise.all([...running.values()].map(async (each) => each.stop()));
-  rmSync(directory, { recursive: true, force: true });
 });
 
 test("a copy of a member's data directory does not start while the original is running", async () => {

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { connect as connectTls, type ConnectionOptions, createServer as createTlsServer } from "node:tls";
-import { afterEach, expect, it, vi } from "vitest";
+import { afterEach, expect, it } from "vitest";
 import { createSelfSigned } from "../../../common/certificates/pki.ts";
 import type { Card } from "../../../node/codec/card.ts";
 import { encodeHelloResponse } from "../../../node/codec/handshake.ts";
@@ -25,7 +25,6 @@ import {
   PATIENT,
   peerOf,
   startMember,
-  WAIT,
 } from "../../conformance/transport.suite.ts";
 
 const [OLD, NEW, OTHER] = await Promise.all([
@@ -265,10 +264,10 @@ it("a member with a new ID closes its connections, and dials again under that ID
   const [a, b] = [await start(1, OLD), await start(2, OLD)];
   a.transport.setPeers([peerOf(b)]);
   b.transport.setPeers([peerOf(a)]);
-  await vi.waitFor(() => expect((b.transport as TcpTransport).statistics()).toMatchObject([{ connections: 2 }]), WAIT);
+  await expect.poll(() => (b.transport as TcpTransport).statistics()).toMatchObject([{ connections: 2 }]);
   a.transport.setIdentity(identity(1, { memberId: idOf(9) }));
   await connected({ ...a, id: idOf(9) }, b);
-  await vi.waitFor(() => expect(b.recorder.lost).toEqual([a.id]), WAIT);
+  await expect.poll(() => b.recorder.lost).toEqual([a.id]);
 });
 
 // The handshake timeout of these transports is as long as the wait, so the tests fail if a dial waits it out.

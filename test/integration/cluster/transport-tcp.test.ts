@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { afterEach, describe, expect, it } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { encodeHello } from "../../../node/codec/handshake.ts";
 import { sessionHello } from "../../../node/transport/admission.ts";
@@ -18,9 +18,9 @@ import {
   probe,
   startMember,
   text,
-  WAIT,
 } from "../../conformance/transport.suite.ts";
 import { Prng } from "../../support/prng.ts";
+import { until } from "../../support/wait.ts";
 
 const open: (() => unknown)[] = [];
 afterEach(async () => {
@@ -129,7 +129,7 @@ it.each([
   const a = await start(1);
   const { socket } = await client(a);
   socket.write(frame("hello", encodeHello({ ...sessionHello(identity(9), a), protocolVersion })));
-  await vi.waitFor(() => expect(a.sendAside(idOf(9), Buffer.from("{}"))).toBe(outcome), WAIT);
+  await expect.poll(() => a.sendAside(idOf(9), Buffer.from("{}"))).toBe(outcome);
 });
 
 describe("unknown clients on the peer port", () => {
@@ -144,7 +144,7 @@ describe("unknown clients on the peer port", () => {
       await closed;
     }
     expect(b.transport.send(a.id, text("still"))).toBe(true);
-    await vi.waitFor(() => expect(a.recorder.frames).toContain(`${b.id}:still`), WAIT);
+    await expect.poll(() => a.recorder.frames).toContain(`${b.id}:still`);
     expect(a.recorder.lost).toEqual([]);
   });
 
@@ -202,10 +202,10 @@ describe("misbehaving members", () => {
     const a = await start(1, { frameBytesMax: 65_536 });
     const { socket, closed } = await client(a);
     socket.write(Buffer.concat([frame("hello", helloTo(a)), frame("message", Buffer.from("good"))]));
-    await vi.waitFor(() => expect(a.recorder.frames).toEqual([`${idOf(9)}:good`]), WAIT);
+    await expect.poll(() => a.recorder.frames).toEqual([`${idOf(9)}:good`]);
     socket.write(bytes());
     await closed;
-    await vi.waitFor(() => expect(a.recorder.lost).toEqual([idOf(9)]), WAIT);
+    await expect.poll(() => a.recorder.lost).toEqual([idOf(9)]);
     expect(a.recorder.frames).toHaveLength(1);
   });
 
@@ -217,21 +217,21 @@ describe("misbehaving members", () => {
       socket.write(Buffer.of(byte));
       await new Promise(setImmediate);
     }
-    await vi.waitFor(() => expect(a.recorder.frames).toEqual([`${idOf(9)}:slow`]), WAIT);
+    await expect.poll(() => a.recorder.frames).toEqual([`${idOf(9)}:slow`]);
   });
 
   it("a member's second connection replaces the first, without reporting a loss", async () => {
     const a = await start(1);
     const first = await client(a);
     first.socket.write(frame("hello", helloTo(a)));
-    await vi.waitFor(() => expect(first.received()).not.toBe(""), WAIT);
+    await expect.poll(() => first.received()).not.toBe("");
     const second = await client(a);
     second.socket.write(Buffer.concat([frame("hello", helloTo(a)), frame("message", Buffer.from("new"))]));
     await first.closed;
-    await vi.waitFor(() => expect(a.recorder.frames).toEqual([`${idOf(9)}:new`]), WAIT);
+    await expect.poll(() => a.recorder.frames).toEqual([`${idOf(9)}:new`]);
     expect(a.recorder.lost).toEqual([]);
     second.socket.destroy();
-    await vi.waitFor(() => expect(a.recorder.lost).toEqual([idOf(9)]), WAIT);
+    await expect.poll(() => a.recorder.lost).toEqual([idOf(9)]);
   });
 });
 
@@ -249,7 +249,7 @@ describe("broken connections", () => {
     expect([a.recorder.lost, b.recorder.lost]).toEqual([[], []]);
     toA.cut();
     toB.cut();
-    await vi.waitFor(() => expect([a.recorder.lost, b.recorder.lost]).toEqual([[b.id], [a.id]]), WAIT);
+    await expect.poll(() => [a.recorder.lost, b.recorder.lost]).toEqual([[b.id], [a.id]]);
     await connected(a, b);
     await connected(b, a);
   });
@@ -261,7 +261,7 @@ describe("broken connections", () => {
     a.transport.setPeers([{ ...peerOf(b), urls: await proxy.listen() }]);
     await connected(a, b);
     proxy.silent = true;
-    await vi.waitFor(() => expect([a.recorder.lost, b.recorder.lost]).toEqual([[b.id], [a.id]]), WAIT);
+    await expect.poll(() => [a.recorder.lost, b.recorder.lost]).toEqual([[b.id], [a.id]]);
     expect(a.log.join("\n")).toContain("the peer was idle for too long");
     proxy.silent = false;
     await connected(a, b);
@@ -280,10 +280,10 @@ describe("broken connections", () => {
     toB.block();
     toB.target = portOf(after);
     after.transport.setPeers([peerOf(a)]);
-    await vi.waitFor(() => {
+    await until(() => {
       a.transport.send(after.id, text("welcome"));
-      expect(after.recorder.frames).toContain(`${a.id}:welcome`);
-    }, WAIT);
+      return after.recorder.frames.includes(`${a.id}:welcome`);
+    });
     expect(a.recorder.lost).toEqual([]);
   });
 
@@ -295,8 +295,8 @@ describe("broken connections", () => {
     a.transport.setPeers([{ ...peerOf(b), urls: await proxy.listen() }]);
     await connected(a, b);
     proxy.server.on("connection", () => (connections += 1));
-    const until = performance.now() + 10 * limits.idleTimeoutMs;
-    await vi.waitFor(() => expect(performance.now()).toBeGreaterThan(until), WAIT);
+    const end = performance.now() + 10 * limits.idleTimeoutMs;
+    await expect.poll(() => performance.now()).toBeGreaterThan(end);
     expect(connections).toBe(0);
     expect([a.recorder.lost, b.recorder.lost]).toEqual([[], []]);
   });
@@ -311,10 +311,10 @@ describe("broken connections", () => {
     const piece = [Buffer.alloc(256 << 10, "x")];
     let taken = 0;
     // The operating system's buffers, a few megabytes, fill before the transport's own.
-    await vi.waitFor(() => {
+    await until(() => {
       while (a.transport.send(b.id, piece)) taken += 1;
-      expect(a.recorder.unreachable).toContain(b.id);
-    }, WAIT);
+      return a.recorder.unreachable.includes(b.id);
+    });
     expect(taken).toBeGreaterThanOrEqual(3);
     expect(taken).toBeLessThan(400);
     expect(a.recorder.lost).toEqual([]);
@@ -356,10 +356,7 @@ describe("dialling", () => {
   it("logs why a peer is not connected once, not on every attempt", async () => {
     const [a, b] = [await start(1, { reconnectMinMs: 1, reconnectMaxMs: 2 }), await start(2)];
     a.transport.setPeers([{ ...peerOf(b), id: idOf(5) }]);
-    await vi.waitFor(
-      () => expect(b.log.filter((line) => line.startsWith("Rejected a peer")).length).toBeGreaterThan(3),
-      WAIT,
-    );
+    await expect.poll(() => b.log.filter((line) => line.startsWith("Rejected a peer")).length).toBeGreaterThan(3);
     expect(a.log.filter((line) => line.startsWith("Peer is not connected"))).toHaveLength(1);
     expect(a.log[0]).toContain(`member ID mismatch: found ${b.id}, expected ${idOf(5)}`);
   });
@@ -373,12 +370,12 @@ it("counts sent, received and dropped data, and connections, per peer", async ()
   await connected(a, b);
   await connected(b, a);
   // Each member dials the other.
-  await vi.waitFor(() => expect(a.statistics()[0]?.connections).toBe(2), WAIT);
+  await expect.poll(() => a.statistics()[0]?.connections).toBe(2);
   const [before] = a.statistics();
   expect(a.transport.send(b.id, [Buffer.alloc(70), Buffer.alloc(30)])).toBe(true);
   expect(b.transport.send(a.id, [Buffer.alloc(7)])).toBe(true);
   expect(a.transport.send(absent.id, text("x"))).toBe(false);
-  await vi.waitFor(() => expect(a.statistics()[0]?.receivedFrames).toBe(before!.receivedFrames + 1), WAIT);
+  await expect.poll(() => a.statistics()[0]?.receivedFrames).toBe(before!.receivedFrames + 1);
   const [after, dropped] = a.statistics();
   expect(after).toMatchObject({
     sentFrames: before!.sentFrames + 1,
@@ -396,7 +393,7 @@ it("counts sent, received and dropped data, and connections, per peer", async ()
   const create = () => new TcpTransport({ listenUrls: b.urls, identity: identity(2), logger: LOGGER_OFF });
   const again = await startMember({ create }, identity(2));
   open.push(() => close(again.transport));
-  await vi.waitFor(() => expect(a.statistics()[0]?.connections).toBe(3), WAIT);
+  await expect.poll(() => a.statistics()[0]?.connections).toBe(3);
   a.transport.setPeers([]);
   expect(a.statistics()).toEqual([]);
 });
@@ -414,6 +411,6 @@ it("a frame over the limit is dropped before it is sent", async () => {
   expect(a.statistics()).toEqual([
     { ...row, bufferedBytes: expect.any(Number), droppedFrames: { ...row!.droppedFrames, tooLarge: 1 } },
   ]);
-  await vi.waitFor(() => expect(a.recorder.unreachable).toEqual([b.id]), WAIT);
+  await expect.poll(() => a.recorder.unreachable).toEqual([b.id]);
   expect(a.recorder.lost).toEqual([]);
 });

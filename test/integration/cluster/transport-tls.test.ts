@@ -1,10 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { once } from "node:events";
 import { connect as connectPlain } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
-import { afterAll, afterEach, expect, it, vi } from "vitest";
+import { afterEach, expect, it } from "vitest";
 import { certificateInfo } from "../../../common/certificates/certificate.ts";
 import { type CertificateOptions, createCa, issueCertificate, type KeyPair } from "../../../common/certificates/pki.ts";
 import { memberUri } from "../../../node/security/identity.ts";
@@ -23,11 +21,11 @@ import {
   probe,
   startMember,
   text,
-  WAIT,
 } from "../../conformance/transport.suite.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const UID = "5f0c9d0e-0000-4000-8000-000000000001";
-const directory = mkdtempSync(join(tmpdir(), "concord-tls-"));
+const directory = temporaryFolder();
 const peers = await createCa({ commonName: "peers", days: 10 });
 const clients = await createCa({ commonName: "clients", days: 10 });
 const long = new Date(Date.now() - 20 * 86_400_000);
@@ -37,7 +35,6 @@ const open: (() => unknown)[] = [];
 afterEach(async () => {
   for (const end of open.splice(0).reverse()) await end();
 });
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 
@@ -277,7 +274,7 @@ it("renewed files are used for new connections, and existing ones stay open [C28
   await connected(a, b);
   const before = one.tls.status.certificate;
   write(await leaf("m1"), peers.certificate, one.at);
-  await vi.waitFor(() => expect(one.tls.status.certificate).not.toBe(before), WAIT);
+  await expect.poll(() => one.tls.status.certificate).not.toBe(before);
   const port = Number(new URL(a.urls[0]!).port);
   const socket = connectTls({ host: "127.0.0.1", port, ca: peers.certificate, checkServerIdentity: () => undefined });
   await once(socket, "secureConnect");

@@ -1,7 +1,6 @@
-import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { createInterface } from "node:readline";
+import { execFileSync, spawnSync } from "node:child_process";
 import type { Commands } from "./host.child.ts";
+import { Child } from "../../support/child.ts";
 
 const CHILD = new URL("./host.child.ts", import.meta.url).pathname;
 export const UNSHARE = ["--map-root-user", "--net", "--mount"];
@@ -22,10 +21,10 @@ export type Process = {
 
 /** Hosts and switches in private network and mount namespaces, from which no packet reaches this machine's networks. */
 export class Networks {
-  readonly #processes: ChildProcess[];
+  readonly #processes: Child[];
   readonly #enter: readonly string[];
 
-  private constructor(holder: ChildProcess) {
+  private constructor(holder: Child) {
     this.#processes = [holder];
     this.#enter = [`--target=${holder.pid}`, "--user", "--net", "--mount", "--preserve-credentials"];
   }
@@ -33,8 +32,8 @@ export class Networks {
   /** @param resolvConf The content of /etc/resolv.conf on every host. */
   static async create(switches: readonly string[], resolvConf: string): Promise<Networks> {
     // The namespaces last until `cat` ends, which it also does if this process dies.
-    const holder = spawn("unshare", [...UNSHARE, "sh", "-c", `${PREPARE} && echo ready && exec cat`]);
-    await once(createInterface(holder.stdout), "line");
+    const holder = new Child("unshare", [...UNSHARE, "sh", "-c", `${PREPARE} && echo ready && exec cat`]);
+    await holder.printed(/^ready/);
     const networks = new Networks(holder);
     networks.#run("cat >/run/resolv.conf", resolvConf);
     networks.#run("mount --bind /run/resolv.conf /etc/resolv.conf");
@@ -59,8 +58,9 @@ export class Networks {
 
   start(host: string): Process {
     const command = [...this.#enter, "nsenter", `--net=/run/netns/${host}`, process.execPath, CHILD];
-    const child = spawn("nsenter", command, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
-    this.#processes.push(child);
+    const started = new Child("nsenter", command, { stdio: ["ignore", "inherit", "inherit", "ipc"] });
+    this.#processes.push(started);
+    const child = started.process;
     let calls = 0;
     const call = (name: string | symbol, args: unknown[]): Promise<unknown> =>
       new Promise((resolve, reject) => {
@@ -83,8 +83,7 @@ export class Networks {
   }
 
   async close(): Promise<void> {
-    const running = this.#processes.filter((child) => child.kill("SIGKILL"));
-    await Promise.all(running.map((child) => once(child, "exit")));
+    await Promise.all(this.#processes.map((child) => child.stop()));
   }
 
   #run(script: string, input = ""): void {

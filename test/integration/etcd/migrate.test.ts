@@ -1,5 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
@@ -13,6 +12,7 @@ import { migrate as migrateFrom } from "../../../node/migration/migrate.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 // Concord serves etcd's API, so it can be the source of a migration. test/compat runs the same against etcd.
 
@@ -23,7 +23,7 @@ let server: NodeServer;
 let store: Client;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "concord-migrated-"));
+  directory = temporaryFolder();
   file = join(directory, "backup.zst");
   url = `http://127.0.0.1:${await freePort()}`;
   const flags = [`--data-dir=${directory}/data`, `--listen-client-urls=${url}`];
@@ -37,7 +37,6 @@ beforeEach(async () => {
 afterEach(async () => {
   await store.close();
   await server.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const migrate = (...argv: readonly string[]) => runCommand(["migrate", ...argv], { endpoints: url });

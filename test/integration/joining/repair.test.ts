@@ -1,5 +1,3 @@
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { runCommand } from "../../support/command.ts";
@@ -14,25 +12,22 @@ import {
   votersOf,
   withTimeouts,
 } from "./replicas.ts";
+import { Child } from "../../support/child.ts";
 
 const QUICK = { replaceAfterMs: 3_000 };
 
-async function startChild(replicas: Replicas, slot: number, name: string): Promise<ChildProcess> {
+async function startChild(replicas: Replicas, slot: number, name: string): Promise<Child> {
   const cluster = { join: replicas.seeds, secret: SECRET, listenPeerUrls: [replicas.url(slot)], name, ...QUICK };
   const options = JSON.stringify({ dataDir: replicas.path(name), cluster });
-  const child = fork(new URL("replica.child.ts", import.meta.url), [options], { execArgv: [] });
-  onTestFinished(() => kill(child));
-  await once(child, "message");
+  const child = Child.node([`${import.meta.dirname}/replica.child.ts`, options], { ipc: true });
+  onTestFinished(async () => void (await child.stop()));
+  await child.message();
   return child;
 }
 
-async function kill(child: ChildProcess): Promise<void> {
-  if (child.kill("SIGKILL")) await once(child, "exit");
-}
-
-async function reportOf(child: ChildProcess): Promise<{ readonly memberId: string }> {
-  child.send("report");
-  return (await once(child, "message"))[0] as { readonly memberId: string };
+function reportOf(child: Child): Promise<{ readonly memberId: string }> {
+  child.process.send("report");
+  return child.message();
 }
 
 describe("a replica in another process", () => {
@@ -46,11 +41,11 @@ describe("a replica in another process", () => {
     const spare = await replicas.open(3, QUICK);
     await a.put("flags/1", "", PATIENT);
     const { memberId } = await reportOf(child);
-    child.kill("SIGSTOP");
+    child.process.kill("SIGSTOP");
     await expectVoters(a, [a, b, spare]);
     expect(a.status().departures).toContainEqual({ id: memberId, name: "away", reason: "silent" });
     await a.put("flags/2", "", PATIENT);
-    child.kill("SIGCONT");
+    child.process.kill("SIGCONT");
     await expect.poll(() => a.status().members.map(({ name }) => name)).toContain("away");
     await a.put("flags/3", "", PATIENT);
     const keys = ["flags/1", "flags/2", "flags/3"];
@@ -65,7 +60,7 @@ describe("a replica in another process", () => {
     const all = await replicas.three(() => QUICK);
     const load = new Load();
     load.start(all[0]);
-    await kill(await startChild(replicas, 3, "dead"));
+    await (await startChild(replicas, 3, "dead")).stop();
     await expect.poll(() => all[0].status().departures).toMatchObject([{ name: "dead", reason: "silent" }]);
     const returned = await replicas.open(3, { dataDir: "dead", ...QUICK });
     expect(nameOf(returned)).toBe("dead");
@@ -83,7 +78,7 @@ describe("a replica in another process", () => {
     const spare = await replicas.open(3, { dataDir: "spare", ...QUICK });
     await survivor.put("flag", "on", PATIENT);
     const voters = votersOf(survivor);
-    await Promise.all(children.map(kill));
+    await Promise.all(children.map((child) => child.stop()));
     await expect.poll(() => [survivor.isStale, spare.isStale]).toEqual([true, true]);
     await withTimeouts(async (options) => {
       const failure = await failureOf(replicas.open(4, { dataDir: "waited", options }));

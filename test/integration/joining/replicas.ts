@@ -1,9 +1,9 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
 import { Concord, type JoinOptions, type OpenOptions } from "../../../node/index.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 export const SECRET = "a-secret-that-only-the-replicas-know";
 /** Long enough for a busy machine. */
@@ -25,14 +25,13 @@ export interface LogLine {
 export class Replicas {
   readonly ports: readonly number[];
   readonly log: LogLine[] = [];
-  readonly #root = mkdtempSync(join(tmpdir(), "concord-joining-"));
+  readonly #root = temporaryFolder();
   readonly #opening: Promise<Concord>[] = [];
 
   private constructor(ports: readonly number[]) {
     this.ports = ports;
     onTestFinished(async () => {
       await Promise.allSettled(this.#opening.map(async (store) => (await store).close()));
-      rmSync(this.#root, { recursive: true, force: true });
     });
   }
 
@@ -162,6 +161,8 @@ export class Load {
         () => this.acknowledged.push(key),
         (error: unknown) => this.failures.push(error),
       );
+      // Without a pause, the writers would use a whole core while a test waits for timers.
+      await delay(5);
     }
   }
 }

@@ -1,11 +1,10 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { expect, onTestFinished, test } from "vitest";
 import type { ClusterSettings } from "../../../node/contract/cluster/settings.ts";
 import type { ClusterStatus } from "../../../node/contract/cluster/status.ts";
 import { Concord } from "../../../node/index.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort } from "../../support/free-port.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 const SECRET = "a secret that no page or command shows";
 
@@ -53,8 +52,7 @@ test("the commands, the console's data and the metrics show a spare, and why it 
 
 test("a second cluster with the same secret is a finding and a metric", async () => {
   const [first, second] = [await freePort(), await freePort()];
-  const dataDir = await mkdtemp(`${tmpdir()}/second-cluster-`);
-  onTestFinished(() => rm(dataDir, { recursive: true }));
+  const dataDir = temporaryFolder();
   // Each founds its cluster before it learns of the other.
   await (await open("a", first, [first], dataDir)).close();
   const other = await open("other", second, [second]);

@@ -1,8 +1,8 @@
-import { execFile, spawnSync } from "node:child_process";
-import { promisify } from "node:util";
+import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 import { fencedBlocks } from "../../repository/documents.ts";
 import { serverForAll } from "../../support/server-fixture.ts";
+import { Child } from "../../support/child.ts";
 
 const server = serverForAll();
 
@@ -42,6 +42,6 @@ test.runIf(hasRecentCurl)("the manual's REST examples for queries and writes suc
   const commands = blocks.join("").replace(/^API=.*/m, "");
   const script = `curl() { command curl -q --silent --show-error --fail "$@"; }\n${commands}`;
   const env = { PATH: process.env["PATH"], API: `${server.url}/api/v1` };
-  const { stdout } = await promisify(execFile)("sh", ["-exc", script], { env });
+  const stdout = await new Child("sh", ["-exc", script], { env }).output();
   for (const reported of ['"deleted":2', '"reverted":2', '{"add":{"sum":"1"}}']) expect(stdout).toContain(reported);
 });

@@ -1,11 +1,9 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import { Concord } from "../../../node/index.ts";
 import { etcdClient, type EtcdTestClient } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
+import { temporaryFolder } from "../../support/folder.ts";
 
 type Reply = Awaited<ReturnType<HttpConnection["call"]>>;
 
@@ -128,7 +126,7 @@ test("etcd clients send the key as metadata, and share it with the other APIs", 
 });
 
 test("an embedded store remembers idempotency keys across a restart", async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "concord-idempotency-"));
+  const dataDir = temporaryFolder();
   try {
     const options = { idempotencyKey: Buffer.from("k") };
     const first = await (async () => {
@@ -140,6 +138,5 @@ test("an embedded store remembers idempotency keys across a restart", async () =
     expect(await store.put("a", "1", options)).toEqual(first);
     expect(store.get("a")?.text()).toBe("2");
   } finally {
-    rmSync(dataDir, { recursive: true, force: true });
   }
 });
