@@ -88,6 +88,24 @@ export const ACQUIRE: readonly Rule[] = [
     },
   },
   {
+    id: "LOC5",
+    rule: "waiters acquire a lock in order of arrival",
+    async run(t) {
+      const leases = [await t.lease(), await t.lease(), await t.lease(), await t.lease()];
+      const order: bigint[] = [];
+      const waiting: Promise<unknown>[] = [];
+      for (const lease of leases) {
+        waiting.push(lock(t, lease, LONG_MS).then(() => order.push(lease)));
+        await queued(t, waiting.length);
+      }
+      for (const [at, lease] of leases.entries()) {
+        await waiting[at];
+        expect(order).toEqual(leases.slice(0, at + 1));
+        await t.request("unlock", { type: "unlock", name: nameOf(t), lease });
+      }
+    },
+  },
+  {
     id: "ELE1",
     rule: "the first candidate leads, and everyone can read its value",
     async run(t) {

@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach } from "vitest";
-import { startTestServer, type TestServer } from "./test-server.ts";
+import { RestTester } from "./rest-tester.ts";
+import { etcdClient, type EtcdTestClient, startTestServer, type TestServer } from "./test-server.ts";
 
 type Options = Parameters<typeof startTestServer>[0];
 
@@ -8,6 +9,20 @@ export const serverForEach = (options?: Options): TestServer => fixture(beforeEa
 
 /** Starts one server for all tests of the enclosing suite. */
 export const serverForAll = (options?: Options): TestServer => fixture(beforeAll, afterAll, options);
+
+/** Connects a REST client to the server before each test. */
+export const restForEach = (server: TestServer): RestTester => clientForEach(() => new RestTester(server.url));
+
+/** Connects a gRPC client to the server before each test. */
+export const etcdForEach = (server: TestServer): EtcdTestClient => clientForEach(() => etcdClient(`127.0.0.1:${server.port}`));
+
+function clientForEach<Client extends { close(): unknown }>(connect: () => Client): Client {
+  // The object inherits from the current client, so that a test file can keep it in a constant.
+  const client = {} as Client;
+  beforeEach(() => void Object.setPrototypeOf(client, connect()));
+  afterEach(() => client.close());
+  return client;
+}
 
 type Hook = (run: () => Promise<void>) => void;
 

@@ -1,19 +1,11 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { ConcordError, ERROR_TABLE } from "../../../common/errors.ts";
-import { etcdClient, startTestServer, type EtcdTestClient } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { etcdClient, startTestServer } from "../../support/test-server.ts";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let etcd: EtcdTestClient;
+const etcd = etcdForEach(server);
 const bytes = (text: string): Buffer => Buffer.from(text);
-
-beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${server.port}`);
-});
-
-afterEach(() => {
-  etcd.close();
-});
 
 const put = (key: string, value: string) => etcd.call("KV", "Put", { key: bytes(key), value: bytes(value) });
 const text = (value: Buffer | undefined): string | undefined => value?.toString();

@@ -1,22 +1,13 @@
 import { once } from "node:events";
 import { request } from "node:http";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { ConcordError } from "../../../common/errors.ts";
 import { EMPTY } from "../../../node/machine/key-range.ts";
 import { authSetting, newToken, newUser, putting } from "../../../node/service/access/changes.ts";
-import { etcdClient, type EtcdTestClient } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let etcd: EtcdTestClient;
-
-beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${server.port}`);
-});
-
-afterEach(() => {
-  etcd.close();
-});
+const etcd = etcdForEach(server);
 
 const auth = async (method: string, fields = {}, metadata = {}) => etcd.call("Auth", method, fields, metadata);
 const status = (code: number, text: string) => ({ code, details: `etcdserver: ${text}` });

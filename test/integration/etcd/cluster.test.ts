@@ -1,17 +1,8 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdTestClient } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { describe, expect, test } from "vitest";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let etcd: EtcdTestClient;
-
-beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${server.port}`);
-});
-
-afterEach(() => {
-  etcd.close();
-});
+const etcd = etcdForEach(server);
 
 const add = (peerURLs: readonly string[]) => etcd.call("Cluster", "MemberAdd", { peerURLs, isLearner: true });
 

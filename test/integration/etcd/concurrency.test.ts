@@ -1,21 +1,16 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdMessage, type EtcdTestClient } from "../../support/test-server.ts";
+import { beforeEach, describe, expect, test } from "vitest";
+import { type EtcdMessage } from "../../support/test-server.ts";
 import { RestTester } from "../../support/rest-tester.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let etcd: EtcdTestClient;
+const etcd = etcdForEach(server);
 const bytes = (text: string): Buffer => Buffer.from(text);
 const ANN = 0x1234;
 const BOB = 0x5678;
 
 beforeEach(async () => {
-  etcd = etcdClient(`127.0.0.1:${server.port}`);
   for (const ID of [ANN, BOB]) await etcd.call("Lease", "LeaseGrant", { ID, TTL: 60 });
-});
-
-afterEach(() => {
-  etcd.close();
 });
 
 const lock = (name: string, lease: number, options = {}): Promise<EtcdMessage> =>
@@ -38,16 +33,11 @@ const contender = (prefix: string, key: string): Promise<boolean> =>
     .then(() => true);
 
 describe("etcd's lock service", () => {
-  test("responds once the lock is acquired, and passes it on in order of arrival", async () => {
+  test("responds with etcd's key for the lease, which also releases the lock", async () => {
     const { key } = await lock("m", ANN);
     expect(key.toString()).toBe("m/1234");
-    // The holder can acquire the lock again.
-    expect((await lock("m", ANN)).key.toString()).toBe("m/1234");
-    const waiting = lock("m", BOB);
-    expect(await contender("m/", "m/5678")).toBe(true);
     await unlock(key);
-    expect((await waiting).key.toString()).toBe("m/5678");
-    expect(await below("m/")).toEqual(["m/5678"]);
+    expect(await below("m/")).toEqual([]);
   });
 
   test("a caller leaves the queue when it cancels or its lease ends", async () => {

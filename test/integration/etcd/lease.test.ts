@@ -1,18 +1,9 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdTestClient } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { describe, expect, test } from "vitest";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let etcd: EtcdTestClient;
+const etcd = etcdForEach(server);
 const bytes = (text: string): Buffer => Buffer.from(text);
-
-beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${server.port}`);
-});
-
-afterEach(() => {
-  etcd.close();
-});
 
 const grant = (ID: string | number, TTL: string | number) => etcd.call("Lease", "LeaseGrant", { ID, TTL });
 

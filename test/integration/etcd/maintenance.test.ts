@@ -1,18 +1,10 @@
 import { createHash } from "node:crypto";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdMessage, type EtcdTestClient, type StreamClient } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { describe, expect, test } from "vitest";
+import { type EtcdMessage, type StreamClient } from "../../support/test-server.ts";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let etcd: EtcdTestClient;
-
-beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${server.port}`);
-});
-
-afterEach(() => {
-  etcd.close();
-});
+const etcd = etcdForEach(server);
 
 const put = (key: string, value: string | Buffer) =>
   etcd.call("KV", "Put", { key: Buffer.from(key), value: Buffer.from(value) });

@@ -1,19 +1,11 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { etcdClient, type EtcdTestClient, type StreamClient } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { describe, expect, test } from "vitest";
+import { type StreamClient } from "../../support/test-server.ts";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 type Request = Readonly<Record<string, unknown>>;
 
 const server = serverForEach();
-let etcd: EtcdTestClient;
-
-beforeEach(() => {
-  etcd = etcdClient(`127.0.0.1:${server.port}`);
-});
-
-afterEach(() => {
-  etcd.close();
-});
+const etcd = etcdForEach(server);
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const put = (key: string, value: string) => etcd.call("KV", "Put", { key: bytes(key), value: bytes(value) });

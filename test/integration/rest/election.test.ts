@@ -1,18 +1,9 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { RowRead, WonElection } from "../../../node/contract/rest.ts";
-import { RestTester } from "../../support/rest-tester.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let rest: RestTester;
-
-beforeEach(() => {
-  rest = new RestTester(server.url);
-});
-
-afterEach(async () => {
-  await rest.close();
-});
+const rest = restForEach(server);
 
 const HELD = "000000000000002a";
 

@@ -1,23 +1,20 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import { Concord } from "../../../node/index.ts";
-import { etcdClient, type EtcdTestClient } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 
 type Reply = Awaited<ReturnType<HttpConnection["call"]>>;
 
 const server = serverForEach();
 let http: HttpConnection;
-let etcd: EtcdTestClient;
+const etcd = etcdForEach(server);
 
 beforeEach(() => {
   http = new HttpConnection(server.url);
-  etcd = etcdClient(`127.0.0.1:${server.port}`);
 });
 
 afterEach(async () => {
-  etcd.close();
   await http.close();
 });
 

@@ -1,18 +1,9 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { GrantedLease, LeaseInfo, LeaseList } from "../../../node/contract/rest.ts";
-import { RestTester } from "../../support/rest-tester.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let rest: RestTester;
-
-beforeEach(() => {
-  rest = new RestTester(server.url);
-});
-
-afterEach(async () => {
-  await rest.close();
-});
+const rest = restForEach(server);
 
 describe("leases over REST", () => {
   test("a lease works from grant to revocation", async () => {

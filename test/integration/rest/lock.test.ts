@@ -47,21 +47,6 @@ describe("locks over REST", () => {
     expect(await unlock(first)).toMatchObject({ deleted: 0 });
   });
 
-  test("waiters acquire the lock in order of arrival", async () => {
-    const first = await lock({ ttlSeconds: 60 });
-    const order: number[] = [];
-    const waiting: Promise<AcquiredLock>[] = [];
-    for (const number of [1, 2, 3]) {
-      const acquired = lock({ ttlSeconds: 60, waitMs: 10_000 });
-      waiting.push(acquired);
-      void acquired.then(() => order.push(number));
-      await expect.poll(contenders).toBe(number + 1);
-    }
-    await unlock(first);
-    for (const each of waiting) await unlock(await each);
-    expect(order).toEqual([1, 2, 3]);
-  });
-
   test("a waiter that gives up in the middle of the queue does not let others overtake the holder", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const second = rest.rejection("POST", "/api/v1/locks/l", { ttlSeconds: 60, waitMs: 100 });

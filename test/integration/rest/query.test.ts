@@ -1,15 +1,14 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { ENDPOINT_GROUPS } from "../../../node/api/http/endpoints.ts";
 import { URL_BYTES_MAX } from "../../../node/api/http/exchange.ts";
 import type { Call } from "../../../node/client/http-connection.ts";
 import { eventMessages } from "../../../node/client/session/event-messages.ts";
 import type { RowRead, Written } from "../../../node/contract/rest.ts";
 import type { DiffPage, IndexList, QueryPage } from "../../../node/contract/rest-query.ts";
-import { RestTester } from "../../support/rest-tester.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let rest: RestTester;
+const rest = restForEach(server);
 /** The revision at the start of each test. */
 let start: number;
 
@@ -32,15 +31,10 @@ async function expectInvalid(line: string, message: RegExp, more: Partial<Call> 
 }
 
 beforeEach(async () => {
-  rest = new RestTester(server.url);
   await server.node.raiseVersion();
   await put("a", { env: "prod", port: 3 });
   await put("b", { env: "test", port: 1 });
   start = (await put("c", { env: "prod", port: 2 })).revision;
-});
-
-afterEach(async () => {
-  await rest.close();
 });
 
 describe("queries over REST", () => {

@@ -1,19 +1,10 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Row, Touched, TxnAnswer, Written } from "../../../node/contract/rest.ts";
 import { TTL_SECONDS_MAX } from "../../../node/contract/rest-limits.ts";
-import { RestTester } from "../../support/rest-tester.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let rest: RestTester;
-
-beforeEach(() => {
-  rest = new RestTester(server.url);
-});
-
-afterEach(async () => {
-  await rest.close();
-});
+const rest = restForEach(server);
 
 const get = (key: string): Promise<Row> => rest.get<Row>(`/api/v1/kv/${key}`);
 

@@ -1,20 +1,11 @@
 import { credentials } from "@grpc/grpc-js";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { BulkRows, GrantedLease, TxnAnswer } from "../../../node/contract/rest.ts";
 import { etcdClient } from "../../support/test-server.ts";
-import { RestTester } from "../../support/rest-tester.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
-let rest: RestTester;
-
-beforeEach(() => {
-  rest = new RestTester(server.url);
-});
-
-afterEach(async () => {
-  await rest.close();
-});
+const rest = restForEach(server);
 
 const txn = (body: object): Promise<TxnAnswer> => rest.post<TxnAnswer>("/api/v1/txn", body);
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
