@@ -3,7 +3,7 @@ import { Concord, type OpenOptions, op } from "../../node/index.ts";
 import { openServer } from "../conformance/apis/member.ts";
 import { runCommand } from "../support/command.ts";
 import { EventRecorder } from "../support/event-recorder.ts";
-import { freePort } from "../support/free-port.ts";
+import { freeUrl } from "../support/free-port.ts";
 import { put, SessionTester } from "../support/session-tester.ts";
 import { temporaryFolder } from "../support/folder.ts";
 
@@ -67,7 +67,7 @@ test("compressed values survive a restart, from the log and from a checkpoint", 
 });
 
 test("a joining member receives them in the snapshot, and all members have the same data", async () => {
-  const peerUrls = async (): Promise<string[]> => [`http://127.0.0.1:${await freePort()}`];
+  const peerUrls = async (): Promise<string[]> => [await freeUrl()];
   const [a, b] = [
     { name: "a", peerUrls: await peerUrls() },
     { name: "b", peerUrls: await peerUrls() },

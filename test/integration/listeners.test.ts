@@ -9,14 +9,12 @@ import { credentials } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createCa, issueCertificate, type KeyPair } from "../../common/certificates/pki.ts";
 import { connect } from "../../node/client/connect.ts";
-import { loadConfiguration } from "../../node/config/load.ts";
-import { ConfigurationSource } from "../../node/config/source.ts";
-import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { roleUri } from "../../node/security/identity.ts";
-import { NodeServer } from "../../node/server.ts";
-import { freePort } from "../support/free-port.ts";
+import type { NodeServer } from "../../node/server.ts";
+import { freePort, freeUrl } from "../support/free-port.ts";
 import { etcdClient } from "../support/test-server.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { createMember } from "../support/member.ts";
 
 const UID = "uid-of-listeners";
 /** A path that only administrators may request, and one that every client may. */
@@ -77,12 +75,12 @@ beforeAll(async () => {
     `--cluster-uid=${UID}`,
     `--listen-client-urls=${urls.join(",")}`,
     `--listen-client-http-urls=http://127.0.0.1:${ports.http}`,
-    `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+    `--listen-peer-urls=${await freeUrl()}`,
     ...["cert-file=cert", "key-file=key", "trusted-ca-file=ca"].map(
       (each) => `--${each.replace("=", `=${directory}/`)}`,
     ),
   ];
-  server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), SILENT_LOGGER);
+  server = createMember(flags);
   await server.start();
   await server.ready();
 });
@@ -137,10 +135,7 @@ test("a socket file is not taken from a running process, but a stale one is repl
   const path = join(directory, "taken.sock");
   const start = async (): Promise<string> => {
     const flags = [`--data-dir=${join(directory, "second")}`, `--listen-client-urls=unix:${path}`];
-    const second = new NodeServer(
-      new ConfigurationSource(() => loadConfiguration([...flags, `--listen-peer-urls=http://127.0.0.1:0`], {})),
-      SILENT_LOGGER,
-    );
+    const second = createMember([...flags, `--listen-peer-urls=http://127.0.0.1:0`]);
     const reported = await second.start().then(
       () => "listens",
       (error: unknown) => String(error),

@@ -6,7 +6,7 @@ import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { NodeServer } from "../../node/server.ts";
-import { freePort } from "../support/free-port.ts";
+import { freeUrl } from "../support/free-port.ts";
 import { etcdClient, type EtcdTestClient } from "../support/test-server.ts";
 import { RestKv } from "../support/rest-kv.ts";
 import { SessionTester } from "../support/session-tester.ts";
@@ -30,13 +30,13 @@ const metric = async (name: string): Promise<string | undefined> =>
 
 beforeEach(async () => {
   directory = temporaryFolder();
-  url = `http://127.0.0.1:${await freePort()}`;
+  url = await freeUrl();
   writeFileSync(join(directory, "concord.yaml"), FIRST);
   const flags = [
     `--config-file=${join(directory, "concord.yaml")}`,
     `--data-dir=${join(directory, "data")}`,
     `--listen-client-urls=${url}`,
-    `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+    `--listen-peer-urls=${await freeUrl()}`,
   ];
   source = new ConfigurationSource(() => loadConfiguration(flags, {}));
   server = new NodeServer(source, SILENT_LOGGER);

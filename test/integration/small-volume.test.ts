@@ -4,7 +4,7 @@ import { loadConfiguration } from "../../node/config/load.ts";
 import { ConfigurationSource } from "../../node/config/source.ts";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { NodeServer } from "../../node/server.ts";
-import { freePort } from "../support/free-port.ts";
+import { freeUrl } from "../support/free-port.ts";
 import { RestKv } from "../support/rest-kv.ts";
 import { temporaryFolder } from "../support/folder.ts";
 
@@ -19,12 +19,12 @@ let server: NodeServer;
 
 beforeEach(async () => {
   directory = temporaryFolder();
-  url = `http://127.0.0.1:${await freePort()}`;
+  url = await freeUrl();
   diskBytes = 36 * MIB;
   const flags = [
     `--data-dir=${join(directory, "data")}`,
     `--listen-client-urls=${url}`,
-    `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+    `--listen-peer-urls=${await freeUrl()}`,
     "--compress-values-over=0",
   ];
   source = new ConfigurationSource(() => loadConfiguration(flags, {}, { diskBytes: () => diskBytes }));

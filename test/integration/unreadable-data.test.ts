@@ -2,17 +2,15 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { LOGGER_OFF } from "../../node/api/embed/options.ts";
 import { connect } from "../../node/client/connect.ts";
-import { loadConfiguration } from "../../node/config/load.ts";
-import { ConfigurationSource } from "../../node/config/source.ts";
-import { NodeServer } from "../../node/server.ts";
+import type { NodeServer } from "../../node/server.ts";
 import type { CheckpointMeta } from "../../node/storage/checkpoint-store.ts";
 import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { close, commit, load, open } from "../conformance/checkpoint-calls.ts";
 import { asNewer, filesWith, flipBytes } from "../support/data-files.ts";
-import { freePort } from "../support/free-port.ts";
+import { freeUrl } from "../support/free-port.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { createMember } from "../support/member.ts";
 
 // A single member's disk holds the only copy of its data, so anything that it cannot read must be preserved.
 
@@ -24,7 +22,7 @@ let urls: { readonly client: string; readonly peer: string };
 
 beforeEach(async () => {
   data = temporaryFolder();
-  urls = { client: `http://127.0.0.1:${await freePort()}`, peer: `http://127.0.0.1:${await freePort()}` };
+  urls = { client: await freeUrl(), peer: await freeUrl() };
   await serving(async (store) => {
     await store.put("kept", "value");
     await store.put("much", randomBytes(100_000));
@@ -33,7 +31,7 @@ beforeEach(async () => {
 
 function member(): NodeServer {
   const flags = [`--data-dir=${data}`, `--listen-client-urls=${urls.client}`, `--listen-peer-urls=${urls.peer}`];
-  return new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), LOGGER_OFF);
+  return createMember(flags);
 }
 
 async function serving(work: (store: Awaited<ReturnType<typeof connect>>) => Promise<void>): Promise<void> {

@@ -4,7 +4,6 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { LocalWatch } from "../../node/api/embed/local-watch.ts";
 import { RequestEvents } from "../../node/api/request-events.ts";
 import { Concord, type Store } from "../../node/index.ts";
-import { ProcessCluster } from "../chaos/cluster.ts";
 import { EtcdClient, prefixEnd } from "../chaos/etcd-client.ts";
 import { SessionApi } from "../chaos/session-api.ts";
 import { GatewayApi, GrpcApi, RestApi, type WatchApi } from "../chaos/watch-apis.ts";
@@ -12,6 +11,8 @@ import { WATCHED_PREFIX, type WatchedEvent } from "../chaos/watch-history.ts";
 import { sized } from "../support/depth.ts";
 import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { SessionTester, watchOf } from "../support/session-tester.ts";
+import { ServerCluster } from "../support/server-cluster.ts";
+import { SILENT_LOGGER } from "../support/silent-logger.ts";
 
 // These tests check the watch guarantees of every API on healthy members.
 
@@ -32,15 +33,14 @@ interface Writer {
 }
 
 describe("a watch over the network", () => {
-  let cluster: ProcessCluster;
+  let cluster: ServerCluster;
   let client: EtcdClient;
   let server: readonly WatchApi[];
   let writer: Writer;
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(1);
-    await cluster.healthy();
-    const { endpoints } = cluster;
+    cluster = await ServerCluster.start(SILENT_LOGGER, [], ["a"]);
+    const endpoints = cluster.urls;
     client = new EtcdClient(endpoints[0] ?? "");
     server = [new GrpcApi(endpoints), new GatewayApi(endpoints), new RestApi(endpoints), new SessionApi(endpoints)];
     writer = {
@@ -103,20 +103,19 @@ describe("an embedded watch", () => {
 
 describe("progress requested together with the watch is reported after its changes", () => {
   const ROUNDS = 50;
-  let cluster: ProcessCluster;
+  let cluster: ServerCluster;
   let newest: number;
 
   beforeAll(async () => {
-    cluster = await ProcessCluster.start(1);
-    await cluster.healthy();
-    const client = new EtcdClient(cluster.endpoints[0] ?? "");
+    cluster = await ServerCluster.start(SILENT_LOGGER, [], ["a"]);
+    const client = new EtcdClient(cluster.urls[0] ?? "");
     for (let count = 0; count < 3; count += 1) newest = Number(await client.put(`key${count}`, "1", TIMEOUT_MS));
     client.close();
   });
   afterAll(async () => cluster.stop());
 
   test("over gRPC", async () => {
-    const client = new EtcdClient(cluster.endpoints[0] ?? "");
+    const client = new EtcdClient(cluster.urls[0] ?? "");
     const range = { key: Buffer.from("key"), range_end: Buffer.from("kez"), start_revision: "2" };
     for (let round = 0; round < ROUNDS; round += 1) {
       const stream = client.stream<object, WatchResponse>("Watch", "Watch");
@@ -138,7 +137,7 @@ describe("progress requested together with the watch is reported after its chang
   });
 
   test("over a session", async () => {
-    const session = await SessionTester.connect(cluster.endpoints[0] ?? "");
+    const session = await SessionTester.connect(cluster.urls[0] ?? "");
     for (let round = 0; round < ROUNDS; round += 1) {
       const id = session.id();
       const watch = watchOf("key", { rangeEnd: Buffer.from("kez"), startRevision: newest - 2 });

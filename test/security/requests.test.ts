@@ -2,13 +2,12 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { loadConfiguration } from "../../node/config/load.ts";
-import { ConfigurationSource } from "../../node/config/source.ts";
-import { NodeServer } from "../../node/server.ts";
-import { freePort } from "../support/free-port.ts";
+import type { NodeServer } from "../../node/server.ts";
+import { freePort, freeUrl } from "../support/free-port.ts";
 import { etcdClient, rawExchange } from "../support/test-server.ts";
 import { SessionTester, utf8 } from "../support/session-tester.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { createMember } from "../support/member.ts";
 
 // Sends unusual credentials and keys as raw bytes to a complete member that has auth on and audits everything.
 
@@ -51,13 +50,13 @@ beforeAll(async () => {
   const flags = [
     `--data-dir=${directory}`,
     `--listen-client-urls=${url}`,
-    `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
+    `--listen-peer-urls=${await freeUrl()}`,
     "--auth=on",
     "--audit=all",
   ];
   const log = (...line: unknown[]): void => void reported.push(inspect(line, { depth: null }));
   const logger = { debug: log, info: log, warn: log, error: log };
-  server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), logger);
+  server = createMember(flags, logger);
   await server.start();
   await server.ready();
   root = readFileSync(join(directory, "root-token"), "utf8").trim();
@@ -201,7 +200,7 @@ describe("a user with permissions for some keys", () => {
   });
 
   test("cannot make the member call an address [C102]", async () => {
-    const urls = [`http://127.0.0.1:${await freePort()}`];
+    const urls = [await freeUrl()];
     expect((await asWeb("POST /admin/v1/members", { name: "b", peerUrls: urls })).status).toBe(403);
     for (const verb of ["add", "update"])
       expect((await asWeb(`POST /v3/cluster/member/${verb}`, { ID: "1", peerURLs: urls })).status).toBe(403);

@@ -40,3 +40,6 @@ function isFree(port: number): Promise<boolean> {
     server.listen(port, "127.0.0.1", () => server.close(() => resolve(true)));
   });
 }
+
+/** Returns an `http` URL on loopback with a free port. */
+export const freeUrl = async (): Promise<string> => `http://127.0.0.1:${await freePort()}`;

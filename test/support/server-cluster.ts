@@ -1,12 +1,11 @@
 import { join } from "node:path";
 import { AdminClient } from "../../node/client/admin-client.ts";
-import { loadConfiguration } from "../../node/config/load.ts";
-import { ConfigurationSource } from "../../node/config/source.ts";
 import type { Logger } from "../../common/observability/log.ts";
-import { NodeServer } from "../../node/server.ts";
+import type { NodeServer } from "../../node/server.ts";
 import { freePort } from "./free-port.ts";
 import { temporaryFolder } from "./folder.ts";
 import { until } from "./wait.ts";
+import { createMember } from "./member.ts";
 
 /** Prevents elections in tests that do not retry, where one would leave the outcome of a change unknown. */
 export const STEADY_LEADER = "--election-timeout=20000";
@@ -41,7 +40,7 @@ export class ServerCluster {
         `--listen-peer-urls=${peer}`,
         `--initial-cluster=${list}`,
       ];
-      return () => new NodeServer(new ConfigurationSource(() => loadConfiguration([...own, ...flags], {})), logger);
+      return () => createMember([...own, ...flags], logger);
     });
     const cluster = new ServerCluster(
       make,

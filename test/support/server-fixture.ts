@@ -14,7 +14,8 @@ export const serverForAll = (options?: Options): TestServer => fixture(beforeAll
 export const restForEach = (server: TestServer): RestTester => clientForEach(() => new RestTester(server.url));
 
 /** Connects a gRPC client to the server before each test. */
-export const etcdForEach = (server: TestServer): EtcdTestClient => clientForEach(() => etcdClient(`127.0.0.1:${server.port}`));
+export const etcdForEach = (server: TestServer): EtcdTestClient =>
+  clientForEach(() => etcdClient(`127.0.0.1:${server.port}`));
 
 function clientForEach<Client extends { close(): unknown }>(connect: () => Client): Client {
   // The object inherits from the current client, so that a test file can keep it in a constant.

@@ -8,7 +8,7 @@ import { CompleteMultipartUploadCommand } from "@aws-sdk/client-s3";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { awsVariables } from "../../../test/support/aws/variables.ts";
 import { FakeBucket } from "../../../test/support/aws/fake-bucket.ts";
-import { freePort } from "../../../test/support/free-port.ts";
+import { freePort, freeUrl } from "../../../test/support/free-port.ts";
 import { createCa, issueCertificate } from "../../certificates/pki.ts";
 import { Bucket } from "./bucket.ts";
 import { download } from "./download.ts";
@@ -188,7 +188,7 @@ describe("an error names the cause, the endpoint, the credentials and the fix", 
   });
 
   test("for a wrong endpoint", async () => {
-    expect(await failureOf({ AWS_ENDPOINT_URL: `http://127.0.0.1:${await freePort()}` })).toMatch(
+    expect(await failureOf({ AWS_ENDPOINT_URL: await freeUrl() })).toMatch(
       /ECONNREFUSED.*; nothing is listening at that address: check AWS_ENDPOINT_URL, or start the service$/,
     );
     expect(await failureOf({ AWS_ENDPOINT_URL: bucket.url.replace("http", "https") })).toMatch(

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { type AuditLine, chained, newChain } from "../../../node/audit/line.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { runCommand } from "../../support/command.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { Child } from "../../support/child.ts";
 
@@ -35,8 +35,8 @@ describe("the audit log of a process", () => {
   beforeEach(async () => {
     directory = temporaryFolder();
     dataDir = join(directory, "data");
-    url = `http://127.0.0.1:${await freePort()}`;
-    peerUrl = `http://127.0.0.1:${await freePort()}`;
+    url = await freeUrl();
+    peerUrl = await freeUrl();
   });
 
   afterEach(async () => {

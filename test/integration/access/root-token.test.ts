@@ -4,7 +4,7 @@ import { afterEach, expect, onTestFinished, test } from "vitest";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { createApiToken } from "../../../node/security/api-token.ts";
 import { runCommand } from "../../support/command.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freePort, freeUrl } from "../../support/free-port.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { Child } from "../../support/child.ts";
@@ -13,7 +13,7 @@ const TIMEOUT = "--timeout=60000";
 const directory = temporaryFolder();
 const port = await freePort();
 const url = `http://127.0.0.1:${port}`;
-const peerUrl = `http://127.0.0.1:${await freePort()}`;
+const peerUrl = await freeUrl();
 let child: Child | undefined;
 
 afterEach(() => child?.stop());

@@ -4,17 +4,18 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { connect } from "../../../node/client/connect.ts";
 import type { ConcordError } from "../../../common/errors.ts";
-import { CHANNELS } from "../../../node/observability/channels.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
+import { until } from "../../support/wait.ts";
+import { EventRecorder } from "../../support/event-recorder.ts";
 
 const [KIB, MIB] = [1 << 10, 1 << 20];
 const LONG_TIMEOUT = { timeoutMs: 60_000 };
 const DENIED = { code: "CONCORD_PERMISSION_DENIED" };
 const FULL = { code: "CONCORD_TENANT_FULL" };
 
-async function started(names: string[], quotaBytes: number) {
-  const cluster = await ServerCluster.start(SILENT_LOGGER, [`--quota-backend-bytes=${quotaBytes}`], names);
+async function started(names: string[], quotaBytes: number, ...flags: string[]) {
+  const cluster = await ServerCluster.start(SILENT_LOGGER, [`--quota-backend-bytes=${quotaBytes}`, ...flags], names);
   onTestFinished(() => cluster.stop());
   await using setup = new AdminClient(cluster.urls[0]!, LONG_TIMEOUT);
   const tokens: Record<string, string> = {};
@@ -93,28 +94,32 @@ describe("the history of a tenant", () => {
   });
 
   test("is the same after a restart, a snapshot and a change of leader", async () => {
-    const { cluster, admin, admins, storeOf, historyAt, compact } = await started(["a", "b", "c"], 16 * MIB);
+    const { cluster, admin, admins, storeOf, historyAt, compact } = await started(
+      ["a", "b", "c"],
+      16 * MIB,
+      "--snapshot-count=1",
+    );
     const ids = await Promise.all(admins.map(async (each) => (await each.status()).id));
     await admin.transfer(ids[0]);
     const [shop, blog] = [await storeOf("shop", 1), await storeOf("blog", 1)];
     await admin.access.putTenant("shop", { prefix: "shop/", limits: { historyBytes: 4 * MIB } });
     await cluster.servers[2]!.stop();
-    for (let round = 0; round < 80; round += 1) {
-      await blog.put("blog/k", randomBytes(MIB));
+    const recorder = new EventRecorder();
+    onTestFinished(() => recorder.stop());
+    const checkpoints = (name: string) =>
+      recorder.of("checkpoint").filter(({ node, step }) => node.name === name && step === "written").length;
+    // A pause after these writes causes a checkpoint. By the second one, the stopped member's entries have been dropped.
+    for (const round of [1, 2]) {
+      for (let count = 0; count < 2; count += 1) await blog.put("blog/k", randomBytes(MIB));
       await compact();
-      // The sweep frees compacted versions in the background.
-      await expect.poll(async () => (await admin.access.tenant("blog")).usage.historyBytes).toBeLessThan(4 * MIB);
+      await until(() => checkpoints("a") >= round && checkpoints("b") >= round);
     }
     expect(await flood(shop, 16 * KIB)).toMatchObject(FULL);
     const history = await historyAt();
     expect(history).toBeLessThan(4 * MIB + 32 * 17 * KIB);
-    const steps: string[] = [];
-    const note = (event: unknown) => void steps.push((event as { step: string }).step);
-    CHANNELS.snapshot.subscribe(note);
-    onTestFinished(() => CHANNELS.snapshot.unsubscribe(note));
     await cluster.restart(2);
     await expect.poll(() => historyAt(2)).toBe(history);
-    expect(steps).toContain("received");
+    expect(recorder.of("snapshot").map(({ step }) => step)).toContain("received");
     await cluster.servers[1]!.stop();
     await cluster.restart(1);
     await expect.poll(() => historyAt(1)).toBe(history);

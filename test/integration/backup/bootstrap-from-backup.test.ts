@@ -6,13 +6,11 @@ import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import type { MemberStatus } from "../../../node/contract/admin.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { connect } from "../../../node/client/connect.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
-import { NodeServer } from "../../../node/server.ts";
+import type { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
-import { freePort } from "../../support/free-port.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { startMember } from "../../support/member.ts";
 
 // These tests bootstrap a cluster from a backup on one waiting member, which the others then join.
 
@@ -29,14 +27,10 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((server) => server.stop()));
 });
 
-async function start(name: string, ...flags: string[]): Promise<{ readonly client: string; readonly peer: string }> {
-  const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
-  const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, `--listen-client-urls=${client}`];
-  const all = [...own, `--listen-peer-urls=${peer}`, ...flags];
-  const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), LOGGER_OFF);
-  open.push(server);
-  await server.start();
-  return { client, peer };
+async function start(name: string, ...flags: string[]) {
+  const member = await startMember(join(directory, name), `--name=${name}`, ...flags);
+  open.push(member.server);
+  return member;
 }
 
 async function backup(): Promise<string> {

@@ -3,17 +3,14 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { CHUNK_BYTES, HEADER_BYTES, TAG_BYTES } from "../../../common/objects/encryption.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
 import { Concord } from "../../../node/index.ts";
-import { NodeServer } from "../../../node/server.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { startMember } from "../../support/member.ts";
 
 const [FIRST, SECOND] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
 const SUCCESS = { status: 0, err: "" };
@@ -36,12 +33,9 @@ function keyFlag(name: string, ...keys: readonly string[]): string {
   return `--seal-key-file=${at(name)}`;
 }
 
-async function startMember(name: string, ...more: readonly string[]): Promise<string> {
-  const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
-  const flags = [`--data-dir=${at(name)}`, `--listen-client-urls=${client}`, `--listen-peer-urls=${peer}`, ...more];
-  const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), LOGGER_OFF);
+async function start(name: string, ...more: readonly string[]): Promise<string> {
+  const { server, client } = await startMember(at(name), ...more);
   ends.push(() => server.stop());
-  await server.start();
   return client;
 }
 
@@ -62,7 +56,7 @@ beforeEach(async () => {
   directory = temporaryFolder();
   [first, second] = [keyFlag("first", FIRST), keyFlag("second", SECOND)];
   bucket = await FakeBucket.open();
-  url = await startMember("member", "--cluster-uid=ours");
+  url = await start("member", "--cluster-uid=ours");
   store = await connect({ endpoints: [url] });
   ends.push(
     () => bucket.close(),
@@ -96,7 +90,7 @@ describe("an encrypted backup", () => {
       const bytes = readFileSync(at(name));
       const end = (chunks: number): number => HEADER_BYTES + chunks * (CHUNK_BYTES + TAG_BYTES);
       const reordered = [[0, end(1)], [end(2), end(3)], [end(1), end(2)], [end(3)]];
-      const waiting = await startMember("waiting", "--start-mode=wait");
+      const waiting = await start("waiting", "--start-mode=wait");
       for (const [changed, flags, reason] of [
         [bytes, [], "pass it with --seal-key-file"],
         [bytes, [second], "add it to the encryption key file"],
@@ -248,7 +242,7 @@ describe("an encrypted continuous backup", () => {
   });
 
   test("does not accept another cluster's log, an unencrypted log or a data directory as its own", async () => {
-    const other = await startMember("other");
+    const other = await start("other");
     await using theirs = await connect({ endpoints: [other] });
     const stops = [ship(at("b"), first), ship(at("plain")), ship(at("theirs"), first, `--endpoints=${other}`)];
     await Promise.all([verifies(at("b/"), first), verifies(at("plain/")), verifies(at("theirs/"), first)]);
@@ -273,7 +267,7 @@ describe("an encrypted continuous backup", () => {
   });
 
   test("is found next to an older one with another key, but not guessed next to a newer one", async () => {
-    const stop = ship(at("b"), second, `--endpoints=${await startMember("other", "--cluster-uid=theirs")}`);
+    const stop = ship(at("b"), second, `--endpoints=${await start("other", "--cluster-uid=theirs")}`);
     await verifies(at("b/"), second);
     await stop();
     ship(at("b"), first);

@@ -1,19 +1,15 @@
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { connect } from "../../../node/client/connect.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
-import { NodeServer } from "../../../node/server.ts";
 import type { ConcordBackupStatus } from "../../../operator/api/v1alpha1/backup.ts";
 import { type BackupInfo, type BackupPlan, FINALIZER, planBackup } from "../../../operator/plan/backup.ts";
 import { continuousLocation } from "../../../operator/resources/shipper.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
-import { freePort } from "../../support/free-port.ts";
 import { NOW } from "../../support/operator-observed.ts";
 import { ShipperProcess } from "../../support/shipper-process.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { startMember } from "../../support/member.ts";
 
 /** Two Kubernetes clusters use the same names and share one bucket. */
 const NAMES = { namespace: "default", name: "demo" } as const;
@@ -33,12 +29,8 @@ let [east, west]: readonly Cluster[] = [];
 const ends: (() => Promise<unknown>)[] = [];
 
 async function start(uid: string): Promise<Cluster> {
-  const [url, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
-  const flags = [`--data-dir=${join(directory, uid)}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peer}`];
-  const all = [...flags, "--name=a", `--cluster-uid=${uid}`];
-  const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), LOGGER_OFF);
+  const { server, client: url } = await startMember(join(directory, uid), "--name=a", `--cluster-uid=${uid}`);
   ends.push(() => server.stop());
-  await server.start();
   await using store = await connect({ endpoints: [url] });
   await store.put("who", uid);
   // This request has no timeout, because the process may stall.

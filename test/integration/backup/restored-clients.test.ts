@@ -8,7 +8,7 @@ import { ConfigurationSource } from "../../../node/config/source.ts";
 import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freePort, freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 
 const BUMP = 1_000_000_000;
@@ -26,7 +26,7 @@ afterEach(async () => {
 /** Starts a single-member cluster in the data directory with this name. */
 async function start(name: string, port: number, ...flags: string[]) {
   const url = `http://127.0.0.1:${port}`;
-  const peer = `http://127.0.0.1:${await freePort()}`;
+  const peer = await freeUrl();
   const all = [`--data-dir=${join(directory, name)}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peer}`];
   const source = new ConfigurationSource(() =>
     loadConfiguration([...all, "--shutdown-delay-duration=0", ...flags], {}),

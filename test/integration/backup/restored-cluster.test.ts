@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 import type { LocalMember } from "../../../node/cli/local-cluster.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import type { MemberStatus } from "../../../node/contract/admin.ts";
@@ -11,29 +11,26 @@ import { runCommand } from "../../support/command.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
 import { Child } from "../../support/child.ts";
+import { type StartedMember, startMember } from "../../support/member.ts";
 
 const BUMP = 1_000_000_000;
 let directory: string;
 let file: string;
-const clusters: ProcessCluster[] = [];
 
 beforeEach(() => {
   directory = temporaryFolder();
   file = join(directory, "backup");
 });
 
-afterEach(async () => {
-  await Promise.all(clusters.splice(0).map((cluster) => cluster.stop()));
-});
-
-async function start(...parameters: Parameters<typeof ProcessCluster.start>): Promise<ProcessCluster> {
-  const cluster = await ProcessCluster.start(...parameters);
-  clusters.push(cluster);
-  await cluster.healthy();
-  return cluster;
+/** Starts a single member in this process. */
+async function start(dataDir = temporaryFolder()): Promise<StartedMember> {
+  const member = await startMember(dataDir);
+  onTestFinished(() => member.server.stop());
+  await member.server.ready();
+  return member;
 }
 
-async function statusOf({ clientUrl }: LocalMember): Promise<MemberStatus> {
+async function statusOf(clientUrl: string): Promise<MemberStatus> {
   await using admin = new AdminClient(clientUrl);
   return await admin.status();
 }
@@ -46,12 +43,9 @@ async function restore(member: LocalMember, all: readonly LocalMember[]): Promis
   expect(result).toMatchObject({ status: 0, err: "" });
 }
 
-/** Simulates a loss: writes keys to a single-member cluster, backs it up, writes more, and kills it. */
+/** Simulates a loss: writes keys to a single-member cluster, backs it up, writes more, and stops it. */
 async function lose(): Promise<MemberStatus & { readonly k7: number; readonly k0Deleted: number }> {
-  const cluster = await start(1);
-  const [member] = cluster.members;
-  const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: cluster.endpoints.join(",") });
-  const { clientUrl } = member!;
+  const { server, client: clientUrl } = await start();
   await using kv = await connect({ endpoints: [clientUrl] });
   for (let at = 0; at < 50; at += 1) await kv.put(`k${at}`, `v${at}`, { idempotencyKey: Buffer.from(`key ${at}`) });
   const k0Deleted = (await kv.delete("k0")).revision;
@@ -59,19 +53,21 @@ async function lose(): Promise<MemberStatus & { readonly k7: number; readonly k0
   const lease = await kv.lease(3000, { id: 0xaan });
   await kv.put("leased", "v", { lease: lease.id });
   await kv.put("ends", "v", { ttlMs: 4_000_000 });
-  expect(await run("snapshot", "save", file)).toMatchObject({ status: 0 });
-  const status = await statusOf(member!);
+  expect(await runCommand(["snapshot", "save", file], { endpoints: clientUrl })).toMatchObject({ status: 0 });
+  const status = await statusOf(clientUrl);
   await kv.put("after", "the backup");
-  await cluster.end(member!, "SIGKILL");
+  await server.stop();
   return { ...status, k7, k0Deleted };
 }
 
 test("three members restored from one file have the lost cluster's data under a new identity", async () => {
   const lost = await lose();
-  const cluster = await start(3, async (members) => {
+  const cluster = await ProcessCluster.start(3, async (members) => {
     for (const member of members) await restore(member, members);
   });
-  const statuses = await Promise.all(cluster.members.map(statusOf));
+  onTestFinished(() => cluster.stop());
+  await cluster.healthy();
+  const statuses = await Promise.all(cluster.endpoints.map(statusOf));
   const [first] = statuses;
   expect(first?.clusterId).not.toBe(lost.clusterId);
   expect(new Set(statuses.map(({ clusterId }) => clusterId)).size).toBe(1);
@@ -107,21 +103,19 @@ test("three members restored from one file have the lost cluster's data under a 
 
 test("a single member can be restored with its original revisions", async () => {
   const lost = await lose();
-  const cluster = await start(1, async ([member]) => {
-    const own = ["--name", member!.name, "--initial-advertise-peer-urls", member!.peerUrl, "--revision-bump", "0"];
-    const argv = ["snapshot", "restore", file, "--data-dir", member!.dataDir, ...own];
-    expect(await runCommand(argv)).toMatchObject({ status: 0 });
-  });
-  await using kv = await connect({ endpoints: [cluster.members[0]!.clientUrl] });
+  const dataDir = join(directory, "restored");
+  const argv = ["snapshot", "restore", file, "--data-dir", dataDir, "--revision-bump", "0"];
+  expect(await runCommand(argv)).toMatchObject({ status: 0 });
+  await using kv = await connect({ endpoints: [(await start(dataDir)).client] });
   expect((await kv.list({ key: "k0" }, { revision: lost.k0Deleted - 1 }))[0]?.text()).toBe("v0");
   expect(await kv.read("k7")).toMatchObject({ modRevision: lost.k7 });
 });
 
 test("a killed restore leaves a directory that cannot start, and can be repeated", async () => {
-  const cluster = await start(1);
-  await using kv = await connect({ endpoints: [cluster.members[0]!.clientUrl] });
+  const { client } = await start();
+  await using kv = await connect({ endpoints: [client] });
   for (let at = 0; at < 20; at += 1) await kv.put(`k${at}`, randomBytes(1_000_000));
-  const saved = await runCommand(["snapshot", "save", file], { endpoints: cluster.endpoints.join(",") });
+  const saved = await runCommand(["snapshot", "save", file], { endpoints: client });
   expect(saved).toMatchObject({ status: 0 });
 
   const target = join(directory, "restored");

@@ -2,14 +2,13 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeAll, expect, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { NodeServer } from "../../../node/server.ts";
+import type { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { createMember } from "../../support/member.ts";
 
 const TIMEOUT = "--timeout=60000";
 const ANN = { name: "ann", password: "stolen later" };
@@ -27,7 +26,7 @@ async function concord(...argv: string[]): Promise<string> {
 }
 
 async function member(name: string) {
-  const [url, peerUrl] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
+  const [url, peerUrl] = [await freeUrl(), await freeUrl()];
   const dataDir = temporaryFolder();
   const own = [`--name=${name}`, `--data-dir=${dataDir}`, `--initial-advertise-peer-urls=${peerUrl}`];
   const warnings: string[] = [];
@@ -42,7 +41,7 @@ async function member(name: string) {
     restore: (...flags: string[]) => concord("snapshot", "restore", backup, ...own, ...flags),
     async start(...more: string[]): Promise<NodeServer> {
       const flags = [...own, `--listen-client-urls=${url}`, `--listen-peer-urls=${peerUrl}`, "--audit=off", ...more];
-      const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), logger);
+      const server = createMember(flags, logger);
       running.push(server);
       await server.start();
       return server;

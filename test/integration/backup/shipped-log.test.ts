@@ -6,11 +6,8 @@ import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
 import { CHANNELS } from "../../../node/observability/channels.ts";
 import type { Checkpointed } from "../../../node/observability/events.ts";
-import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { sized } from "../../support/depth.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
@@ -18,6 +15,7 @@ import { freePort } from "../../support/free-port.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { ShipperProcess } from "../../support/shipper-process.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { startMember } from "../../support/member.ts";
 
 let directory: string;
 /** Destination of the shipper. */
@@ -40,16 +38,9 @@ async function startCluster(): Promise<ServerCluster> {
 }
 
 /** Starts a single-member cluster. */
-async function startMember(
-  dataDir: string,
-  ...flags: string[]
-): Promise<{ readonly url: string; readonly server: NodeServer }> {
-  const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
-  const own = [`--data-dir=${dataDir}`, `--listen-client-urls=${client}`, `--listen-peer-urls=${peer}`];
-  const source = new ConfigurationSource(() => loadConfiguration([...own, "--name=a", ...flags], {}));
-  const server = new NodeServer(source, LOGGER_OFF);
+async function startAlone(dataDir: string, ...flags: string[]) {
+  const { server, client } = await startMember(dataDir, "--name=a", ...flags);
   ends.push(() => server.stop());
-  await server.start();
   return { url: client, server };
 }
 
@@ -122,7 +113,7 @@ describe("a cluster whose log is shipped", () => {
       const dataDir = join(directory, name);
       const argv = ["snapshot", "restore", `${prefix}/`, "--data-dir", dataDir, "--name", "a", "--revision-bump", "0"];
       expect(await runCommand([...argv, ...target])).toMatchObject({ status: 0, err: "" });
-      const member = await startMember(dataDir);
+      const member = await startAlone(dataDir);
       await using copy = await connect({ endpoints: [member.url] });
       return await contentsOf(copy);
     };
@@ -137,7 +128,7 @@ describe("a cluster whose log is shipped", () => {
     expect(await restored("time", "--to-time", time)).toEqual(history.get(middle)!.contents);
     expect(await restored("newest")).toEqual(contents);
 
-    const waiting = await startMember(join(directory, "founded"), "--start-mode=wait");
+    const waiting = await startAlone(join(directory, "founded"), "--start-mode=wait");
     await using admin = new AdminClient(waiting.url);
     const { id } = await admin.status();
     const own = ["--member-id", id, "--member-name", "a", "--cluster-id", "00000000000000cd"];
@@ -149,7 +140,7 @@ describe("a cluster whose log is shipped", () => {
 
   test("starts over with a full backup and reports the gap if no member still has the log", async () => {
     const dataDir = join(directory, "a");
-    const before = await startMember(dataDir);
+    const before = await startAlone(dataDir);
     const store = await connect({ endpoints: [before.url] });
     const { revision } = await store.put("k", "before");
     const shipper = ship([before.url]);
@@ -162,7 +153,7 @@ describe("a cluster whose log is shipped", () => {
     await store.close();
     await before.server.stop();
 
-    const after = await startMember(dataDir);
+    const after = await startAlone(dataDir);
     await using again = await connect({ endpoints: [after.url] });
     ship([after.url]);
     const last = await again.put("k", "after");
@@ -184,7 +175,7 @@ describe("a bucket", () => {
     const bucket = await FakeBucket.open();
     ends.push(() => bucket.close());
     const location = "s3://bucket/pre/fix";
-    const { url } = await startMember(join(directory, "a"));
+    const { url } = await startAlone(join(directory, "a"));
     await using store = await connect({ endpoints: [url] });
     const shippers = [ship([url], location, bucket.env), ship([url], location, bucket.env)];
     const write = async (count: number): Promise<number> => {
@@ -215,7 +206,7 @@ describe("a shipper", () => {
     const bucket = await FakeBucket.open();
     ends.push(() => bucket.close());
     const location = "s3://bucket/pre/fix";
-    const { url } = await startMember(join(directory, "a"));
+    const { url } = await startAlone(join(directory, "a"));
     await using store = await connect({ endpoints: [url] });
     const start = async (env: Record<string, string>) => {
       const address = `127.0.0.1:${await freePort()}`;
@@ -259,7 +250,7 @@ describe("a state that cannot be restored", () => {
   /** Ships three full segments and a partial one. That takes seconds, so each test gets a copy. */
   beforeAll(async () => {
     once = temporaryFolder();
-    const { url, server } = await startMember(join(once, "a"));
+    const { url, server } = await startAlone(join(once, "a"));
     const store = await connect({ endpoints: [url] });
     const shipper = ship([url], original());
     await shippedUpTo(1, original());

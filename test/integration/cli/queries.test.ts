@@ -1,11 +1,8 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
-import { NodeServer } from "../../../node/server.ts";
+import type { NodeServer } from "../../../node/server.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
-import { freePort } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { startMember } from "../../support/member.ts";
 
 // One member serves all tests, and each test has its own prefix.
 
@@ -15,14 +12,7 @@ let server: NodeServer;
 let endpoints: string;
 
 beforeAll(async () => {
-  endpoints = `http://127.0.0.1:${await freePort()}`;
-  const flags = [
-    `--data-dir=${directory}`,
-    `--listen-client-urls=${endpoints}`,
-    `--listen-peer-urls=http://127.0.0.1:${await freePort()}`,
-  ];
-  server = new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), LOGGER_OFF);
-  await server.start();
+  ({ server, client: endpoints } = await startMember(directory));
   await server.ready();
 });
 

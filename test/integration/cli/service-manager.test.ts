@@ -6,7 +6,7 @@ import { DgramSocket } from "node-unix-socket";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { LAUNCHER_VARIABLE, ServiceManager } from "../../../common/service-manager.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { Child, EXECUTABLE } from "../../support/child.ts";
 
@@ -32,8 +32,8 @@ beforeEach(async () => {
   socket = new DgramSocket();
   socket.bind(join(directory, "notify"));
   socket.on("data", (bytes: Buffer) => received.push(...bytes.toString().split("\n")));
-  url = `http://127.0.0.1:${await freePort()}`;
-  const peerUrl = `http://127.0.0.1:${await freePort()}`;
+  url = await freeUrl();
+  const peerUrl = await freeUrl();
   member = ["node", `-data-dir=${directory}/data`, `-listen-client-urls=${url}`, `-listen-peer-urls=${peerUrl}`];
 });
 

@@ -12,9 +12,10 @@ import {
   type WriteOptions,
 } from "../../../node/client/index.ts";
 import { FaultProxy } from "../../support/fault-proxy.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freePort, freeUrl } from "../../support/free-port.ts";
 import { LocalNode } from "../../support/local-node.ts";
 import { startTestServer, type TestServer } from "../../support/test-server.ts";
+import { until } from "../../support/wait.ts";
 
 describe.each(["session", "rest"] as const)("over %s", (transport) => {
   let server: TestServer;
@@ -54,7 +55,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   }
 
   async function applied(revision: number, at = server): Promise<void> {
-    while (at.node.machine.revision < revision) await new Promise((resolve) => setImmediate(resolve));
+    await until(() => at.node.machine.revision >= revision, { intervalMs: 1 });
   }
 
   describe("a client", () => {
@@ -167,7 +168,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     });
 
     test("tries the next endpoint if nothing is listening", async () => {
-      const nobody = `http://127.0.0.1:${await freePort()}`;
+      const nobody = await freeUrl();
       const found = await connectTo({ endpoints: [nobody, nobody, server.url] });
       expect(await found.put("a", "1")).toEqual({ revision: 2 });
     });

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Client, connect, op, when } from "../../../node/client/index.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { sized } from "../../support/depth.ts";
+import { until } from "../../support/wait.ts";
 
 // These tests run a client against three real processes, whose leader is killed repeatedly.
 
@@ -47,11 +48,11 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
       const writers = Promise.all(Array.from({ length: WRITERS }, (_, at) => write(String(at))));
       for (let kill = 0; kill < KILLS; kill += 1) {
         const before = written.size;
-        while (written.size < before + 50) await new Promise((resolve) => setImmediate(resolve));
+        await until(() => written.size >= before + 50);
         const leader = await cluster.leader();
         await cluster.end(leader, "SIGKILL");
         const after = written.size;
-        while (written.size < after + 50) await new Promise((resolve) => setImmediate(resolve));
+        await until(() => written.size >= after + 50);
         cluster.run(leader);
         await cluster.healthy();
       }
@@ -115,7 +116,7 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
       };
       await using other = await open();
       const leads = Promise.all([lead(client, "a"), lead(other, "b"), lead(other, "c")]);
-      while (tokens.length < 4) await new Promise((resolve) => setImmediate(resolve));
+      await until(() => tokens.length >= 4, { intervalMs: 1 });
       const leader = await cluster.leader();
       await cluster.end(leader, "SIGKILL");
       await leads;

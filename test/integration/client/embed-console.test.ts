@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClusterSettings } from "../../../node/contract/cluster/settings.ts";
 import type { ClusterStatus } from "../../../node/contract/cluster/status.ts";
 import { Concord } from "../../../node/index.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freeUrl } from "../../support/free-port.ts";
 
 const TOKEN = "a-token-that-stays-here";
 let stores: Concord[] = [];
@@ -11,9 +11,7 @@ const get = async <T>(path: string): Promise<T> =>
   (await (await fetch(`${stores[0]!.clientUrls[0]}/api/v1/${path}`)).json()) as T;
 
 beforeAll(async () => {
-  const members = await Promise.all(
-    ["r1", "r2", "r3"].map(async (name) => ({ name, peerUrls: [`http://127.0.0.1:${await freePort()}`] })),
-  );
+  const members = await Promise.all(["r1", "r2", "r3"].map(async (name) => ({ name, peerUrls: [await freeUrl()] })));
   const own = [{ listenClientUrls: ["http://127.0.0.1:0"] }, {}, { quotaBytes: 5_000_000 }];
   stores = await Promise.all(
     members.map(({ name }, at) => Concord.open({ name, memory: true, cluster: { members, token: TOKEN }, ...own[at] })),

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { memberId } from "../../../node/client/members.ts";
 import { Concord } from "../../../node/index.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freeUrl } from "../../support/free-port.ts";
 
 const LIKE_AN_ID = "0123456789abcdef";
 
@@ -21,8 +21,7 @@ test("an ID wins over a name, and a name must be unique", () => {
 
 test.each(["store.admin", "AdminClient"])("%s takes names wherever it takes IDs", async (subject) => {
   const members = [];
-  for (const name of ["a", "web.1", LIKE_AN_ID])
-    members.push({ name, peerUrls: [`http://127.0.0.1:${await freePort()}`] });
+  for (const name of ["a", "web.1", LIKE_AN_ID]) members.push({ name, peerUrls: [await freeUrl()] });
   const options = { memory: true, cluster: { members }, listenClientUrls: ["http://127.0.0.1:0"] } as const;
   const stores = await Promise.all(members.map(({ name }) => Concord.open({ ...options, name })));
   for (const store of stores) onTestFinished(() => store.close());

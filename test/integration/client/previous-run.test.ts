@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { Concord, type OpenOptions } from "../../../node/index.ts";
 import { runCommand } from "../../support/command.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 
 type Options = Pick<OpenOptions, "auth" | "cluster" | "listenClientUrls">;
@@ -69,7 +69,7 @@ test("everything stays if this run or the last one has listeners", async () => {
 });
 
 test("everything stays if the last run was a member of a cluster", async () => {
-  const members = [{ name: "default", peerUrls: [`http://127.0.0.1:${await freePort()}`] }];
+  const members = [{ name: "default", peerUrls: [await freeUrl()] }];
   expect(await heldIn(await open(await killed({ cluster: { members } })))).toEqual(ALL_HELD);
 });
 

@@ -1,14 +1,12 @@
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
-import { NodeServer } from "../../../node/server.ts";
-import { freePort } from "../../support/free-port.ts";
+import type { NodeServer } from "../../../node/server.ts";
+import { freeUrl } from "../../support/free-port.ts";
 import { STEADY_LEADER } from "../../support/server-cluster.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
+import { createMember } from "../../support/member.ts";
 
 // These tests add and remove members in the way that runbooks and scripts for etcd do.
 
@@ -44,7 +42,7 @@ afterEach(async () => {
 });
 
 async function allocate(name: string): Promise<MemberAddress> {
-  return { name, client: `http://127.0.0.1:${await freePort()}`, peer: `http://127.0.0.1:${await freePort()}` };
+  return { name, client: await freeUrl(), peer: await freeUrl() };
 }
 
 async function start(
@@ -60,7 +58,7 @@ async function start(
     ...(list.length === 0 ? [] : [`--initial-cluster=${list.map((each) => `${each.name}=${each.peer}`).join(",")}`]),
     ...flags,
   ];
-  const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), LOGGER_OFF);
+  const server = createMember(all);
   open.push(server);
   await server.start();
   return server;

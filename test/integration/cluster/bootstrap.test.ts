@@ -3,13 +3,12 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { connect } from "../../../node/client/connect.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
 import { systemEnvironment } from "../../../node/runtime/system-environment.ts";
-import { NodeServer } from "../../../node/server.ts";
+import type { NodeServer } from "../../../node/server.ts";
 import { EtcdClient } from "../../chaos/etcd-client.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { createMember, startMember } from "../../support/member.ts";
 
 // These tests show how clients see a cluster that was bootstrapped for two members and has only one so far.
 
@@ -26,14 +25,10 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((server) => server.stop()));
 });
 
-async function start(name: string): Promise<{ readonly client: string; readonly peer: string }> {
-  const [client, peer] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`];
-  const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, "--start-mode=wait"];
-  const all = [...own, `--listen-client-urls=${client}`, `--listen-peer-urls=${peer}`];
-  const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), LOGGER_OFF);
-  open.push(server);
-  await server.start();
-  return { client, peer };
+async function start(name: string) {
+  const member = await startMember(join(directory, name), `--name=${name}`, "--start-mode=wait");
+  open.push(member.server);
+  return member;
 }
 
 test("a write waits for the bootstrap to complete, on every API", async () => {
@@ -87,7 +82,7 @@ test("a member that stops ends the requests that are waiting for the bootstrap",
 
 test("with two of three members running, the log names the missing one once and suggests a list without it", async () => {
   const list: Record<string, string> = {};
-  for (const name of ["a", "b", "c"]) list[name] = `http://127.0.0.1:${await freePort()}`;
+  for (const name of ["a", "b", "c"]) list[name] = await freeUrl();
   const initialCluster = (names: readonly string[]): string =>
     `--initial-cluster=${names.map((name) => `${name}=${list[name] ?? ""}`).join(",")}`;
   const warnings: unknown[] = [];
@@ -97,8 +92,8 @@ test("with two of three members running, the log names the missing one once and 
       if ("missing" in fields && String(fields.missing) === "b") warnings.push(fields);
     };
     const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, `--listen-peer-urls=${list[name] ?? ""}`];
-    const all = [...own, `--listen-client-urls=http://127.0.0.1:${await freePort()}`, flag];
-    const server = new NodeServer(new ConfigurationSource(() => loadConfiguration(all, {})), { ...LOGGER_OFF, warn });
+    const all = [...own, `--listen-client-urls=${await freeUrl()}`, flag];
+    const server = createMember(all, { ...LOGGER_OFF, warn });
     open.push(server);
     await server.start();
     return server;

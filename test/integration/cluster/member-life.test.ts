@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest"
 import { localMembers, type LocalMember, memberArguments } from "../../../node/cli/local-cluster.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { asNewer, filesWith, flipBytes } from "../../support/data-files.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freePort, freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
 import { Child } from "../../support/child.ts";
@@ -44,7 +44,7 @@ describe("a single member", () => {
     member = {
       ...alone(directory),
       clientUrl: `http://127.0.0.1:${port}`,
-      peerUrl: `http://127.0.0.1:${await freePort()}`,
+      peerUrl: await freeUrl(),
     };
   });
 

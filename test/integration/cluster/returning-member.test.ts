@@ -1,13 +1,13 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { NodeServer } from "../../../node/server.ts";
-import { freePort } from "../../support/free-port.ts";
+import type { NodeServer } from "../../../node/server.ts";
+import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { createMember } from "../../support/member.ts";
+import { until } from "../../support/wait.ts";
 
 // These tests start a member with flags that do not match its data directory.
 
@@ -25,8 +25,8 @@ const logger: Logger = { ...SILENT_LOGGER, warn: (message) => void warnings.push
 
 const allocate = async (name: string): Promise<MemberAddress> => ({
   name,
-  client: `http://127.0.0.1:${await freePort()}`,
-  peer: `http://127.0.0.1:${await freePort()}`,
+  client: await freeUrl(),
+  peer: await freeUrl(),
 });
 
 function server({ name, client, peer }: MemberAddress, list: readonly MemberAddress[], folder = name): NodeServer {
@@ -37,7 +37,7 @@ function server({ name, client, peer }: MemberAddress, list: readonly MemberAddr
     `--listen-peer-urls=${peer}`,
     `--initial-cluster=${list.map((each) => `${each.name}=${each.peer}`).join(",")}`,
   ];
-  return new NodeServer(new ConfigurationSource(() => loadConfiguration(flags, {})), logger);
+  return createMember(flags, logger);
 }
 
 async function start(address: MemberAddress, list: readonly MemberAddress[] = addresses): Promise<void> {
@@ -89,5 +89,5 @@ test("a new member reports that the others on its list already have a cluster wi
   const late = await allocate("late");
   warnings.length = 0;
   await start(late, [...addresses, late]);
-  while (!warnings.some((each) => each.includes("Add this member to that cluster"))) await new Promise(setImmediate);
+  await until(() => warnings.some((each) => each.includes("Add this member to that cluster")));
 });

@@ -1,18 +1,16 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { connect, type Client } from "../../../node/client/connect.ts";
 import { fileLocation } from "../../../common/objects/file-location.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
 import type { ImportedRow } from "../../../node/machine/pages/imported-store.ts";
 import { EtcdSource } from "../../../node/migration/etcd-source.ts";
 import { migrate as migrateFrom } from "../../../node/migration/migrate.ts";
-import { NodeServer } from "../../../node/server.ts";
+import type { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freePort, freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { createMember } from "../../support/member.ts";
 
 // Concord serves etcd's API, so it can be the source of a migration. test/compat runs the same against etcd.
 
@@ -25,11 +23,11 @@ let store: Client;
 beforeEach(async () => {
   directory = temporaryFolder();
   file = join(directory, "backup.zst");
-  url = `http://127.0.0.1:${await freePort()}`;
+  url = await freeUrl();
   const flags = [`--data-dir=${directory}/data`, `--listen-client-urls=${url}`];
-  const peer = `http://127.0.0.1:${await freePort()}`;
+  const peer = await freeUrl();
   const peers = [`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`];
-  server = new NodeServer(new ConfigurationSource(() => loadConfiguration([...flags, ...peers], {})), LOGGER_OFF);
+  server = createMember([...flags, ...peers]);
   await server.start();
   store = await connect({ endpoints: [url] });
 });
@@ -92,7 +90,7 @@ test("a cancelled or failed migration leaves no file", async () => {
   const interrupted = AbortSignal.abort();
   const cancelled = await runCommand(["migrate", "save", file], { endpoints: url, interrupted });
   expect(cancelled).toMatchObject({ status: 130, err: expect.stringContaining("CONCORD_CANCELLED") });
-  const nobody = await runCommand(["migrate", "save", file], { endpoints: `http://127.0.0.1:${await freePort()}` });
+  const nobody = await runCommand(["migrate", "save", file], { endpoints: await freeUrl() });
   expect(nobody).toMatchObject({ status: 69, err: expect.stringContaining("ECONNREFUSED") });
   expect(await migrate("save", file, "--user=root")).toMatchObject({ status: 64 });
   // The path is checked before following starts.

@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { NodeDisk } from "../../../node/storage/node-disk.ts";
 import { NoteFiles } from "../../../node/storage/note-files.ts";
 import { runCommand } from "../../support/command.ts";
-import { freePort } from "../../support/free-port.ts";
+import { freeUrl } from "../../support/free-port.ts";
 import { expectVoters, Load, Replicas, SECRET, votersOf } from "./replicas.ts";
 import { Child } from "../../support/child.ts";
 
@@ -22,7 +22,7 @@ function startNode(replicas: Replicas, url: string, ...flags: string[]): Child {
 
 test("concord node joins embedded replicas, hands its vote over at SIGTERM, and can leave", async () => {
   const replicas = await Replicas.at(4);
-  const url = `http://127.0.0.1:${await freePort()}`;
+  const url = await freeUrl();
   const first = startNode(replicas, url);
   const [a, b] = await Promise.all([replicas.open(1), replicas.open(2), first.printed(READY)]);
   const name = new NoteFiles(new NodeDisk(), replicas.path("node-0/default.concord")).read("name");
