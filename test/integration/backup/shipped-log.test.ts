@@ -15,6 +15,7 @@ import { freePort } from "../../support/free-port.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { ShipperProcess } from "../../support/shipper-process.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { until } from "../../support/wait.ts";
 import { startMember } from "../../support/member.ts";
 
 let directory: string;
@@ -70,7 +71,7 @@ async function verified(location = prefix, env: Record<string, string> = {}): Pr
 
 const shippedUpTo = async (revision: number, location = prefix, env: Record<string, string> = {}): Promise<void> => {
   const last = async (): Promise<number> => (await verified(location, env))?.ranges.at(-1)?.to.revision ?? 0;
-  await expect.poll(last, { interval: 300 }).toBeGreaterThanOrEqual(revision);
+  await until(async () => (await last()) >= revision, { intervalMs: 300 });
 };
 
 const contentsOf = async (store: Client): Promise<Record<string, string>> =>

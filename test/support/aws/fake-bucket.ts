@@ -3,7 +3,6 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer, Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { buffer } from "node:stream/consumers";
 import type { KeyPair } from "../../../common/certificates/pki.ts";
 import { type Signed, signedBy } from "./signature.ts";
 
@@ -90,7 +89,7 @@ export class FakeBucket {
         : (request.method ?? "");
     const what = `${verb} ${key}`;
     this.requests.push(what);
-    const body = await buffer(request).catch(() => undefined);
+    const body = await request.toArray().then((chunks: Buffer[]) => Buffer.concat(chunks), () => undefined);
     if (body === undefined || this.breaks(what, false)) {
       request.socket.destroy();
       return;
