@@ -1,6 +1,6 @@
 // A worker of recipes.test.ts. It reports each job or tick that it starts, and commits the result that the test sends.
 import { once } from "node:events";
-import { connect, type KeyValueStore, op, type Operation } from "../../../node/client/index.ts";
+import { connect, type KeyValueStore, op, type Operation } from "concord-kv/client";
 
 type Cron = (
   store: KeyValueStore,

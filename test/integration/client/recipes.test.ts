@@ -1,13 +1,12 @@
 import { type ChildProcess } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { openServer } from "../../conformance/apis/member.ts";
 import { sized } from "../../support/depth.ts";
 import { Prng } from "../../support/prng.ts";
-import { fencedExamples, ROOT } from "../../repository/documents.ts";
+import { fencedExamples } from "../../repository/documents.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { Child } from "../../support/child.ts";
 
@@ -20,12 +19,11 @@ const directory = temporaryFolder();
 
 /** The cron recipe is taken from the manual, with the shortest TTL. */
 const RECIPE = join(directory, "cron.mts");
-const urlOf = (path: string): string => JSON.stringify(pathToFileURL(join(ROOT, path)).href);
 writeFileSync(
   RECIPE,
   fencedExamples("docs/develop/recipes.md")
     .find(({ code }) => code.includes("function cron"))!
-    .code.replace('"concord-kv/client"', urlOf("node/client/index.ts"))
+    .code.replace('"concord-kv/client"', JSON.stringify(import.meta.resolve("concord-kv/client")))
     .replace('"croner"', JSON.stringify(import.meta.resolve("croner")))
     .replace("ttlSeconds: 5", "ttlSeconds: 2"),
 );

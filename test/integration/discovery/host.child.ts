@@ -37,7 +37,7 @@ async function multicast(from: string, datagrams: Iterable<Uint8Array>): Promise
 const commands = {
   async open(cluster: JoinOptions, readyTimeoutMs = 60_000): Promise<void> {
     // The store takes most of the time to load, and not every process needs it.
-    const { Concord } = await import("../../../node/index.ts");
+    const { Concord } = await import("concord-kv");
     await (opening = Concord.open({ memory: true, cluster, logger, readyTimeoutMs }));
   },
   async reset(): Promise<void> {

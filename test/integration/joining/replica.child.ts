@@ -1,5 +1,5 @@
 // A replica in a process of its own, which a test can pause or kill. It reports what its watch and its live map see.
-import { Concord, type JoinOptions, type OpenOptions } from "../../../node/index.ts";
+import { Concord, type JoinOptions, type OpenOptions } from "concord-kv";
 
 const store = await Concord.open(JSON.parse(process.argv[2] ?? "") as OpenOptions<JoinOptions>);
 const flags = await store.live("flags/", { decode: (row) => row.text() });
