@@ -64,16 +64,13 @@ test("reads the region and the endpoint from the profile", async () => {
     file,
     `[profile a]\nregion = eu-north-1\n[profile b]\nregion = eu-north-1\nservices = own\n[services own]\ns3 =\n  endpoint_url = http://minio:9000\n`,
   );
-  try {
-    for (const [profile, address] of [
-      ["a", "https://backups.s3.eu-north-1.amazonaws.com/key"],
-      ["b", "http://minio:9000/backups/key"],
-    ] as const) {
-      const end = awsVariables({ AWS_CONFIG_FILE: file, AWS_PROFILE: profile });
-      expect(await addressOf({})).toBe(address);
-      end();
-    }
-  } finally {
+  for (const [profile, address] of [
+    ["a", "https://backups.s3.eu-north-1.amazonaws.com/key"],
+    ["b", "http://minio:9000/backups/key"],
+  ] as const) {
+    const end = awsVariables({ AWS_CONFIG_FILE: file, AWS_PROFILE: profile });
+    expect(await addressOf({})).toBe(address);
+    end();
   }
 });
 

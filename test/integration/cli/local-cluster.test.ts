@@ -11,7 +11,9 @@ import { Child } from "../../support/child.ts";
 /** Starts `concord dev`. Only a signal that it can handle also ends its members. */
 function dev(directory: string, port: string, ...flags: string[]): Child {
   const child = Child.concord(["dev", "--directory", directory, "--port", port, ...flags]);
-  onTestFinished(async () => void (await child.stop("SIGTERM")));
+  onTestFinished(async () => {
+    await child.stop("SIGTERM");
+  });
   return child;
 }
 

@@ -1,4 +1,4 @@
-import { type StdioOptions } from "node:child_process";
+import type { StdioOptions } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { type EtcdMessage } from "../../support/test-server.ts";
+import type { EtcdMessage } from "../../support/test-server.ts";
 import { RestTester } from "../../support/rest-tester.ts";
 import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 

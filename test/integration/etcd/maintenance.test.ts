@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { type EtcdMessage, type StreamClient } from "../../support/test-server.ts";
+import type { EtcdMessage, StreamClient } from "../../support/test-server.ts";
 import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();

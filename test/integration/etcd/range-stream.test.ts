@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { type StreamClient } from "../../support/test-server.ts";
+import type { StreamClient } from "../../support/test-server.ts";
 import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 
 type Request = Readonly<Record<string, unknown>>;

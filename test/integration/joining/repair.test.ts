@@ -20,7 +20,9 @@ async function startChild(replicas: Replicas, slot: number, name: string): Promi
   const cluster = { join: replicas.seeds, secret: SECRET, listenPeerUrls: [replicas.url(slot)], name, ...QUICK };
   const options = JSON.stringify({ dataDir: replicas.path(name), cluster });
   const child = Child.node([`${import.meta.dirname}/replica.child.ts`, options], { ipc: true });
-  onTestFinished(async () => void (await child.stop()));
+  onTestFinished(async () => {
+    await child.stop();
+  });
   await child.message();
   return child;
 }

@@ -124,16 +124,13 @@ test("etcd clients send the key as metadata, and share it with the other APIs", 
 
 test("an embedded store remembers idempotency keys across a restart", async () => {
   const dataDir = temporaryFolder();
-  try {
-    const options = { idempotencyKey: Buffer.from("k") };
-    const first = await (async () => {
-      await using store = await Concord.open({ dataDir });
-      return await store.put("a", "1", options);
-    })();
+  const options = { idempotencyKey: Buffer.from("k") };
+  const first = await (async () => {
     await using store = await Concord.open({ dataDir });
-    await store.put("a", "2");
-    expect(await store.put("a", "1", options)).toEqual(first);
-    expect(store.get("a")?.text()).toBe("2");
-  } finally {
-  }
+    return await store.put("a", "1", options);
+  })();
+  await using store = await Concord.open({ dataDir });
+  await store.put("a", "2");
+  expect(await store.put("a", "1", options)).toEqual(first);
+  expect(store.get("a")?.text()).toBe("2");
 });

@@ -89,7 +89,10 @@ export class FakeBucket {
         : (request.method ?? "");
     const what = `${verb} ${key}`;
     this.requests.push(what);
-    const body = await request.toArray().then((chunks: Buffer[]) => Buffer.concat(chunks), () => undefined);
+    const body = await request.toArray().then(
+      (chunks: Buffer[]) => Buffer.concat(chunks),
+      () => undefined,
+    );
     if (body === undefined || this.breaks(what, false)) {
       request.socket.destroy();
       return;
