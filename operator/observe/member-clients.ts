@@ -3,7 +3,7 @@ import { AdminClient, ConcordError } from "../../node/client/index.ts";
 import type { HashReport, MemberReport } from "../plan/observed.ts";
 import { adminSecretName, CLIENT_PORT, type ClusterName, memberHost, memberOfPod } from "../resources/names.ts";
 import type { Logger } from "../runtime/logger.ts";
-import { Semaphore } from "../runtime/semaphore.ts";
+import { FairQueue } from "../../common/fair-queue.ts";
 import { secretData } from "./object-info.ts";
 import type { NamedCache } from "./named-cache.ts";
 import type { PodObject, SecretObject } from "./shapes.ts";
@@ -43,7 +43,7 @@ export class MemberClients {
   readonly #secrets: NamedCache<SecretObject>;
   readonly #log: Logger;
   readonly #options: MemberClientsOptions;
-  readonly #slots: Semaphore;
+  readonly #slots: FairQueue;
   /** Keyed by pod UID. */
   readonly #clients = new Map<string, MemberClient>();
   readonly #podsOf = new Map<string, ReadonlySet<string>>();
@@ -52,7 +52,7 @@ export class MemberClients {
     this.#secrets = secrets;
     this.#log = log;
     this.#options = options;
-    this.#slots = new Semaphore(options.concurrency ?? 16);
+    this.#slots = new FairQueue(options.concurrency ?? 16);
   }
 
   /** Requests the status of every pod. Pods that do not respond are omitted. */

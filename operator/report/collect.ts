@@ -5,7 +5,7 @@ import { LABEL, MANAGED_BY } from "../resources/labels.ts";
 import { ApiError } from "../runtime/api-error.ts";
 import { type KubernetesObject, type ObjectMeta, RESOURCES, type ResourceType } from "../runtime/kubernetes-object.ts";
 import type { RestClient } from "../runtime/rest-client.ts";
-import { Semaphore } from "../runtime/semaphore.ts";
+import { FairQueue } from "../../common/fair-queue.ts";
 import { describeNode, describePods, type EventObject, eventLine, type PodPart } from "./describe.ts";
 import { describeSecret, redactObject, redactText } from "./redact.ts";
 
@@ -60,7 +60,7 @@ class Collector {
   readonly #request: ReportRequest;
   readonly #files: ReportFile[] = [];
   readonly #failures: string[] = [];
-  readonly #requests = new Semaphore(REQUESTS_MAX);
+  readonly #requests = new FairQueue(REQUESTS_MAX);
   readonly #objects: KubernetesObject[] = [];
   readonly #uids = new Set<string>();
 

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from "vitest";
 import { ConcordError } from "../../common/errors.ts";
 import { LevelCheckpoints } from "../../node/storage/level/checkpoints.ts";
 import { Database } from "../../node/storage/level/database.ts";
-import { JobQueue } from "../../node/storage/level/job-queue.ts";
+import { Mutex } from "../../common/concurrency.ts";
 import { close, commit, load, metaAt, open, page, put, remove, verify, write } from "./checkpoint-calls.ts";
 import { temporaryFolder } from "../support/folder.ts";
 
@@ -18,7 +18,7 @@ describe("checkpoints in LevelDB", () => {
 
   /** Returns the keys of all LevelDB rows of a closed store. */
   async function rows(): Promise<string[]> {
-    const database = new Database(join(root, DIRECTORY, "db"), new JobQueue());
+    const database = new Database(join(root, DIRECTORY, "db"), new Mutex());
     await database.open();
     const keys: string[] = [];
     await database.scan((slice) => keys.push(...slice.map(([key]) => Buffer.from(key).toString("hex"))));

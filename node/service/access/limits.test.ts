@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { tenant } from "../../../test/model/access/fixture.ts";
 import { hashPassword } from "../../security/password.ts";
 import { newUser } from "./changes.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { FairQueue } from "../../../common/fair-queue.ts";
 import { type Attempt, LOGIN_LIMITS, PasswordChecks } from "./password-checks.ts";
 import { RequestRates } from "./usage.ts";
 
@@ -45,7 +45,7 @@ describe("passwords", () => {
     const { queue, attempt, guess } = checker();
     expect(await attempt()).toBe(true);
     while (queue.waiting < LOGIN_LIMITS.waitingOfAddress)
-      void queue.run(address, async () => new Promise(() => undefined));
+      void queue.run(async () => new Promise(() => undefined), address);
     await guess(20, { address });
     expect(await attempt({ address })).toBe(PAUSED);
   });
@@ -62,7 +62,7 @@ test("an address with many pending password checks delays another address by onl
   const queue = new FairQueue(2);
   const order: string[] = [];
   const lanes = ["a", "a", "a", "a", "a", "b", "b"];
-  await Promise.all(lanes.map(async (lane) => queue.run(lane, async () => Promise.resolve(order.push(lane)))));
+  await Promise.all(lanes.map(async (lane) => queue.run(async () => Promise.resolve(order.push(lane)), lane)));
   expect([order.join(""), queue.waiting]).toEqual(["aaababa", 0]);
 });
 

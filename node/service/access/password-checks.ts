@@ -3,7 +3,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { backoffMs } from "../../../common/timing.ts";
 import { hashPassword, verifyPassword } from "../../security/password.ts";
 import { BoundedMap } from "./bounded-map.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { FairQueue } from "../../../common/fair-queue.ts";
 
 export const LOGIN_LIMITS = {
   /** Half of Node's thread pool: the log needs the rest. */
@@ -62,7 +62,7 @@ export class PasswordChecks {
         `The password is longer than ${LOGIN_LIMITS.passwordLength} characters`,
       );
     this.#requireSpace(AUTHORISED);
-    return this.#queue.run(AUTHORISED, async () => hashPassword(password));
+    return this.#queue.run(async () => hashPassword(password), AUTHORISED);
   }
 
   /**
@@ -101,7 +101,7 @@ export class PasswordChecks {
     const counted = { count: before.count + 1, lastAt: this.#now() };
     this.#guesses.set(origin, counted);
     this.#requireSpace(address);
-    const check = this.#queue.run(address, async () => verifyPassword(password, hash));
+    const check = this.#queue.run(async () => verifyPassword(password, hash), address);
     this.#underWay.set(secret, check);
     if (!(await check.finally(() => this.#underWay.delete(secret)))) return false;
     this.#right.set(secret, true);

@@ -6,7 +6,7 @@ import { invariant } from "../../../common/assert.ts";
 import type { CheckpointFactory, CheckpointStore } from "../checkpoint-store.ts";
 import { LevelCheckpointStore } from "./level-checkpoint-store.ts";
 import { removeDurably, syncDirectory } from "./durable-file.ts";
-import { JobQueue } from "./job-queue.ts";
+import { Mutex } from "../../../common/concurrency.ts";
 import { PagedCheckpoint } from "./paged-checkpoint.ts";
 
 const DIRECTORY = /^checkpoint-(\d{1,15})(?:\.damaged)?$/;
@@ -16,8 +16,8 @@ const DAMAGED = ".damaged";
 export class LevelCheckpoints implements CheckpointFactory {
   readonly #dataDirectory: string;
   readonly #groupId: number;
-  /** Shared by all stores, so that LevelDB jobs run one at a time. */
-  readonly #jobs = new JobQueue();
+  /** Shared by all stores, so that LevelDB jobs leave threads of libuv's pool free for fdatasync and DNS. */
+  readonly #jobs = new Mutex();
   readonly #open = new Set<string>();
 
   /** @param options `groupId` is stored in every row. @default 0 */

@@ -4,7 +4,7 @@ import type * as classic from "classic-level";
 import { ConcordError } from "../../../common/errors.ts";
 import { requireInstalled } from "../../../common/package.ts";
 import type { Pace } from "../checkpoint-store.ts";
-import type { JobQueue } from "./job-queue.ts";
+import type { Mutex } from "../../../common/concurrency.ts";
 import { settleManifest } from "./manifest.ts";
 import type { Row } from "./scan.ts";
 
@@ -51,10 +51,10 @@ export class DamagedFilesError extends Error {
  */
 export class Database {
   readonly #path: string;
-  readonly #jobs: JobQueue;
+  readonly #jobs: Mutex;
   #level: Level | undefined;
 
-  constructor(path: string, jobs: JobQueue) {
+  constructor(path: string, jobs: Mutex) {
     this.#path = path;
     this.#jobs = jobs;
   }

@@ -2,7 +2,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import type { CheckpointStore, CheckpointWriter, LoadedCheckpoint, Pace, Page } from "../checkpoint-store.ts";
 import { WriterCalls } from "../writer-calls.ts";
-import { JobQueue } from "./job-queue.ts";
+import { Mutex } from "../../../common/concurrency.ts";
 import type { PagedCheckpoint } from "./paged-checkpoint.ts";
 import type { PendingWrite } from "./pending-write.ts";
 
@@ -12,7 +12,7 @@ type Done = (error: Error | undefined) => void;
 export class LevelCheckpointStore implements CheckpointStore {
   readonly #checkpoint: PagedCheckpoint;
   readonly #onClosed: () => void;
-  readonly #calls = new JobQueue();
+  readonly #calls = new Mutex();
   #writer: WriterCalls | undefined;
   #closed = false;
 
@@ -65,7 +65,7 @@ export class LevelCheckpointStore implements CheckpointStore {
 
 class LevelCheckpointWriter implements CheckpointWriter {
   readonly #checkpoint: PagedCheckpoint;
-  readonly #queue: JobQueue;
+  readonly #queue: Mutex;
   readonly #calls: WriterCalls;
   readonly #store: { closed(): boolean; ended(): void };
   #write: PendingWrite | undefined;
@@ -73,7 +73,7 @@ class LevelCheckpointWriter implements CheckpointWriter {
 
   constructor(
     checkpoint: PagedCheckpoint,
-    queue: JobQueue,
+    queue: Mutex,
     calls: WriterCalls,
     store: { closed(): boolean; ended(): void },
   ) {

@@ -7,7 +7,7 @@ import { newerData } from "../newer-data.ts";
 import { type Change, Database, DamagedFilesError } from "./database.ts";
 import { ExistingFiles } from "./existing-files.ts";
 import { OpenGuard } from "./guard.ts";
-import type { JobQueue } from "./job-queue.ts";
+import type { Mutex } from "../../../common/concurrency.ts";
 import { PageTable, PageTotals } from "./page-table.ts";
 import { PendingWrite } from "./pending-write.ts";
 import { META_KEY, metaValue, pageKey, readMetaRow } from "./rows.ts";
@@ -59,7 +59,7 @@ export class PagedCheckpoint {
   #newer: ConcordError | undefined;
   #stopped = false;
 
-  constructor(path: string, options: { readonly groupId: number; readonly jobs: JobQueue }) {
+  constructor(path: string, options: { readonly groupId: number; readonly jobs: Mutex }) {
     this.#path = path;
     this.#groupId = options.groupId;
     this.#database = new Database(join(path, "db"), options.jobs);

@@ -17,13 +17,19 @@ export class FairQueue {
     return this.#lanes.get(lane)?.length ?? 0;
   }
 
-  async run<T>(lane: string, job: () => Promise<T>): Promise<T> {
+  async run<T>(job: () => Promise<T>, lane = ""): Promise<T> {
     if (this.#free > 0) this.#free -= 1;
     else {
       this.#waiting += 1;
-      await new Promise<void>((resolve) => this.#lanes.set(lane, [...(this.#lanes.get(lane) ?? []), resolve]));
+      const waiters = this.#lanes.get(lane) ?? [];
+      this.#lanes.set(lane, waiters);
+      await new Promise<void>((resolve) => waiters.push(resolve));
     }
-    return job().finally(() => this.#passOn());
+    try {
+      return await job();
+    } finally {
+      this.#passOn();
+    }
   }
 
   #passOn(): void {
@@ -32,9 +38,10 @@ export class FairQueue {
       this.#free += 1;
       return;
     }
-    const [lane, [begin, ...others]] = first;
+    const [lane, waiters] = first;
+    const begin = waiters.shift();
     this.#lanes.delete(lane);
-    if (others.length > 0) this.#lanes.set(lane, others);
+    if (waiters.length > 0) this.#lanes.set(lane, waiters);
     this.#waiting -= 1;
     begin?.();
   }
