@@ -18,6 +18,7 @@ export {
   checkSize,
   MEDIA_TYPE,
 } from "./model/input.ts";
+export { LIMITS } from "./model/limits.ts";
 export { deletedMessage, type MessageInput, newMessage, patchedMessage, withoutContent } from "./model/messages.ts";
 export { unknownMessage } from "./model/missing.ts";
 export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row, withRole } from "./model/row.ts";

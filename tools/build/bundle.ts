@@ -158,7 +158,8 @@ export async function buildProgram(): Promise<string[]> {
   const options = { groups: PROGRAM_GROUPS };
   const store = await bundle("program", { node: "node/main.ts", operator: "operator/main.ts" }, options);
   // In one bundle with the hub, the code of a member would be split into more files, and it would start slower.
-  const hub = await bundle("program", { hub: "hub/main.ts" }, options);
+  // With `esbuildDetection`, undici leaves out its experimental second parser, as it does in Node.js.
+  const hub = await bundle("program", { hub: "hub/main.ts" }, { ...options, define: { esbuildDetection: "1" } });
   return [...store, ...hub];
 }
 

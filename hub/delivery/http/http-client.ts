@@ -1,19 +1,20 @@
 import { randomUUID } from "node:crypto";
+import type { Readable } from "node:stream";
 import { LRUCache } from "lru-cache";
+import type { Agent, Dispatcher } from "undici";
 import { invalidArgument } from "../../../common/errors.ts";
 import { afterPolling } from "../../../common/event-loop.ts";
 import { VERSION } from "../../../common/package.ts";
 import type { Claim } from "../../cluster/ownership.ts";
 import type { Exchange, HttpRequest, HttpResponse } from "../../connectors/connector.ts";
-import type { Download } from "../../history/internal.ts";
+import { type Download, LIMITS } from "../../history/internal.ts";
 import { ignore } from "../../../common/concurrency.ts";
-import { AddressGuard, type AddressOptions, PRIVATE_ADVICE, UnreachableError } from "./addresses.ts";
+import { AddressGuard, type AddressOptions, PRIVATE_ADVICE } from "./addresses.ts";
+import { CLOSED, openAgent, problemOf } from "./agent.ts";
 import { type Cancelable, cancelOnAbort, stopListening } from "./cancellation.ts";
-import { codeOf, Connections } from "./connections.ts";
-import { type Body, type Connection, Pool, type Receiver, type Upload } from "./pool.ts";
+import { Connections } from "./connections.ts";
+import { decoded, decodedContent } from "./content-coding.ts";
 import { basicCredentialsOf, proxyOf, type ProxyOptions } from "./proxy.ts";
-import { requestHead } from "./request-head.ts";
-import { type Fields, ProtocolError } from "./response-parser.ts";
 
 export const TIMEOUT_MS = 30_000;
 /** A poll can return 100 updates, each with two texts of 4,096 characters that JSON escapes into 6 bytes each. */
@@ -21,8 +22,11 @@ export const RESPONSE_BYTES = 16 * 1024 ** 2;
 const STREAM_BUFFER_BYTES = 256 * 1024;
 export const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const CACHED_TARGETS = 256;
+const ENDED = new Error("The call has ended");
 const USER_AGENT = `concord/${VERSION}`;
 const decoder = new TextDecoder();
+
+type Fields = Record<string, string | undefined>;
 
 export interface CallContext {
   /** Its `headers` have names in lower case, and are sent only to its `origin`. */
@@ -36,6 +40,8 @@ export interface CallContext {
   readonly claim?: Pick<Claim, "isValid"> | undefined;
   /** Is called before the first byte of a request is written. */
   readonly onWrite?: () => void;
+  /** The size of the expected file. A body of this length is not decoded, because servers label `.gz` files as gzip. */
+  readonly fileBytes?: number | undefined;
 }
 
 /** The caller must either read the body or discard it. */
@@ -50,13 +56,15 @@ export interface OpenResponse extends Pick<HttpResponse, "status" | "headers"> {
  */
 export class HttpClient {
   readonly #guard: AddressGuard;
-  readonly #pool: Pool;
+  readonly #connections: Connections;
   readonly #targets = new LRUCache<string, Target>({ max: CACHED_TARGETS, memoMethod: targetOf });
+  /** It is opened for the first request, so that a hub starts sooner. */
+  #agent: Promise<Agent> | undefined;
+  #isClosed = false;
 
   constructor(options: AddressOptions & ProxyOptions) {
     this.#guard = new AddressGuard(options);
-    const connections = new Connections(this.#guard, proxyOf(options));
-    this.#pool = new Pool((origin) => connections.open(origin));
+    this.#connections = new Connections(this.#guard, proxyOf(options));
   }
 
   async run<Result>(exchange: Exchange<Result>, context: CallContext): Promise<Result> {
@@ -71,20 +79,22 @@ export class HttpClient {
    */
   async request(request: HttpRequest, context: CallContext): Promise<HttpResponse> {
     const call = new Call(this.#targets.memo(request.url), request, context, false);
-    void call.start(this.#pool);
+    void call.start(this.#openedAgent());
     while (!call.isComplete) await call.progress();
     await afterPolling();
-    const text = decoder.decode(call.content);
+    const coding = call.headers["content-encoding"];
+    const content = coding === undefined ? call.content : await decodedContent(call.content, coding, RESPONSE_BYTES);
+    const text = decoder.decode(content);
     return { status: call.status, headers: call.headers, text, json: parseJson(text) };
   }
 
   /** Streams the response. The timeout applies to each chunk. */
   async open(request: HttpRequest, context: CallContext): Promise<OpenResponse> {
     const call = new Call(this.#targets.memo(request.url), request, context, true);
-    void call.start(this.#pool);
+    void call.start(this.#openedAgent());
     while (call.status === 0) await call.progress();
     await afterPolling();
-    return { status: call.status, headers: call.headers, body: call.stream(), discard: () => call.discard() };
+    return { status: call.status, headers: call.headers, body: call.body(), discard: () => call.discard() };
   }
 
   /** Rejects a URL that no request could use. The error does not quote it. */
@@ -97,7 +107,15 @@ export class HttpClient {
 
   /** Aborts the requests that are still running. */
   close(): void {
-    this.#pool.close();
+    this.#isClosed = true;
+    this.#agent?.then((agent) => agent.destroy()).catch(ignore);
+  }
+
+  #openedAgent(): Promise<Agent> {
+    if (this.#agent !== undefined) return this.#agent;
+    this.#agent = openAgent(this.#connections);
+    if (this.#isClosed) this.close();
+    return this.#agent;
   }
 }
 
@@ -115,8 +133,8 @@ function targetOf(text: string): Target {
   return { origin: url.origin, host: url.host, path: url.pathname + url.search, credentials: basicCredentialsOf(url) };
 }
 
-/** One request with its deadline. */
-class Call implements Receiver, Cancelable {
+/** One request with its deadline. It handles undici's callbacks itself, which saves a stream for each response. */
+class Call implements Dispatcher.DispatchHandler, Cancelable {
   status = 0;
   headers: HttpResponse["headers"] = {};
   readonly #request: HttpRequest;
@@ -127,7 +145,9 @@ class Call implements Receiver, Cancelable {
   /** A full buffer pauses a streamed response, and truncates any other. */
   #isStreamed: boolean;
   /** Present from the write of the request to the end of the call. */
-  #connection: Connection | undefined;
+  #controller: Dispatcher.DispatchController | undefined;
+  /** The bytes that are left of a streamed body with a stated length. */
+  #unreadBytes = NaN;
   #chunks: Buffer[] = [];
   #bytes = 0;
   #isEnded = false;
@@ -155,23 +175,19 @@ class Call implements Receiver, Cancelable {
   }
 
   /** Sends the request. It never rejects, because `progress` reports failures. */
-  async start(pool: Pool): Promise<void> {
+  async start(opening: Promise<Agent>): Promise<void> {
     const { method, json, form } = this.#request;
     const { origin, path } = this.#target;
     try {
+      const agent = await opening;
       const headers = this.#headers();
-      const text = (json === undefined ? this.#request.body : JSON.stringify(json)) ?? "";
-      const upload = form && (await this.#multipart(form, headers));
-      const head = requestHead(method, path, headers, upload?.bytes ?? Buffer.byteLength(text));
-      // This lets the pool notice the connections that their servers have just closed.
+      const text = (json === undefined ? this.#request.body : JSON.stringify(json)) ?? null;
+      const body = form === undefined ? text : await this.#multipart(form, headers);
+      // This lets the pool take back finished connections, and notice those that their servers have just closed.
       await afterPolling();
-      if (this.#isEnded) return;
-      const connection =
-        pool.take(origin) ?? (await pool.connect(origin).catch((error: unknown) => this.onError(error)));
-      if (connection !== undefined) this.#send(connection, head, upload ?? text);
+      if (!this.#isEnded) agent.dispatch({ origin, path, method, headers, body, idempotent: false }, this);
     } catch (error) {
-      if (error instanceof ProtocolError) this.#fail(`was not sent the request: ${error.message}. Check the settings`);
-      else this.#end(error as Error);
+      this.#end(error as Error);
     }
   }
 
@@ -180,13 +196,21 @@ class Call implements Receiver, Cancelable {
     return this.#failure === undefined ? new Promise((wake) => (this.#wake = wake)) : Promise.reject(this.#failure);
   }
 
-  async *stream(): AsyncGenerator<Uint8Array> {
+  /** Streams the body without its content codings. */
+  body(): AsyncIterable<Uint8Array> {
+    const { "content-encoding": coding, "content-length": length } = this.headers;
+    if (coding === undefined || Number(length) === this.#context.fileBytes) return this.#stream();
+    const invalid = (cause: Error): Error => new Error(`${this.#target.host} ${problemOf(cause, true)}`);
+    return decoded(this.#stream(), coding, LIMITS.fileBytes, invalid);
+  }
+
+  async *#stream(): AsyncGenerator<Uint8Array> {
     try {
       while (this.#bytes > 0 || !this.#isEnded || this.#failure !== undefined) {
         if (this.#bytes === 0) await this.progress();
         this.#bytes = 0;
         const chunks = this.#chunks.splice(0);
-        this.#connection?.socket.resume();
+        this.#controller?.resume();
         yield* chunks;
         this.#timer.refresh();
       }
@@ -198,67 +222,71 @@ class Call implements Receiver, Cancelable {
   /** Discards the response's body. A short one is still read to its end, which keeps the connection. */
   discard(): void {
     this.#isStreamed = false;
-    this.#connection?.socket.resume();
+    this.#controller?.resume();
   }
 
   cancel(): void {
     this.#fail("had not responded when the request was canceled");
   }
 
-  onHead(status: number, headers: Fields): void {
+  onRequestStart(controller: Dispatcher.DispatchController): void {
+    // Undici queues a request again if it closes a connection for a reason of its own. The server may have acted on it.
+    if (this.#controller !== undefined) this.#fail(CLOSED);
+    // This is the last moment before the write. The hub may have been paused while it was connecting.
+    if (this.#context.claim?.isValid === false) this.#fail("was not called, because another hub has taken over");
+    if (this.#isEnded) controller.abort(ENDED);
+    else {
+      this.#controller = controller;
+      this.#context.onWrite?.();
+    }
+  }
+
+  onResponseStart(_: unknown, status: number, headers: Record<string, string | string[] | undefined>): void {
     if (REDIRECTS.has(status) && this.#context.returnsRedirects !== true)
       this.#fail(`responded with ${status}, but the hub follows no redirects. Use the final URL`);
     if (this.#isEnded) return;
+    for (const name of Object.keys(headers)) if (Array.isArray(headers[name])) headers[name] = headers[name].join(", ");
     this.status = status;
-    this.headers = headers;
+    this.headers = headers as Fields;
+    this.#unreadBytes = Number(headers["content-length"]);
     this.#wake();
   }
 
-  onBody(chunk: Buffer): void {
-    if (this.#isEnded) return;
+  onResponseData(controller: Dispatcher.DispatchController, chunk: Buffer): void {
+    // Undici passes an empty chunk when it resumes.
+    if (this.#isEnded || chunk.length === 0) return;
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
+    this.#unreadBytes -= chunk.length;
     this.#wake();
-    if (this.#bytes <= this.#maxBytes) return;
-    if (this.#isStreamed) this.#connection?.socket.pause();
+    // Undici would fail a response that is paused at its last byte when the server closes the connection.
+    if (this.#bytes <= this.#maxBytes || this.#unreadBytes === 0) return;
+    if (this.#isStreamed) controller.pause();
     else this.#end();
   }
 
-  onEnd(): void {
-    this.#connection = undefined;
+  onResponseEnd(): void {
+    this.#controller = undefined;
     this.#end();
   }
 
-  /** Drops the original error, because its message or properties can contain the path or a header. */
-  onError(error: unknown): void {
-    const cause = error === undefined ? "the connection was closed" : codeOf(error);
-    if (error instanceof UnreachableError) this.#fail(error.message);
-    else if (error instanceof ProtocolError) this.#fail(`sent an invalid response: ${error.message}. Check the URL`);
-    else this.#fail(`did not respond (${cause}). Check the URL, and that the server is running`);
+  onResponseError(_: unknown, error: Error): void {
+    this.#fail(problemOf(error, this.status !== 0));
   }
 
   #headers(): Fields {
     const { json, headers: given = {} } = this.#request;
-    const { origin, host, credentials } = this.#target;
+    const { origin, credentials } = this.#target;
     const headers: Fields = {
-      host,
-      connection: "keep-alive",
       "user-agent": USER_AGENT,
       authorization: credentials,
       "content-type": json === undefined ? undefined : "application/json",
     };
     for (const name of Object.keys(given)) headers[name.toLowerCase()] = given[name];
-    return this.#context.account?.origin === origin ? Object.assign(headers, this.#context.account.headers) : headers;
-  }
-
-  #send(connection: Connection, head: string, body: Body): void {
-    // This is the last moment before the write. The hub may have been paused while it was connecting.
-    if (this.#context.claim?.isValid === false) this.#fail("was not called, because another hub has taken over");
-    if (this.#isEnded) connection.close();
-    else {
-      this.#context.onWrite?.();
-      (this.#connection = connection).send(head, body, this);
-    }
+    if (this.#context.account?.origin === origin) Object.assign(headers, this.#context.account.headers);
+    // The length always comes from the body.
+    headers["content-length"] = undefined;
+    return headers;
   }
 
   #fail(problem: string): void {
@@ -271,12 +299,12 @@ class Call implements Receiver, Cancelable {
     this.#failure = failure;
     clearTimeout(this.#timer);
     if (this.#context.signal !== undefined) stopListening(this.#context.signal, this);
-    this.#connection?.close();
+    this.#controller?.abort(ENDED);
     this.#wake();
   }
 
-  /** Encodes a form as a stream, and sets its type in `headers`. It has a length, because some servers reject chunks. */
-  async #multipart(form: NonNullable<HttpRequest["form"]>, headers: Fields): Promise<Upload> {
+  /** Encodes a form as a stream, and sets its type in `headers`. It has a length, as some servers reject chunks. */
+  async #multipart(form: NonNullable<HttpRequest["form"]>, headers: Fields): Promise<Readable> {
     const { openFile } = this.#context;
     const boundary = randomUUID();
     const parts: (string | Download)[] = [];
@@ -293,13 +321,16 @@ class Call implements Receiver, Cancelable {
     parts.push(`--${boundary}--\r\n`);
     const sizes = parts.map((part) => (typeof part === "string" ? Buffer.byteLength(part) : part.bytes));
     headers["content-type"] = `multipart/form-data; boundary=${boundary}`;
-    return { bytes: sizes.reduce((sum, size) => sum + size), content: this.#upload(parts) };
+    headers["content-length"] = String(sizes.reduce((sum, size) => sum + size));
+    // Undici takes any async iterable, although its types name only streams.
+    return this.#upload(parts) as unknown as Readable;
   }
 
   async *#upload(parts: readonly (string | Download)[]): AsyncGenerator<Uint8Array> {
     try {
       for (const part of parts)
         for await (const chunk of typeof part === "string" ? [Buffer.from(part)] : part.content) {
+          if (this.#isEnded) return;
           yield chunk;
           this.#timer.refresh();
         }

@@ -87,7 +87,7 @@ export class Downloads {
       const located = await http.run(account.connector.download(file.channelId ?? "", account), { account, signal });
       if (located.result === "missing") return missing(located, failures);
       if (located.result !== "located") return located;
-      const response = await openLink(http, located.request, { account, signal });
+      const response = await openLink(http, located.request, { account, signal, fileBytes: located.bytes });
       try {
         if (response.status !== 200) return linkFailure(response.status, failures);
         const options = describe(file, located, response.headers["content-type"]);

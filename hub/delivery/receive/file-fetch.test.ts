@@ -13,6 +13,10 @@ test.each([
   expect(redirected(link, location)).toEqual({ method: "GET", url, headers });
 });
 
+test.each(["/gr\xc3\xbcn", "/gr\xfcn", "/gr%C3%BCn"])("the location %j is encoded once", (location) => {
+  expect(new URL(redirected(link, location).url).pathname).toBe("/gr%C3%BCn");
+});
+
 test.each([undefined, "http://a.example/2", "https://"])("a redirect to %s is not followed", (location) => {
   expect(() => redirected(link, location)).toThrow("The link redirects");
 });

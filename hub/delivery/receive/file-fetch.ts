@@ -1,3 +1,4 @@
+import { isUtf8 } from "node:buffer";
 import { createHash } from "node:crypto";
 import mime from "mime";
 import type { HttpRequest, Located } from "../../connectors/connector.ts";
@@ -30,11 +31,17 @@ export async function openLink(http: HttpClient, first: HttpRequest, context: Ca
 }
 
 export function redirected({ url, headers, timeoutMs }: HttpRequest, location: string | undefined): HttpRequest {
-  const [from, to] = [new URL(url), location === undefined ? null : URL.parse(location, url)];
+  const [from, to] = [new URL(url), location === undefined ? null : URL.parse(asUtf8(location), url)];
   if (to === null) throw new WrongFileError("The link redirects without a valid target");
   if (from.protocol === "https:" && to.protocol !== "https:")
     throw new WrongFileError("The link redirects to an address without TLS");
   return { method: "GET", url: to.href, headers: to.origin === from.origin ? headers : undefined, timeoutMs };
+}
+
+/** A header has one character for each byte, and servers such as nginx send `Location` in raw UTF-8. */
+function asUtf8(header: string): string {
+  const bytes = Buffer.from(header, "latin1");
+  return isUtf8(bytes) ? bytes.toString() : header;
 }
 
 /** Yields the body of a response, and then throws unless it is the file that the channel has described. */

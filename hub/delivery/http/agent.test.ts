@@ -1,9 +1,14 @@
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
+import * as zlib from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { HttpRequest } from "../../connectors/connector.ts";
-import { type CallContext, HttpClient } from "./http-client.ts";
+import { HEAD_BYTES } from "./agent.ts";
+import { type CallContext, HttpClient, RESPONSE_BYTES } from "./http-client.ts";
 
 const ok = (body: string, fields = "") => `HTTP/1.1 200 OK\r\n${fields}Content-Length: ${body.length}\r\n\r\n${body}`;
 
@@ -33,7 +38,9 @@ async function serve(respond: (socket: Socket) => unknown = (socket) => socket.w
       { form: { file: { fileId: "f", name: "a", type: "a/b" } } },
       { openFile: (id) => Promise.resolve({ id, name: "", type: "", bytes, content }) },
     );
-  return { client, post, upload, sockets, requests };
+  const download = async (context: CallContext = {}) =>
+    buffer((await client.open({ method: "POST", url }, context)).body);
+  return { client, url, download, post, upload, sockets, requests };
 }
 
 function advanceClock(ms: number): void {
@@ -66,8 +73,11 @@ test.each([
 
 test("an expired connection is closed without another request", async () => {
   const { post, sockets } = await serve();
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => void vi.useRealTimers());
   await post();
-  advanceClock(5000);
+  await setImmediate();
+  vi.advanceTimersByTime(5000);
   expect(await once(sockets[0]!, "close")).toEqual([false]);
 });
 
@@ -127,4 +137,99 @@ test("closing the client fails running and later requests", async () => {
   await expect(post()).rejects.toThrow("the connection was closed");
   await expect(post()).rejects.toThrow("the connection was closed");
   expect(requests).toHaveLength(1);
+});
+
+test.each(["UND_ERR_INFO", "UND_ERR_SOCKET", "ECONNRESET"])(
+  "a written request is not repeated after its connection fails with %s",
+  async (code) => {
+    let written: Socket | undefined;
+    const onWritten = (message: unknown) => void (written = (message as { socket: Socket }).socket);
+    subscribe("undici:client:sendHeaders", onWritten);
+    onTestFinished(() => void unsubscribe("undici:client:sendHeaders", onWritten));
+    const { post, requests } = await serve((socket) =>
+      requests.length === 2 ? written?.destroy(Object.assign(new Error(), { code })) : socket.write(ok("right")),
+    );
+    const onWrite = vi.fn();
+    await post();
+    await expect(post({}, { onWrite })).rejects.toThrow("did not respond");
+    expect([await post(), requests.length, onWrite.mock.calls.length]).toEqual(["right", 3, 1]);
+  },
+);
+
+const OK = "HTTP/1.1 200 OK\r\n";
+const LENGTH = "Content-Length: 2\r\n";
+const CHUNKED = `${OK}Transfer-Encoding: chunked\r\n\r\n`;
+
+test.each([
+  `${OK}${LENGTH}${LENGTH}\r\nab`,
+  `${OK}Content-Length: 2, 2\r\n\r\nab`,
+  `${OK}Content-Length: 02 \r\n\r\nab`,
+  `\r\n\n\rHTTP/1.1 202\r\n${LENGTH}\r\nab`,
+  `HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Hints\r\nA: 1\r\n\r\n${ok("ab")}`,
+  `${OK}${LENGTH}Transfer-Encoding:\r\n\r\nab`,
+  ok("ab", "A: 1\r\n  2\r\nB: \x01\xc3\xa0\r\n__proto__: x\r\nConstructor: c\r\n"),
+  `${OK}Transfer-Encoding: chunked\t\r\n\r\n1;x=y\r\na\r\n1\r\nb\r\n0\r\nX: 1\r\n\r\n`,
+])("the response %j is accepted whole and in pieces, and its connection is kept", async (response) => {
+  const { post, sockets, requests } = await serve(async (socket) => {
+    for (const piece of requests.length === 1 ? [response] : response)
+      await setImmediate(socket.setNoDelay().write(piece, "latin1"));
+  });
+  expect([await post(), await post(), sockets.length]).toEqual(["ab", "ab", 1]);
+});
+
+test.each([
+  ["another protocol", "HTTP/1.1 101 Switching\r\n\r\n"],
+  ["headers are invalid", `${OK}A: 1\nB: 2\r\n\r\n`],
+  ["headers are invalid", `${OK}Content-Length : 1\r\n\r\n`],
+  ["headers are invalid", `${OK}${LENGTH}Transfer-Encoding: chunked\r\n\r\n`],
+  ["ambiguous", `${OK}Content-Length: 1\r\n${LENGTH}\r\n`],
+  ["a chunk is invalid", `${CHUNKED}1\r\nab\r\n`],
+  ["too long", OK + "a".repeat(HEAD_BYTES)],
+  ["too long", "HTTP/1.1 100 Continue\r\n\r\n".repeat(HEAD_BYTES / 16)],
+  ["too long", `${CHUNKED}0\r\n${"a: 1\r\n".repeat(HEAD_BYTES)}`],
+])("an invalid response fails its call: %s", async (problem, response) => {
+  const { post, requests } = await serve((socket) => socket.write(response));
+  await expect(post()).rejects.toThrow(problem);
+  expect(requests).toHaveLength(1);
+});
+
+test("a slow reader gets a complete body after the server has closed the connection", async () => {
+  const body = "a".repeat(256 * 1024 + 1);
+  const { client, url, sockets } = await serve((socket) => socket.end(ok(body)));
+  const response = await client.open({ method: "POST", url }, {});
+  await expect.poll(() => sockets[0]?.destroyed).toBe(true);
+  expect(await buffer(response.body)).toHaveLength(body.length);
+});
+
+const serveEncoded = (coding: string, body: Buffer) =>
+  serve((socket) => socket.write(ok(body.toString("latin1"), `Content-Encoding: ${coding}\r\n`), "latin1"));
+
+test.each([
+  ["GZIP", zlib.gzipSync("text")],
+  ["deflate", zlib.deflateSync("text")],
+  ["deflate", zlib.deflateRawSync("text")],
+  ["zstd", zlib.zstdCompressSync("text")],
+  ["gzip, br", zlib.brotliCompressSync(zlib.gzipSync("text"))],
+  ["gzip", Buffer.from("text")],
+  ["UTF-8", Buffer.from("text")],
+])("a response and a download with the content coding %s are decoded", async (coding, body) => {
+  const { post, download } = await serveEncoded(coding, body);
+  expect([await post(), String(await download())]).toEqual(["text", "text"]);
+});
+
+test("the size limit applies to the decoded bytes", async () => {
+  const { post } = await serveEncoded("gzip", Buffer.concat(Array(64).fill(zlib.gzipSync(Buffer.alloc(1024 ** 2)))));
+  expect(Math.round((await post()).length / RESPONSE_BYTES)).toBe(1);
+});
+
+test("damaged content fails a download, but not a call that has succeeded", async () => {
+  const { post, download } = await serveEncoded("gzip", zlib.gzipSync("text").subarray(0, -4));
+  await expect(download()).rejects.toThrow("sent an invalid response: its content is not valid gzip");
+  await expect(post()).resolves.toBeDefined();
+});
+
+test("a compressed file that has the expected size is not decoded", async () => {
+  const file = zlib.gzipSync("text");
+  const { download } = await serveEncoded("gzip", file);
+  expect(await download({ fileBytes: file.length })).toEqual(file);
 });
