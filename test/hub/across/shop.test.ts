@@ -7,7 +7,7 @@ import { fencedBlocks } from "../../repository/documents.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { hasPython, PythonClient } from "../../support/python.ts";
-import { of, openShop, type Shop } from "../people/shop.ts";
+import { of, openShop, type Shop } from "../../support/hub/shop.ts";
 
 const [ANN, BOB, OLD] = ["4915123456701", "4915123456702", "4915123456703"];
 const manual = (words: string): string =>

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Message } from "../../../hub/history/index.ts";
 import type { TurnContext, TurnPage } from "../../../hub/delivery/turn-schema.ts";
 import { runCommand } from "../../support/command.ts";
-import { ALL_VERBS, of, openShop, type Shop } from "../people/shop.ts";
+import { ALL_VERBS, of, openShop, type Shop } from "../../support/hub/shop.ts";
 import type { Fields } from "../../support/hub/hub.ts";
 
 let shop: Shop;

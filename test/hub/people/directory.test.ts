@@ -13,7 +13,7 @@ import { HubCluster } from "../../support/hub/cluster.ts";
 import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { TestHistory } from "../../support/hub/history.ts";
-import { of, openShop, type Shop } from "./shop.ts";
+import { of, openShop, type Shop } from "../../support/hub/shop.ts";
 
 const ask = (engine: Engine, name: string, minutesAgo = 0) =>
   engine.append(name, [{ role: "user", text: "Hello?", time: new Date(Date.now() - 60_000 * minutesAgo) }]);

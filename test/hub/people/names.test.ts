@@ -9,7 +9,7 @@ import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
 import { TestDelivery, started } from "../../support/hub/delivery.ts";
 import type { Fields } from "../../support/hub/hub.ts";
-import { of, openShop, type Shop } from "./shop.ts";
+import { of, openShop, type Shop } from "../../support/hub/shop.ts";
 
 const ANN = "whatsapp:4915123456789";
 const changedTo = (number: string) => ({ type: "system", system: { type: "user_changed_number", wa_id: number } });

@@ -3,7 +3,7 @@ import { RemoteBackend } from "../../../hub/history/client/remote.ts";
 import { History, type Message } from "../../../hub/history/index.ts";
 import { queryFiles } from "../../support/hub/history-sql.ts";
 import { TestDelivery } from "../../support/hub/delivery.ts";
-import { ALL_VERBS, of, openShop, type Shop } from "./shop.ts";
+import { ALL_VERBS, of, openShop, type Shop } from "../../support/hub/shop.ts";
 
 let shop: Shop;
 beforeAll(async () => {

@@ -2,11 +2,11 @@ import { join } from "node:path";
 import { expect } from "vitest";
 import { HUB_COMMANDS, hubAdviceFor } from "../../../hub/cli/hub.ts";
 import type { Message } from "../../../hub/history/index.ts";
-import { runCommand } from "../../support/command.ts";
-import { grpcClient } from "../api/grpc-client.ts";
-import { MockService } from "../channels/webhook-mock.ts";
-import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { startTestHub } from "../../support/hub/hub.ts";
+import { runCommand } from "../command.ts";
+import { grpcClient } from "../../hub/api/grpc-client.ts";
+import { MockService } from "../../hub/channels/webhook-mock.ts";
+import { MockWhatsApp } from "../../hub/channels/whatsapp-mock.ts";
+import { startTestHub } from "./hub.ts";
 
 export const of = (person: string): string => `/v1/people/${encodeURIComponent(person)}`;
 export const ALL_VERBS = { verbs: ["read", "write", "delete"] };
