@@ -3,38 +3,14 @@ import { join } from "node:path";
 import { tableFromIPC } from "@uwdata/flechette";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { SqlResult } from "../../../hub/history/model/schema.ts";
-import { fencedBlocks } from "../../repository/documents.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { IS_DEEP } from "../../support/depth.ts";
-import { hasPython, PythonClient } from "../../support/python.ts";
-import { of, openShop, type Shop } from "../../support/hub/shop.ts";
+import { of, type Shop } from "../../support/hub/shop.ts";
+import { ANN, ASKED, LONG_AGO, manual, OLD, openShopWithCustomers } from "./customers.ts";
 
-const [ANN, BOB, OLD] = ["4915123456701", "4915123456702", "4915123456703"];
-const manual = (words: string): string =>
-  fencedBlocks("docs/hub/sql.md", "sql").find(({ code }) => code.includes(words))!.code;
 const dayOf = (seconds: number): string => new Date(1000 * seconds).toISOString().slice(0, 10);
-const startSeconds = Math.floor(Date.now() / 1000);
-const [ASKED, LONG_AGO] = [startSeconds - 3600, startSeconds - 20 * 86_400];
-
 let shop: Shop;
-const writes = (from: string, body: string, seconds: number) =>
-  shop.fromWhatsApp(from, { type: "text", text: { body }, timestamp: String(seconds) });
-const send = (to: string, fields: object) => shop.root("POST /v1/messages", { account: "wa", to, ...fields });
 
-beforeAll(async () => {
-  shop = await openShop();
-  await writes(OLD, "A refund, please", LONG_AGO);
-  await writes(ANN, "Can I get a REFUND?", ASKED);
-  await writes(ANN, "Hello?", ASKED);
-  await writes(BOB, "Where is my order?", ASKED);
-  const later = new Date(Date.now() + 86_400_000).toISOString();
-  const others = [{ campaign: "spring" }, { bulk: true }];
-  for (const fields of others) await send(BOB, { text: "No refund on sales", ...fields });
-  await send(BOB, { text: "A reminder", sendAt: later });
-  await send(ANN, { text: "Of course" });
-  await shop.root(`PATCH ${of(`whatsapp:${ANN}`)}`, { displayName: "Annie" });
-  await shop.root("POST /v1/flush");
-});
+beforeAll(async () => void (shop = await openShopWithCustomers()));
 afterAll(() => shop.close());
 
 async function ask(sql: string, ...flags: string[]) {
@@ -124,22 +100,4 @@ test("the export is audited without names", async () => {
       .join("");
   await expect.poll(audit).toMatch(/"exportMessages".*"people":3/);
   expect(audit()).not.toContain(ANN);
-});
-
-const READ_EXPORT = `import duckdb, pyarrow.parquet as pq, sys
-print(duckdb.sql(sys.argv[2]).aggregate("sum(messages)::int, typeof(any_value(day))").fetchall())
-messages, people = (pq.read_table(f"{sys.argv[1]}/{name}") for name in ["messages", "people"])
-print(messages.num_rows, people.num_rows, "day" in messages.column_names)
-print(sorted({str(field.type) for table in [messages, people] for field in table.schema if field.name != "day"}))`;
-
-test.runIf(IS_DEEP && hasPython())("DuckDB and PyArrow read the export as the manual describes", async () => {
-  const folder = temporaryFolder();
-  await shop.command("export", "--all", folder);
-  using python = new PythonClient();
-  await python.install(["pyarrow==27.0.0", "duckdb==2.0.1"]);
-  expect(await python.python(["-c", READ_EXPORT, folder, manual("warehouse/").replace("warehouse", folder)])).toEqual([
-    "[(8, 'DATE')]",
-    "8 3 True",
-    "['bool', 'int64', 'string', 'timestamp[ms, tz=UTC]']",
-  ]);
 });

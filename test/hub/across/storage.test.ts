@@ -77,13 +77,10 @@ test("a full store answers queries, also after a flush, an erasure and a restart
   await rig.engine.flush();
   await rig.engine.directory.maintain(new AbortController().signal);
   await rig.engine.append("ann", [{ text: "new" }]);
-  await expect(async () => {
-    for (let at = 0; at < 100; at++) await rig.store.put(`filler/${at}`, randomBytes(2 ** 18));
-  }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  await rig.fillStore();
   await rig.engine.flush().catch(ignore);
   await rig.engine.erase("bob");
-  rig.crash();
-  await rig.recover();
+  await rig.crashAndRestart();
   expect(await rowsOfAll(rig.engine, TEXTS, { since: "2026-01-02" })).toEqual([{ person: "ann", text: "new" }]);
   expect(await rowsOfAll(rig.engine, "select name from people")).toEqual([{ name: "ann" }]);
 });

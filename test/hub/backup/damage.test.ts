@@ -2,15 +2,18 @@ import { cpSync, globSync, readFileSync, rmSync, truncateSync, writeFileSync } f
 import { join, relative } from "node:path";
 import { describe, expect, test } from "vitest";
 import { History } from "../../../hub/history/index.ts";
+import type { OpenOptions } from "../../../hub/history/model/options.ts";
+import { Concord } from "../../../node/index.ts";
 import { Release } from "../../compat/released/release.ts";
+import { temporaryPaths } from "../../support/hub/backups.ts";
+import { runHubCommand } from "../../support/hub/command.ts";
 import { textsOf } from "../../support/hub/reading.ts";
 import { IS_DEEP } from "../../support/depth.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
-import { hubCommand, temporaryPaths } from "./rig.ts";
 
 /** Ann has three Parquet files and an attachment, which Bob can read as a member of her group. Eve has one file. */
-async function filled(dataDir: string): Promise<History> {
-  const history = await History.open({ dataDir, partitions: 2 });
+async function filled(options: OpenOptions): Promise<History> {
+  const history = await History.open({ ...options, partitions: 2 });
   const { id } = await history.upload("ann", Buffer.alloc(100_000, "a"), { name: "a.txt" });
   await history.append("ann", { text: "1", files: [{ id }], copyTo: ["bob"] });
   await history.append("eve", { text: "intact" });
@@ -46,14 +49,15 @@ const DAMAGE = [
 describe("damage", () => {
   test.for(DAMAGE)("a backup names $what, and saves everything else", async ({ what, find, spoil }) => {
     const at = temporaryPaths();
-    await (await filled(at("hub"))).close();
+    await using store = await Concord.open({ memory: true });
+    await (await filled({ dataDir: at("hub"), store })).close();
     const damaged = find(at("hub/history"));
     spoil(damaged);
-    await using history = await History.open({ dataDir: at("hub"), partitions: 2 });
+    await using history = await History.open({ dataDir: at("hub"), store, partitions: 2 });
     const path = relative(at("hub/history"), damaged);
     expect(await history.backup(at("backup"))).toMatchObject({ people: 3, damagedFiles: [path] });
 
-    const verified = await hubCommand(["verify", at("backup")]);
+    const verified = await runHubCommand(["verify", at("backup")]);
     expect(verified).toMatchObject({ status: 74, out: expect.stringContaining(path) });
     if (!IS_DEEP && !what.includes("newest") && !what.includes("empty")) return;
     const restore = [
@@ -62,9 +66,9 @@ describe("damage", () => {
       `--data-dir=${at("new")}`,
       `--encryption-key-file=${at("hub/encryption.key")}`,
     ];
-    expect(await hubCommand(restore)).toMatchObject({ status: 74, err: expect.stringContaining("--allow-damage") });
+    expect(await runHubCommand(restore)).toMatchObject({ status: 74, err: expect.stringContaining("--allow-damage") });
     expect(globSync(at("new"))).toEqual([]);
-    expect(await hubCommand([...restore, "--allow-damage"])).toMatchObject({
+    expect(await runHubCommand([...restore, "--allow-damage"])).toMatchObject({
       status: 0,
       err: expect.stringContaining(path),
     });
@@ -74,14 +78,14 @@ describe("damage", () => {
 
   test("verification finds any damage to a backup, with or without the key file and the manifest", async () => {
     const at = temporaryPaths();
-    await using history = await filled(at("hub"));
+    await using history = await filled({ dataDir: at("hub") });
     expect(await history.backup(at("backup"))).toMatchObject({ damagedFiles: [] });
     const key = `--encryption-key-file=${at("hub/encryption.key")}`;
     const verify = async (change: (copy: string) => unknown, ...flags: string[]) => {
       rmSync(at("copy"), { recursive: true, force: true });
       cpSync(at("backup"), at("copy"), { recursive: true });
       change(at("copy"));
-      const { status, out, err } = await hubCommand(["verify", at("copy"), ...flags]);
+      const { status, out, err } = await runHubCommand(["verify", at("copy"), ...flags]);
       return `${status} ${out}${err}`;
     };
     const dropManifest = (copy: string) => rmSync(join(copy, "manifest.jsonl.zst"));
@@ -112,7 +116,7 @@ describe("damage", () => {
     flipByte(damaged);
     const path = relative(join(hub.dataDir, "history"), damaged);
     const backUp = (...words: string[]) =>
-      hubCommand(["backup", ...words, `--url=${hub.url}`, `--data-dir=${hub.dataDir}`]);
+      runHubCommand(["backup", ...words, `--url=${hub.url}`, `--data-dir=${hub.dataDir}`]);
     const report = { out: expect.stringContaining("damaged files: 1"), err: expect.stringContaining(path) };
     expect(await backUp(at("a"))).toMatchObject({ status: 0, ...report });
     expect(await backUp(at("b"), "--fail-on-damage")).toMatchObject({ status: 74, ...report });
@@ -124,9 +128,9 @@ describe("damage", () => {
     const release = Release.all().find(({ version }) => version === "0.2.0")!;
     release.unpack("hub/backup", at("backup"));
     const key = `--encryption-key-file=${release.path("hub/encryption.key")}`;
-    const { status, out } = await hubCommand(["verify", at("backup"), key, "--output=json"]);
+    const { status, out } = await runHubCommand(["verify", at("backup"), key, "--output=json"]);
     expect([status, JSON.parse(out)]).toMatchObject([0, { decrypted: true, hasManifest: false, problems: [] }]);
-    expect((await hubCommand(["restore", at("backup"), key, `--data-dir=${at("new")}`])).out).toContain(
+    expect((await runHubCommand(["restore", at("backup"), key, `--data-dir=${at("new")}`])).out).toContain(
       "--partitions=4",
     );
     await using restored = await History.open({ dataDir: at("new"), partitions: 4 });

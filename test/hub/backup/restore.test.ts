@@ -1,4 +1,4 @@
-import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { unpacked } from "../../../common/objects/packing.ts";
 import { fileLocation } from "../../../common/objects/file-location.ts";
@@ -6,15 +6,20 @@ import type { Folder } from "../../../common/objects/location.ts";
 import { History } from "../../../hub/history/index.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import { ConcordJournal } from "../../../hub/journal/concord-journal.ts";
-import { startHub } from "../../../hub/server.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord } from "../../../node/index.ts";
+import { runHubCommand } from "../../support/hub/command.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
+import { restoreByHand, temporaryPaths } from "../../support/hub/backups.ts";
 import { textsOf } from "../../support/hub/reading.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
-import { runCommand } from "../../support/command.ts";
-import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
-import { filesWith, hubCommand, temporaryPaths } from "./rig.ts";
+
+/** Returns the files below a directory that contain these bytes. */
+const filesWith = (directory: string, bytes: Uint8Array): string[] =>
+  globSync(`${directory}/**`).filter(
+    (path) => statSync(path).isFile() && readFileSync(path).includes(Buffer.from(bytes)),
+  );
 
 const nothing = () => Promise.resolve();
 
@@ -42,7 +47,7 @@ async function backedUp() {
   await engine.backup(at("backup"));
   const encryptionKeyFile = at("hub/encryption.key");
   const restore = (flags: string[], env = {}, backup = at("backup")) =>
-    hubCommand(["restore", backup, `--encryption-key-file=${encryptionKeyFile}`, ...flags], env);
+    runHubCommand(["restore", backup, `--encryption-key-file=${encryptionKeyFile}`, ...flags], { env });
   const keyEntry = async (name: string) => (await store.read(`hub/data/people/${engine.pseudonymOf(name)}`))!.value;
   return { at, engine, restore, keyEntry, options: { encryptionKeyFile, partitions: 2 } };
 }
@@ -100,7 +105,7 @@ describe("a restore", () => {
     meanwhile = () => history.erase("ann");
     expect(await history.backup(at("backup"))).toMatchObject({ people: 0, damagedFiles: [] });
     const flags = [`--encryption-key-file=${at("hub/encryption.key")}`, `--data-dir=${at("new")}`];
-    expect((await hubCommand(["restore", at("backup"), ...flags])).out).toContain("erased since: 1");
+    expect((await runHubCommand(["restore", at("backup"), ...flags])).out).toContain("erased since: 1");
     await using restored = await History.open({ dataDir: at("new"), partitions: 2 });
     expect((await restored.people()).items).toEqual([]);
   });
@@ -118,7 +123,7 @@ describe("a restore", () => {
     cpSync(at("backup"), at("old"), { recursive: true, filter: (path) => !path.endsWith(".jsonl.zst") });
     for (const name of ["backup", "old"]) {
       const flags = [`--encryption-key-file=${at("hub/encryption.key")}`, `--current-history=${at("hub/history")}`];
-      const { out } = await hubCommand(["restore", at(name), `--data-dir=${at(`from-${name}`)}`, ...flags]);
+      const { out } = await runHubCommand(["restore", at(name), `--data-dir=${at(`from-${name}`)}`, ...flags]);
       expect(out.includes("still needs its topic")).toBe(name === "old");
       await using restored = await History.open({
         dataDir: at(`from-${name}`),
@@ -179,29 +184,22 @@ describe("a restore", () => {
   test("lets the operator sign in, also after the manual's steps, and keeps the old token valid", async () => {
     const at = temporaryPaths();
     const start = async (name: string) => {
-      const fixed = { flushAfter: 300_000, encryption: "on", prefix: "hub/", auth: "on", personRate: 0 } as const;
-      const hub = await startHub(
-        { ...fixed, dataDir: at(name), listen: { host: "127.0.0.1", port: 0 } },
-        {},
-        SILENT_LOGGER,
-      );
+      const hub = await startTestHub({ dataDir: at(name) });
       const run = async (...words: string[]) =>
-        (await hubCommand([...words, `--url=${hub.url}`, `--data-dir=${at(name)}`])).status;
+        (await runHubCommand([...words, `--url=${hub.url}`, `--data-dir=${at(name)}`])).status;
       return { run, [Symbol.asyncDispose]: () => hub.close() };
     };
     {
       await using hub = await start("hub");
       expect(await hub.run("backup", at("backup"))).toBe(0);
     }
-    await hubCommand([
+    await runHubCommand([
       "restore",
       at("backup"),
       `--data-dir=${at("new")}`,
       `--encryption-key-file=${at("hub/encryption.key")}`,
     ]);
-    await runCommand(["snapshot", "restore", at("backup/store.zst"), `--data-dir=${at("manual/store")}`]);
-    cpSync(at("backup/history"), at("manual/history"), { recursive: true });
-    cpSync(at("hub/encryption.key"), at("manual/encryption.key"));
+    await restoreByHand(at("backup"), at("manual"), at("hub/encryption.key"));
     for (const name of ["new", "manual"]) {
       await using hub = await start(name);
       expect(await hub.run("account", "list")).toBe(0);
@@ -241,9 +239,9 @@ describe("a backup of a cluster", () => {
       `--encryption-key-file=${encryptionKeyFile}`,
       `--current-history=${at("hub/history")}`,
     ];
-    expect(await hubCommand([...restore, `--data-dir=${at("single")}`], env)).toMatchObject({ status: 0, err: "" });
+    expect(await runHubCommand([...restore, `--data-dir=${at("single")}`], { env })).toMatchObject({ status: 0, err: "" });
     const toCluster = [`--endpoints=${other.clientUrls[0]}`, `--history=${at("shared")}`];
-    expect((await hubCommand([...restore, ...toCluster], env)).status).toBe(0);
+    expect((await runHubCommand([...restore, ...toCluster], { env })).status).toBe(0);
     expect(await other.count({ prefix: "other/" })).toBe(0);
     for (let revision = 1; revision <= other.status().revision; revision++)
       expect(other.get(erasedKey, { revision })).toBeUndefined();
@@ -271,7 +269,7 @@ describe("a backup of a cluster", () => {
     await writing;
     expect(report).toMatchObject({ people: 2, damagedFiles: [] });
     const flags = [`--encryption-key-file=${cluster.directory}/encryption.key`, `--data-dir=${at("new")}`];
-    expect((await hubCommand(["restore", at("backup"), ...flags])).status).toBe(0);
+    expect((await runHubCommand(["restore", at("backup"), ...flags])).status).toBe(0);
     await using restored = await History.open({ dataDir: at("new"), partitions: 4 });
     for (const person of people) expect((await textsOf(restored, person)).length).toBeGreaterThanOrEqual(written);
   });

@@ -71,13 +71,10 @@ test("an erased group leaves its members' copies and their descriptions of its a
 });
 
 test("a full store deletes the key, and the rest follows after a restart with space", async () => {
-  const quotaBytes = 2 * 1024 * 1024;
-  await using rig = await TestHistory.open({}, { quotaBytes });
+  await using rig = await TestHistory.open({}, { quotaBytes: 2 ** 21 });
   await chat(rig.engine);
   await rig.engine.flush();
-  await expect(async () => {
-    for (let at = 0; at < 100; at++) await rig.store.put(`filler/${at}`, randomBytes(quotaBytes / 8));
-  }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  const freeSpace = await rig.fillStore();
   expect(await rig.engine.erase("ann")).toMatchObject({ found: true });
   expect(await keysBelow(rig, "people")).toBe(2);
   // A damaged record is kept for its repair, and does not hold up the others.
@@ -85,7 +82,7 @@ test("a full store deletes the key, and the rest follows after a restart with sp
   await writeFile(join(rig.directory, "history/erasures", damaged), randomBytes(100));
 
   await rig.restart();
-  await rig.store.compact((await rig.store.delete({ prefix: "filler/" })).revision);
+  await freeSpace();
   await expectAnnGone(rig.engine);
   expect(await keysBelow(rig, "revoked")).toBe(1);
   expect(await readdir(join(rig.directory, "history/erasures"))).toEqual([damaged]);

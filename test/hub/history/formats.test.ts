@@ -1,11 +1,11 @@
-import { cp, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, test } from "vitest";
 import { History, type Message } from "../../../hub/history/index.ts";
 import { Release } from "../../compat/released/release.ts";
+import { restoreByHand } from "../../support/hub/backups.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { runCommand } from "../../support/command.ts";
 import { formatsIn } from "../../support/hub/file-formats.ts";
 import { parquetFiles } from "../../support/hub/history-sql.ts";
 
@@ -15,13 +15,10 @@ import { parquetFiles } from "../../support/hub/history-sql.ts";
 test.each([1, 2])("a history in format %i opens whole, and still recognizes retries and imports", async (format) => {
   const recorded = (path: string) => join(import.meta.dirname, `../formats/${format}`, path);
   const dataDir = temporaryFolder();
-  const restore = ["snapshot", "restore", recorded("backup/store.zst"), `--data-dir=${dataDir}/store`];
-  expect(await runCommand(restore)).toMatchObject({ status: 0 });
-  await cp(recorded("backup/history"), join(dataDir, "history"), { recursive: true });
+  await restoreByHand(recorded("backup"), dataDir, recorded("encryption.key"));
   const messages = JSON.parse(await readFile(recorded("messages.json"), "utf8")) as Message[];
 
-  const options = { dataDir, encryptionKeyFile: recorded("encryption.key"), interruptAfterMs: Infinity };
-  await using history = await History.open(options);
+  await using history = await History.open({ dataDir, interruptAfterMs: Infinity });
   expect((await history.list("ann")).items).toEqual(messages);
   await history.flush();
   await history.append("ann", { text: "keyed", time: "2026-12-01T10:00:00Z" }, { idempotencyKey: "key" });

@@ -1,10 +1,8 @@
-import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
 import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 
-const QUOTA_BYTES = 2 * 1024 * 1024;
 const NO_SPACE = { code: "CONCORD_NO_SPACE", outcome: "failed" };
 const texts = async ({ engine }: TestHistory) => (await engine.list("ann")).items.map(({ text }) => text);
 
@@ -16,12 +14,10 @@ function rejectEntry(rig: TestHistory, passing: number, code: ErrorCode): void {
 }
 
 test("a full store rejects every kind of write as failed, and accepts writes again once it has space", async () => {
-  await using rig = await TestHistory.open({}, { quotaBytes: QUOTA_BYTES });
-  const { engine, store } = rig;
+  await using rig = await TestHistory.open({}, { quotaBytes: 2 ** 21 });
+  const { engine } = rig;
   await engine.append("ann", [{ id: "a", conversation: "trip", text: "Kept" }]);
-  await expect(async () => {
-    for (let at = 0; at < 100; at++) await store.put(`filler/${at}`, randomBytes(QUOTA_BYTES / 8));
-  }).rejects.toMatchObject(NO_SPACE);
+  const freeSpace = await rig.fillStore();
 
   const writes: (() => Promise<unknown>)[] = [
     () => engine.append("ann", [{ id: "b", text: "Later" }]),
@@ -33,7 +29,7 @@ test("a full store rejects every kind of write as failed, and accepts writes aga
   for (const write of writes) await expect(write()).rejects.toMatchObject(NO_SPACE);
   expect(await texts(rig)).toEqual(["Kept"]);
 
-  await store.compact((await store.delete({ prefix: "filler/" })).revision);
+  await freeSpace();
   await expect.poll(writes[0]!).toMatchObject({ added: 1 });
   expect(await texts(rig)).toEqual(["Later", "Kept"]);
 });

@@ -4,9 +4,9 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { floorAfter, markRestored } from "../../../hub/history/keys/restores.ts";
 import { openEngine } from "../../../hub/history/open.ts";
+import { restoreByHand } from "../../support/hub/backups.ts";
 import { textsOf } from "../../support/hub/reading.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { runCommand } from "../../support/command.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 
 const root = temporaryFolder();
@@ -90,10 +90,7 @@ describe("after a restore", () => {
     await original.backup(join(root, "backup"));
     let lost = await add(original, "lost");
     for (const name of ["first", "second"]) {
-      const flags = [join(root, "backup/store.zst"), `--data-dir=${join(root, name, "store")}`];
-      expect((await runCommand(["snapshot", "restore", ...flags])).status).toBe(0);
-      await cp(join(root, "backup/history"), join(root, name, "history"), { recursive: true });
-      await cp(join(root, "original/encryption.key"), join(root, name, "encryption.key"));
+      await restoreByHand(join(root, "backup"), join(root, name), join(root, "original/encryption.key"));
       const restored = await open(name);
       const next = await add(restored, name);
       expect(next).toBeGreaterThan(lost);

@@ -19,11 +19,6 @@ const numbers = (count: number) => Array.from({ length: count }, (_, at) => at +
 const report = async (engine: Engine, person: string, id: string, copyTo?: string[]) =>
   (await engine.append(person, [{ id, text: id, ...(copyTo && { copyTo }) }])).messages[0]!;
 
-async function crashAndRestart(rig: TestHistory): Promise<void> {
-  rig.crash();
-  await rig.recover();
-}
-
 async function follow(engine: Engine, person: string, after?: number) {
   const following = engine.follow(person, { after });
   await following.started;
@@ -60,7 +55,7 @@ describe("a repeated request makes one message", () => {
   test("after a crash, a flush and a restart, and other content is rejected", async () => {
     await using rig = await TestHistory.open();
     const first = [await byId(rig.engine), await byKey(rig.engine)];
-    for (const event of [ignore, () => crashAndRestart(rig), () => rig.engine.flush(), () => rig.restart()]) {
+    for (const event of [ignore, () => rig.crashAndRestart(), () => rig.engine.flush(), () => rig.restart()]) {
       await event();
       for (const [at, request] of [byId, byKey].entries()) {
         expect(await request(rig.engine)).toEqual({ ...first[at], added: 0 });
@@ -290,7 +285,7 @@ describe("a read sees every acknowledged write", () => {
     await expect(report(rig.engine, "ann", "late")).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
     await report(rig.engine, "ann", "b");
     await late().catch(ignore);
-    await crashAndRestart(rig);
+    await rig.crashAndRestart();
     expect(await textsOf(rig.engine, "ann")).toEqual(["a", "b"]);
   });
 
@@ -322,7 +317,7 @@ describe("a read sees every acknowledged write", () => {
     held.release();
     await flushing;
     expect(await textsOf(rig.engine, "ann")).toEqual(["abc"]);
-    await crashAndRestart(rig);
+    await rig.crashAndRestart();
     expect(await textsOf(rig.engine, "ann")).toEqual(["abc"]);
   });
 
@@ -337,7 +332,7 @@ describe("a read sees every acknowledged write", () => {
     rig.arm("fail before", 0, /folder.write .*\/1-17-18/);
     await rig.engine.flush().catch(ignore);
     await late();
-    await crashAndRestart(rig);
+    await rig.crashAndRestart();
     expect(await textsOf(rig.engine, "ann")).toEqual(
       numbers(17)
         .filter((each) => each !== 5)
@@ -455,7 +450,7 @@ describe("an erasure is final", () => {
     for (const id of ["a", "b"]) await report(rig.engine, "ann", id);
     await rig.engine.erase("ann");
     await report(rig.engine, "ann", "new");
-    await crashAndRestart(rig);
+    await rig.crashAndRestart();
     expect(await rig.engine.list("ann")).toMatchObject({ changed: 3, items: [{ text: "new" }] });
   });
 
@@ -506,7 +501,7 @@ describe("an erasure ends", () => {
     const [row] = await rig.store.list({ prefix: "hub/data/people/" });
     await report(rig.engine, "ann", "a");
     await rig.store.put(row!.key, "damaged");
-    await crashAndRestart(rig);
+    await rig.crashAndRestart();
     await rig.engine.erase("ann");
     expect(await textsOf(rig.engine, "ann")).toEqual([]);
   });

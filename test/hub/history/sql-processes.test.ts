@@ -107,17 +107,19 @@ test("a history that is too large or cannot be read fails with the cause", async
   await expect(query(broken)).rejects.toThrow("The file is damaged");
 });
 
-test.each([
-  "select count(distinct range) from range(1000000000)",
-  "select length(repeat('x', 2000000000))",
-  "select range(30000000)",
-  "select repeat('x', 3000) from range(100000)",
-])("%s is too large, and the next query works", async (sql) => {
+test("a query that needs too much memory is rejected, and the next one works", async () => {
   // A busy machine must not reach the time limit first.
   const { query } = open({ queryMs: 120_000 });
   const ann = new ListSource("ann", ["one"]);
-  expect(await codeOf(query(ann, sql))).toBe("CONCORD_REQUEST_TOO_LARGE");
-  expect(await query(ann)).toEqual(["one"]);
+  for (const sql of [
+    "select count(distinct range) from range(1000000000)",
+    "select length(repeat('x', 2000000000))",
+    "select range(30000000)",
+    "select repeat('x', 3000) from range(100000)",
+  ]) {
+    expect(await codeOf(query(ann, sql)), sql).toBe("CONCORD_REQUEST_TOO_LARGE");
+    expect(await query(ann), sql).toEqual(["one"]);
+  }
 });
 
 /** Starts a program that has a `runner` from the sources below `root`, and never closes it. */

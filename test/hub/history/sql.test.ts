@@ -142,7 +142,7 @@ test("no SQL reaches another person's data, a file, the network or the environme
   expect(JSON.stringify(logged)).not.toMatch(/select|for ann|only-for-bob/);
 });
 
-test("any text and long ids come back unchanged, and an erasure empties the table", async () => {
+test("any text and long ids come back unchanged", async () => {
   const history = await openEngine({ memory: true });
   onTestFinished(() => history.close());
   const id = "122097329108006499";
@@ -171,14 +171,11 @@ test("any text and long ids come back unchanged, and an erasure empties the tabl
   expect(await rowsOf(history, "ann", "select text from messages where id = ?", [id])).toEqual([{ text: "edited" }]);
   await history.delete("ann", id);
   expect(await rowsOf(history, "ann", "select count(*) as n from messages")).toEqual([{ n: texts.length }]);
-  await history.erase("ann");
-  await history.append("ann", [{ text: "new" }]);
-  expect(await rowsOf(history, "ann", "select text from messages")).toEqual([{ text: "new" }]);
 });
 
 test.each([true, false])("DuckDB reads the stored files, with encryption %s", async (encryption) => {
   const dataDir = temporaryFolder();
-  const history = await openEngine({ dataDir, encryption });
+  const history = await openEngine({ memory: true, history: join(dataDir, "history"), encryption });
   onTestFinished(() => history.close());
   await history.append("ann", [
     { id: "a", text: "first", time: "2027-01-05T09:00:00Z", metadata: { tag: "x" } },

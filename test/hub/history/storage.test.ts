@@ -12,9 +12,9 @@ import type { OpenOptions } from "../../../hub/history/model/options.ts";
 import { locationError } from "../../../common/objects/location.ts";
 import { connect } from "../../../node/client/index.ts";
 import { Concord } from "../../../node/index.ts";
+import { restoreByHand } from "../../support/hub/backups.ts";
 import { allPages, textsOf } from "../../support/hub/reading.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 
 let root: string;
@@ -531,14 +531,8 @@ describe("a backup", () => {
     await writing;
     await expect(history.backup(backup)).rejects.toThrow("needs an empty folder");
 
-    // These are the steps of docs/hub/backups.md.
     const restored = join(root, "restored");
-    expect(
-      await runCommand(["snapshot", "restore", join(backup, "store.zst"), `--data-dir=${restored}/store`]),
-    ).toMatchObject({ status: 0 });
-    await cp(join(backup, "history"), join(restored, "history"), { recursive: true });
-    await cp(join(dataDir, "encryption.key"), join(restored, "encryption.key"));
-
+    await restoreByHand(backup, restored, join(dataDir, "encryption.key"));
     await using copy = await History.open({ dataDir: restored });
     const found = await texts(copy);
     expect(found.length).toBeGreaterThanOrEqual(before.length);

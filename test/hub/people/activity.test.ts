@@ -162,10 +162,7 @@ test.each([1, 2, 3])("the entry always equals one that is read from the messages
       if (now?.direction === "out") await advance(engine, now, random.pick(["sent", "failed", "delivered"] as const));
     } else if (roll < 18) await engine.flush();
     else if (roll < 19 && step > 60) await engine.updatePerson(ANN, { handledBy: "human" });
-    else {
-      rig.crash();
-      await rig.recover();
-    }
+    else await rig.crashAndRestart();
     if (random.below(3) > 0) continue;
     const kept = await rig.engine.people({ sort: "active", last: true });
     await rig.engine.runner.use(rig.engine.pseudonymOf(ANN), async (person) => {

@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -146,9 +145,7 @@ describe("the entries", () => {
     writeFileSync(join(folder, file!), "damaged");
     await rig.restart();
     await ask(rig.engine, "bob");
-    await expect(async () => {
-      for (let at = 0; at < 100; at++) await rig.store.put(`filler/${at}`, randomBytes(2 ** 18));
-    }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+    await rig.fillStore();
     await expect(rig.engine.updatePerson("bob", { displayName: "Robert" })).rejects.toThrow();
     await expect(ask(rig.engine, "ann")).rejects.toThrow();
     expect(await namesOf(rig.engine, { last: true })).toEqual(["bob", "ann"]);

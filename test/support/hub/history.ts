@@ -1,4 +1,6 @@
+import { randomBytes } from "node:crypto";
 import { setImmediate as nextIteration } from "node:timers/promises";
+import { expect } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { OpenOptions } from "../../../hub/history/model/options.ts";
@@ -43,6 +45,20 @@ export class TestHistory extends StorageFaults implements AsyncDisposable {
       await this.restart().catch((error: unknown) => {
         if (!isInjected(error)) throw error;
       });
+  }
+
+  async crashAndRestart(): Promise<void> {
+    this.crash();
+    await this.recover();
+  }
+
+  /** Fills a store that has a quota of 2 MiB, and returns the function that frees the space again. */
+  async fillStore(): Promise<() => Promise<unknown>> {
+    const { store } = this;
+    await expect(async () => {
+      for (let at = 0; at < 100; at++) await store.put(`filler/${at}`, randomBytes(2 ** 18));
+    }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE", outcome: "failed" });
+    return async () => store.compact((await store.delete({ prefix: "filler/" })).revision);
   }
 
   async restart(): Promise<void> {

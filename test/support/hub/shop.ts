@@ -1,12 +1,10 @@
-import { join } from "node:path";
 import { expect } from "vitest";
-import { HUB_COMMANDS, hubAdviceFor } from "../../../hub/cli/hub.ts";
 import type { Message } from "../../../hub/history/index.ts";
-import { runCommand } from "../command.ts";
 import { grpcClient } from "../../hub/api/grpc-client.ts";
 import { MockService } from "../../hub/channels/webhook-mock.ts";
 import { MockWhatsApp } from "../../hub/channels/whatsapp-mock.ts";
 import { startTestHub } from "./hub.ts";
+import { runHubCommand } from "./command.ts";
 
 export const of = (person: string): string => `/v1/people/${encodeURIComponent(person)}`;
 export const ALL_VERBS = { verbs: ["read", "write", "delete"] };
@@ -42,10 +40,7 @@ export async function openShop() {
       return json as Message;
     },
     grpc: (token = hub.token) => grpcClient(hub.grpcAddress, token),
-    command: (...argv: string[]) =>
-      runCommand(["hub", ...argv, `--url=${hub.url}`, `--token-file=${join(hub.dataDir, "store/root-token")}`], {
-        program: { groups: [HUB_COMMANDS], adviceFor: hubAdviceFor },
-      }),
+    command: (...argv: string[]) => runHubCommand([...argv, `--url=${hub.url}`, `--token-file=${hub.rootTokenFile}`]),
     async close(): Promise<void> {
       await hub[Symbol.asyncDispose]();
       await Promise.all([meta[Symbol.asyncDispose](), sms[Symbol.asyncDispose]()]);
