@@ -158,7 +158,7 @@ test("a running query does not outlive a killed program", async () => {
 
 test("without DuckDB, the error names the package and the version that the project uses", async () => {
   const root = temporaryFolder();
-  for (const path of ["common", "hub/history", "package.json"])
+  for (const path of ["common", "hub/history", "hub/load", "package.json"])
     cpSync(join(ROOT, path), join(root, path), { recursive: true });
   mkdirSync(join(root, "node_modules"));
   for (const name of ["lru-cache", "@uwdata", "hyparquet"])
