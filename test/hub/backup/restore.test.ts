@@ -239,7 +239,10 @@ describe("a backup of a cluster", () => {
       `--encryption-key-file=${encryptionKeyFile}`,
       `--current-history=${at("hub/history")}`,
     ];
-    expect(await runHubCommand([...restore, `--data-dir=${at("single")}`], { env })).toMatchObject({ status: 0, err: "" });
+    expect(await runHubCommand([...restore, `--data-dir=${at("single")}`], { env })).toMatchObject({
+      status: 0,
+      err: "",
+    });
     const toCluster = [`--endpoints=${other.clientUrls[0]}`, `--history=${at("shared")}`];
     expect((await runHubCommand([...restore, ...toCluster], { env })).status).toBe(0);
     expect(await other.count({ prefix: "other/" })).toBe(0);
