@@ -1,6 +1,6 @@
 import { CONSOLE_HEADERS, ConsoleFiles, PAGE } from "../../node/api/http/console-files.ts";
 import { packagePath, VERSION } from "../../common/package.ts";
-import type { About, Setting } from "../console/about.ts";
+import type { About, Setting } from "./about.ts";
 import { AccountRequest } from "../delivery/schema.ts";
 import type { Exchange } from "./exchange.ts";
 import type { PublicRoute } from "./route.ts";

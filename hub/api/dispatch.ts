@@ -4,7 +4,7 @@ import type { Message, MessagePatch } from "../history/model/schema.ts";
 import { stepSlice, inSlices } from "../load/time-slices.ts";
 import type { Demand } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
-import type { Events } from "./messages/followers.ts";
+import type { Events } from "./followers.ts";
 import { readJson, writeJson } from "./json.ts";
 import { readParameters } from "./parameters.ts";
 import {

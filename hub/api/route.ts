@@ -4,7 +4,7 @@ import type { Engine } from "../history/engine.ts";
 import type { Access, Admission } from "./access/access.ts";
 import type { Permission } from "./access/caller.ts";
 import type { Exchange } from "./exchange.ts";
-import type { Followers } from "./messages/followers.ts";
+import type { Followers } from "./followers.ts";
 import type { Observer } from "./observability/observer.ts";
 import type { Priority } from "../load/overload.ts";
 import type { QuerySchema } from "./parameters.ts";

@@ -12,7 +12,7 @@ import { callerSlice, sizeOf, stepSlice } from "../load/time-slices.ts";
 import { CONSOLE_ROUTES } from "./console.ts";
 import { dispatch } from "./dispatch.ts";
 import { cancelled, Exchange, type Request } from "./exchange.ts";
-import { Followers } from "./messages/followers.ts";
+import { Followers } from "./followers.ts";
 import { HOOKS } from "./hook-routes.ts";
 import { listen, type Listener, type ListenOptions } from "./listen.ts";
 import { statusOfAll } from "./observability/status.ts";

@@ -5,7 +5,7 @@ import { addOutputOption, print } from "../../node/cli/output.ts";
 import { ConcordError, usageError } from "../../common/errors.ts";
 import { jsonLogger } from "../../common/observability/log.ts";
 import { shellWord } from "../../common/text/shell.ts";
-import type { RestoreOptions, RestoreReport } from "../history/backup/restore.ts";
+import type { RestoreOptions, RestoreReport } from "../history/restore-backup.ts";
 import type { Verification } from "../history/backup/verify.ts";
 import type { BackupReport } from "../history/model/schema.ts";
 import type { StoreSettings } from "../store.ts";
@@ -104,7 +104,7 @@ async function restore(backup: string, flags: RestoreFlags, io: CommandIo): Prom
   if (endpoints !== undefined && history === undefined)
     throw usageError("The hubs of a cluster share their files. Pass an empty directory or bucket with --history");
   const { openCluster } = await import("../store.ts");
-  const { restoreBackup } = await import("../history/backup/restore.ts");
+  const { restoreBackup } = await import("../history/restore-backup.ts");
   await using parts = new AsyncDisposableStack();
   const logger = jsonLogger({ level: "warn", stream: { write: (line) => io.stderr(line) } });
   const cluster = endpoints && (await openCluster({ ...flags, endpoints, auth: "off" }, logger, parts)).store;

@@ -1,7 +1,7 @@
 // Everything that `index.ts` and `browser.ts` export besides `connect`.
 
 export { ConcordError, type ErrorCode } from "../../common/errors.ts";
-export type { Status } from "../api/observability/status-schema.ts";
+export type { Status } from "../delivery/status-schema.ts";
 export type { CampaignInfo, CampaignRetry } from "../delivery/campaign-schema.ts";
 export type {
   AccountInfo,

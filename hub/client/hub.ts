@@ -1,4 +1,4 @@
-import type { Status } from "../api/observability/status-schema.ts";
+import type { Status } from "../delivery/status-schema.ts";
 import type { CampaignInfo, CampaignRetry } from "../delivery/campaign-schema.ts";
 import type * as delivery from "../delivery/schema.ts";
 import type * as turns from "../delivery/turn-schema.ts";

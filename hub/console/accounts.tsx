@@ -9,7 +9,7 @@ import { parameter } from "../../common/console/route.ts";
 import { ChangeDialog } from "../../common/console/saving.tsx";
 import { visible } from "../../common/console/text/bytes.ts";
 import type { AccountInfo } from "../delivery/schema.ts";
-import type { About, Setting } from "./about.ts";
+import type { About, Setting } from "../api/about.ts";
 import { call } from "./api.ts";
 import { FAILED_MESSAGES, Failures, healthColumns, problemOf, withCode } from "./health.tsx";
 import { announce, create, Paged, RemoveDialog } from "./lists.tsx";

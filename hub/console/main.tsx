@@ -12,7 +12,7 @@ import { Notices } from "../../common/console/parts/notices.tsx";
 import { State } from "../../common/console/parts/state.tsx";
 import { route } from "../../common/console/route.ts";
 import { Loading } from "../../common/console/loading.tsx";
-import type { About } from "./about.ts";
+import type { About } from "../api/about.ts";
 import { Accounts } from "./accounts.tsx";
 import { call } from "./api.ts";
 import { authorName } from "./author.ts";

@@ -8,7 +8,7 @@ import { Page, Panel } from "../../common/console/parts/layout.tsx";
 import { parameter, setParameters } from "../../common/console/route.ts";
 import { SaveNote } from "../../common/console/saving.tsx";
 import { shellWord } from "../../common/text/shell.ts";
-import type { About } from "./about.ts";
+import type { About } from "../api/about.ts";
 import { call } from "./api.ts";
 import { Composer, Messages, useChat } from "./chat.tsx";
 import { PRINT_ROOT_TOKEN } from "./sign-in.tsx";

@@ -3,7 +3,7 @@ import type { Logger } from "../../common/observability/log.ts";
 import type { Retry } from "../connectors/connector.ts";
 import { type Engine, type ForPerson, isLive, type Person, type Row, rowAt, rowInMemory } from "../history/internal.ts";
 import type { Accounts, ActiveAccount } from "./accounts/accounts.ts";
-import type { CampaignStates } from "./campaigns/states.ts";
+import type { CampaignStates } from "./registry/campaign-states.ts";
 import type { Task } from "./queue/backlog.ts";
 import type { Backlogs } from "./queue/backlogs.ts";
 import type { AddressResolver } from "./accounts/address-resolver.ts";

@@ -20,7 +20,7 @@ import { Outbox, type SendOptions } from "./send/outbox.ts";
 import { Accounts } from "./accounts/accounts.ts";
 import { Names } from "./accounts/names.ts";
 import { Campaigns } from "./campaigns/campaigns.ts";
-import { CampaignStates } from "./campaigns/states.ts";
+import { CampaignStates } from "./registry/campaign-states.ts";
 import type { Changed, Task } from "./queue/backlog.ts";
 import { Backlogs } from "./queue/backlogs.ts";
 import { type Context, OTHER_HUBS_MS, rowFor, TIMES, type Times } from "./context.ts";

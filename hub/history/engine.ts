@@ -20,7 +20,7 @@ import type {
   UploadOptions,
   Within,
 } from "./model/backend.ts";
-import { runBackgroundJobs } from "./files/background.ts";
+import { runBackgroundJobs } from "./background.ts";
 import { defineBackup } from "./backup/save.ts";
 import { defineConversion } from "./files/conversion.ts";
 import { type Erased, Eraser } from "./erasure/eraser.ts";

@@ -3,7 +3,7 @@
 
 export { entryOf } from "./client/transcript.ts";
 export type { Engine } from "./engine.ts";
-export { isNotFound, newAttachmentId } from "./files/attachments.ts";
+export { isNotFound, newAttachmentId } from "./storage/attachments.ts";
 export { changeIn, type Feed, type FeedItem } from "./follow/feed.ts";
 export { decrypt, encrypt } from "./keys/cipher.ts";
 export type { PersonKey, Profile } from "./keys/keys.ts";

@@ -195,7 +195,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: "attachments are not encrypted",
-    file: "hub/history/files/attachments.ts",
+    file: "hub/history/storage/attachments.ts",
     find: "yield* encryptor.push(chunk);",
     replace: "yield chunk;",
     foundBy: rule("in the store, the journal, the files"),

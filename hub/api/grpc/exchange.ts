@@ -7,7 +7,7 @@ import type { FileInfo } from "../../history/model/schema.ts";
 import { inSlices } from "../../load/time-slices.ts";
 import type { Admission } from "../access/access.ts";
 import { checkHeaders, demandOf, handle, rowsOf } from "../dispatch.ts";
-import { dropData, expiryOf, TICKS } from "../messages/followers.ts";
+import { dropData, expiryOf, TICKS } from "../followers.ts";
 import { splitRows } from "../json.ts";
 import type { Observation } from "../observability/events.ts";
 import type { Overload } from "../../load/overload.ts";

@@ -7,9 +7,9 @@ import type { AccountInfo, EndpointInfo } from "../../delivery/schema.ts";
 import type { Engine } from "../../history/engine.ts";
 import { LIMITS } from "../../history/model/limits.ts";
 import type { Page, PageOptions } from "../../history/model/schema.ts";
-import type { Status } from "./status-schema.ts";
+import type { Status } from "../../delivery/status-schema.ts";
 
-export { Status } from "./status-schema.ts";
+export { Status } from "../../delivery/status-schema.ts";
 
 // Collects the state of the hubs and their queues for `GET /v1/status` and for the metrics.
 

@@ -24,7 +24,7 @@ import { DELIVERY_LIMITS, type RetryReport } from "../schema.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
 import { checkShelves } from "../send/outbox.ts";
 import { type Failed, KEEP_MS, KEEP_SENT_MS, Ledger } from "./ledger.ts";
-import { type Campaign, checkNotCancelled, quoted } from "./states.ts";
+import { type Campaign, checkNotCancelled, quoted } from "../registry/campaign-states.ts";
 
 /** A pause or a cancellation waits this long for the calls that are running. */
 const RUNNING_CALLS_MS = 5000;

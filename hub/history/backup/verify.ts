@@ -1,5 +1,5 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
-import { Attachments } from "../files/attachments.ts";
+import { Attachments } from "../storage/attachments.ts";
 import { ID_FILE } from "../keys/identity.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { batchesOf, filesIn } from "../moving/copy.ts";

@@ -11,7 +11,7 @@ import type { Person } from "../partition/person.ts";
 import { startOf } from "../partition/positions.ts";
 import { blockAt, type FileFilter } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
-import { isNotFound } from "../files/attachments.ts";
+import { isNotFound } from "../storage/attachments.ts";
 import type { Erasure } from "./erasures.ts";
 import type { Flusher } from "../files/flusher.ts";
 

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { isNotFound, newAttachmentId } from "./attachments.ts";
+import { isNotFound, newAttachmentId } from "../storage/attachments.ts";
 import type { Download, UploadOptions } from "../model/backend.ts";
 import { unknownFile } from "../model/missing.ts";
 import type { PersonKey } from "../keys/keys.ts";

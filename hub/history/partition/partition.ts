@@ -9,7 +9,7 @@ import type { Feed, FeedItem } from "../follow/feed.ts";
 import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import type { Roster } from "../people/roster.ts";
-import { Marking } from "./marking.ts";
+import { Marking } from "./file-states.ts";
 import { fitted } from "../../load/memory.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";

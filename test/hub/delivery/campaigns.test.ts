@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/campaigns/states.ts";
+import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/registry/campaign-states.ts";
 import { DELIVERY_LIMITS } from "../../../hub/delivery/schema.ts";
 import { DELIVERIES } from "../../../hub/delivery/telemetry.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";

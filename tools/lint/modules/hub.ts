@@ -241,7 +241,7 @@ export const HUB: readonly Module[] = [
     folder: "hub/client/",
     purpose: "`concord-kv/hub`: the typed client, `receive` for bots, and `chat` for browsers.",
     imports: [...HUB_BASE, ...history("client/", "model/"), ...delivery("turn-limits.ts")],
-    types: [...delivery("schema.ts", "turn-schema.ts", "campaign-schema.ts"), "hub/api/observability/status-schema.ts"],
+    types: [...delivery("schema.ts", "turn-schema.ts", "campaign-schema.ts"), "hub/delivery/status-schema.ts"],
     packages: [ANY],
   },
   {
@@ -265,7 +265,7 @@ export const HUB: readonly Module[] = [
       ...["api-token", "jwks-download", "tls"].map((name) => `node/security/${name}.ts`),
       "node/service/access/denials.ts",
     ],
-    types: ["hub/console/about.ts", "hub/history/engine.ts", "hub/delivery/registry/"],
+    types: ["hub/api/about.ts", "hub/history/engine.ts", "hub/delivery/registry/"],
     packages: [ANY],
   },
   {

@@ -1,6 +1,6 @@
 import { buffer } from "node:stream/consumers";
 import type { Engine } from "../../../../hub/history/engine.ts";
-import { isNotFound } from "../../../../hub/history/files/attachments.ts";
+import { isNotFound } from "../../../../hub/history/storage/attachments.ts";
 import type { Message } from "../../../../hub/history/model/schema.ts";
 import type { Image } from "../../../chaos/power-cuts/image.ts";
 import { contentOf } from "./site.ts";

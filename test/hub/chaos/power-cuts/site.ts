@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { ignore } from "../../../../common/concurrency.ts";
 import type { Delivery } from "../../../../hub/delivery/delivery.ts";
-import { restoreBackup } from "../../../../hub/history/backup/restore.ts";
+import { restoreBackup } from "../../../../hub/history/restore-backup.ts";
 import type { Engine } from "../../../../hub/history/engine.ts";
 import { STORE_SETTINGS } from "../../../../hub/history/open.ts";
 import type { RunningHub } from "../../../../hub/server.ts";

@@ -1,15 +1,15 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { type WebSocket, WebSocketServer } from "ws";
-import { invalidArgument, ConcordError } from "../../../common/errors.ts";
-import { ignore } from "../../../common/concurrency.ts";
-import type { HistoryEvent } from "../../history/model/schema.ts";
-import { stepSlice } from "../../load/time-slices.ts";
-import type { Access, Admission } from "../access/access.ts";
-import type { Exchange } from "../exchange.ts";
-import type { Observation } from "../observability/events.ts";
-import { problemOf } from "../problem.ts";
-import type { Usage } from "../shares.ts";
+import { invalidArgument, ConcordError } from "../../common/errors.ts";
+import { ignore } from "../../common/concurrency.ts";
+import type { HistoryEvent } from "../history/model/schema.ts";
+import { stepSlice } from "../load/time-slices.ts";
+import type { Access, Admission } from "./access/access.ts";
+import type { Exchange } from "./exchange.ts";
+import type { Observation } from "./observability/events.ts";
+import { problemOf } from "./problem.ts";
+import type { Usage } from "./shares.ts";
 
 // Streams the events of a history over Server-Sent Events and WebSockets.
 

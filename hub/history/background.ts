@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Eraser } from "../erasure/eraser.ts";
-import type { Flusher } from "./flusher.ts";
-import { Isolation } from "../partition/isolation.ts";
-import { ignore } from "../../../common/concurrency.ts";
-import type { LoadedPeople } from "../partition/loaded-people.ts";
-import { feedPositionOf } from "../partition/positions.ts";
-import { expire } from "./removal.ts";
-import { observed } from "../model/telemetry.ts";
+import type { Eraser } from "./erasure/eraser.ts";
+import type { Flusher } from "./files/flusher.ts";
+import { Isolation } from "./partition/isolation.ts";
+import { ignore } from "../../common/concurrency.ts";
+import type { LoadedPeople } from "./partition/loaded-people.ts";
+import { feedPositionOf } from "./partition/positions.ts";
+import { expire } from "./files/removal.ts";
+import { observed } from "./model/telemetry.ts";
 
 const TICK_MS = 1000;
 const CLEANUP_MS = 60_000;

@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import { count, optional, Status as HistoryStatus, text } from "../../history/model/schema.ts";
+import { count, optional, Status as HistoryStatus, text } from "../history/model/schema.ts";
 
 // The JSON of `GET /v1/status`. Clients use its type, so this file must not import the engine.
 

@@ -3,7 +3,7 @@ import { Mutex } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { Engine } from "../../history/internal.ts";
 import type { CampaignInfo } from "../campaign-schema.ts";
-import { type StorageOptions, type Stored, Table } from "../registry/table.ts";
+import { type StorageOptions, type Stored, Table } from "./table.ts";
 
 export const CAMPAIGNS_FOR_ACCOUNT = 1000;
 const DAY_MS = 86_400_000;
