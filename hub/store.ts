@@ -18,7 +18,7 @@ import { shellWord } from "../common/text/shell.ts";
 import { VERBS } from "./api/access/caller.ts";
 import { Members, type StoreAddress } from "./api/access/members.ts";
 import { permissionsOf } from "./api/access/users.ts";
-import { STORE_SETTINGS } from "./history/open.ts";
+import { STORE_SETTINGS } from "./history/model/options.ts";
 
 /** The flags that choose the hub's store: a cluster with `endpoints`, and otherwise one in the data directory. */
 export interface StoreSettings {

@@ -1,41 +1,15 @@
 import type { KeyValueStore } from "../../node/client/store/store.ts";
 import type { Logger } from "../../common/observability/log.ts";
-import type { Retry } from "../connectors/connector.ts";
 import { type Engine, type ForPerson, isLive, type Person, type Row, rowAt, rowInMemory } from "../history/internal.ts";
-import type { Accounts, ActiveAccount } from "./accounts/accounts.ts";
+import type { Accounts } from "./accounts/accounts.ts";
 import type { CampaignStates } from "./registry/campaign-states.ts";
 import type { Task } from "./queue/backlog.ts";
 import type { Backlogs } from "./queue/backlogs.ts";
 import type { AddressResolver } from "./accounts/address-resolver.ts";
 import type { HttpClient } from "./http/http-client.ts";
-import type { Timing } from "./queue/queue.ts";
 import type { Queues } from "./queue/queues.ts";
 import type { Capacity } from "./queue/capacity.ts";
-
-/** The timeouts and intervals of delivery. Tests shorten them. */
-export interface Times extends Timing {
-  readonly checkpointMs: number;
-  /** How long an endpoint may take to respond. */
-  readonly webhookMs: number;
-  readonly setAsideMs: number;
-  /** After this long without a change, an open message lets later ones pass. */
-  readonly streamIdleMs: number;
-  /** After this long, its task ends. Completing the message creates another. */
-  readonly streamAbandonedMs: number;
-  /** How long a shutdown waits for running calls. */
-  readonly graceMs: number;
-}
-
-export const TIMES: Times = {
-  retryMs: 1000,
-  retryMaxMs: 600_000,
-  checkpointMs: 1000,
-  webhookMs: 15_000,
-  setAsideMs: 3_600_000,
-  streamIdleMs: 5000,
-  streamAbandonedMs: 60_000,
-  graceMs: 10_000,
-};
+import type { Times } from "./times.ts";
 
 /** The components that the delivery code shares. */
 export interface Context {
@@ -65,21 +39,12 @@ export type Pointer = Pick<Task, "personId" | "position">;
 /** Returns the fields of a task that locate its message. The rest need not travel to another hub. */
 export const pointerTo = ({ personId, position }: Pointer): Pointer => ({ personId, position });
 
-/** How long a request waits for the other hubs when it can do without them. */
-export const OTHER_HUBS_MS = 2000;
-
 /** Returns the message that a task points to, or undefined if it was deleted or its person erased. */
 export async function rowFor(person: Person, { personId, position }: Pointer): Promise<Row | undefined> {
   if (person.key?.id !== personId) return undefined;
   const row = rowInMemory(person, position) ?? (await rowAt(person, position));
   return row !== undefined && isLive(row) ? row : undefined;
 }
-
-/** Describes a call that got no response, or a connector that threw an error. */
-export const retryAfter = (error: unknown, account?: ActiveAccount): Retry => {
-  const detail = error instanceof Error ? error.message : String(error);
-  return { result: "retry", cause: "channel", detail: account?.redact(detail) ?? detail };
-};
 
 /** Encodes a time for a key, so that the newest row sorts first. */
 export const newestFirst = (timeMs: number): string => String(10 ** 14 - timeMs).padStart(15, "0");

@@ -2,8 +2,6 @@ import { Type } from "typebox";
 import type { MessageReceived } from "../connectors/connector.ts";
 import { isFields } from "../connectors/content.ts";
 import { checked, checkedName, checkSize, Message } from "../history/internal.ts";
-import type { ActiveAccount } from "./accounts/accounts.ts";
-import { personAt } from "./accounts/address-resolver.ts";
 
 // A channel's delivery is never rejected for its content, so these functions make any content fit the history.
 
@@ -34,8 +32,7 @@ function passes(check: () => unknown): boolean {
 export const isName = (name: unknown): name is string =>
   typeof name === "string" && passes(() => checkedName("name", name));
 
-export const isAddress = (account: ActiveAccount, address: unknown): address is string =>
-  isName(address) && isName(personAt(account, address));
+
 
 /** Formats the time of an event. It falls back to the current time if the channel's is missing or out of range. */
 export const timeOf = (timeMs = NaN): string =>

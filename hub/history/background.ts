@@ -7,6 +7,7 @@ import type { LoadedPeople } from "./partition/loaded-people.ts";
 import { feedPositionOf } from "./partition/positions.ts";
 import { expire } from "./files/removal.ts";
 import { observed } from "./model/telemetry.ts";
+import type { PeopleDirectory } from "./people/directory.ts";
 
 const TICK_MS = 1000;
 const CLEANUP_MS = 60_000;
@@ -24,10 +25,11 @@ export async function runBackgroundJobs(
   people: LoadedPeople,
   flusher: Flusher,
   eraser: Eraser,
-  directory: { maintain(signal: AbortSignal): Promise<void> },
+  directory: PeopleDirectory,
   signal: AbortSignal,
 ): Promise<void> {
-  const { settings, logger, erasures, mentions, keys, hubs } = people.services;
+  const { settings, logger, mentions, keys, hubs } = people.services;
+  const { erasures } = eraser;
   const repeat = async (name: string, pauseMs: number, job: () => Promise<void>): Promise<void> => {
     while (!signal.aborted) {
       await job().catch((error: unknown) => {

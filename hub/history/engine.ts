@@ -3,7 +3,9 @@ import { invalidArgument } from "../../common/errors.ts";
 import type { Hubs } from "../cluster/hubs.ts";
 import type { Claim } from "../cluster/ownership.ts";
 import { Across } from "./across/across.ts";
+import type { Erasures } from "./erasure/erasures.ts";
 import { type AllEvents, allEventsOf } from "./follow/all-events.ts";
+import type { Broadcast } from "./follow/broadcast.ts";
 import type {
   Acting,
   Appended,
@@ -56,6 +58,7 @@ export class Engine implements Backend {
   readonly linkedPages: LinkedPages;
   readonly directory: PeopleDirectory;
   readonly across: Across;
+  readonly erasures: Erasures;
   readonly revocations: Revocations;
   readonly transfers: FileTransfers;
   /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
@@ -65,6 +68,7 @@ export class Engine implements Backend {
   readonly #people: LoadedPeople;
   readonly #parts: AsyncDisposable;
   readonly #flusher: Flusher;
+  readonly #broadcast: Broadcast;
   readonly #followers: Followers;
   readonly #owner: Operations;
   readonly #backUp: (target: string) => Promise<schema.BackupReport>;
@@ -78,19 +82,21 @@ export class Engine implements Backend {
    *
    * @param parts - is disposed of last
    */
-  constructor(people: LoadedPeople, parts: AsyncDisposable) {
+  constructor(people: LoadedPeople, erasures: Erasures, broadcast: Broadcast, parts: AsyncDisposable) {
     const groups = new Groups(people, () => this.#flusher);
     const flusher = (this.#flusher = new Flusher(people, groups));
     const runner = (this.runner = new Runner(people, flusher, groups));
     this.links = new Links(people, runner);
     this.linkedPages = new LinkedPages(runner);
-    const eraser = new Eraser(people, runner, flusher, groups, this.links);
+    const eraser = new Eraser(people, erasures, runner, flusher, groups, this.links);
     const directory = (this.directory = new PeopleDirectory(people, runner, this.links));
     this.across = new Across(people, runner, this.#sql, directory);
-    this.revocations = people.services.erasures.revocations;
+    this.erasures = erasures;
+    this.revocations = erasures.revocations;
     this.hubs = people.services.hubs;
     this.transfers = new FileTransfers(people, runner);
-    this.followAll = allEventsOf(people.services);
+    this.followAll = allEventsOf(this.hubs, broadcast);
+    this.#broadcast = broadcast;
     this.#people = people;
     this.#parts = parts;
     this.#followers = new Followers(people, runner);
@@ -345,10 +351,10 @@ export class Engine implements Backend {
   }
 
   async #close(): Promise<void> {
-    const { broadcast, feeds } = this.#people.services;
+    const { feeds } = this.#people.services;
     this.#stopping.abort();
     this.#followers.close();
-    broadcast.close();
+    this.#broadcast.close();
     await this.hubs.stopRouting();
     await Promise.allSettled([this.#sql.close(), this.across.close(), this.runner.stop(), this.#background]);
     await Promise.allSettled(this.#people.partitions.map(({ writer }) => writer.durable));

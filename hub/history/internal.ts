@@ -4,7 +4,8 @@
 export { entryOf } from "./client/transcript.ts";
 export type { Engine } from "./engine.ts";
 export { isNotFound, newAttachmentId } from "./storage/attachments.ts";
-export { changeIn, type Feed, type FeedItem } from "./follow/feed.ts";
+export { changeIn, type Feed } from "./follow/feed.ts";
+export type { FeedItem } from "./partition/listeners.ts";
 export { decrypt, encrypt } from "./keys/cipher.ts";
 export type { PersonKey, Profile } from "./keys/keys.ts";
 export type { Appended, Download, UploadOptions } from "./model/backend.ts";

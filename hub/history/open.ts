@@ -15,6 +15,7 @@ import { Hubs } from "../cluster/hubs.ts";
 import { Membership } from "../cluster/membership.ts";
 import { soleOwnership } from "../cluster/ownership.ts";
 import { LEASE_SECONDS, registeredHubs } from "../cluster/registration.ts";
+import { type OpenOptions, settingsOf, STORE_SETTINGS } from "./model/options.ts";
 import { Attachments } from "./storage/attachments.ts";
 import { Broadcast } from "./follow/broadcast.ts";
 import { Cleanup } from "./storage/cleanup.ts";
@@ -27,19 +28,9 @@ import { Restores } from "./keys/restores.ts";
 import { checkSameJournal, openJournal } from "./moving/journal.ts";
 import { checkNotMoved } from "./moving/moved.ts";
 import { ignore } from "../../common/concurrency.ts";
-import { type OpenOptions, settingsOf } from "./model/options.ts";
 import { ParquetFiles } from "./parquet/files.ts";
 import { Mentions } from "./partition/mentions.ts";
 import { LoadedPeople } from "./partition/loaded-people.ts";
-
-/**
- * The settings of an embedded store. It compacts early, because trimmed entries and erased keys stay in its memory
- * until then.
- */
-export const STORE_SETTINGS = {
-  quotaBytes: 8 * 1024 ** 3,
-  autoCompaction: { mode: "periodic", retentionMs: 20_000 },
-} as const;
 
 /**
  * Opens the parts of a history. They close in reverse order, also if one of them fails to open.
@@ -107,6 +98,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   );
   const mentions = new Mentions({ store, prefix, keys });
   if (isNew) await mentions.setComplete(true);
+  const broadcast = new Broadcast();
   const people = await LoadedPeople.open({
     settings,
     logger,
@@ -127,7 +119,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     cleanup,
     erasures,
     mentions,
-    broadcast: new Broadcast(),
+    broadcast,
   });
   if (!isShared)
     void lock?.lost.then(({ message }) => {
@@ -137,7 +129,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
       });
       return people.stop();
     });
-  return new Engine(people, parts.move());
+  return new Engine(people, erasures, broadcast, parts.move());
 }
 
 function openStore(dataDir: string | undefined, logger: Logger | undefined): Promise<Concord> {

@@ -6,8 +6,8 @@ import { describe, expect, it } from "vitest";
 import { ROUTES } from "../../hub/api/routes.ts";
 import { readConfigFile } from "../../hub/cli/config-file.ts";
 import { BUILT_IN } from "../../hub/connectors/index.ts";
-import { STORE_SETTINGS } from "../../hub/history/open.ts";
 import { VERSION } from "../../common/package.ts";
+import { STORE_SETTINGS } from "../../hub/history/model/options.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import {
   ANNOTATIONS,

@@ -1,15 +1,16 @@
 import { maxHeaderSize } from "node:http";
 import { Command } from "commander";
 import { TTL_SECONDS } from "../../hub/api/access/person-tokens.ts";
+import { TIMES } from "../../hub/delivery/times.ts";
 import { TTL_SECONDS_MAX } from "../../hub/history/model/access-schema.ts";
 import { FULL_BODY_MS } from "../../hub/api/exchange.ts";
 import { TICKS } from "../../hub/api/followers.ts";
 import { ROWS_BYTES_MAX } from "../../hub/api/grpc/exchange.ts";
+import { settingsOf, STORE_SETTINGS } from "../../hub/history/model/options.ts";
 import { LAG_MAX_MS } from "../../hub/load/overload.ts";
 import { HEADERS_MS, KEEP_ALIVE_MS, STALLED_MS } from "../../hub/api/server.ts";
 import { addServerOptions } from "../../hub/cli/serve.ts";
 import { CAMPAIGNS_FOR_ACCOUNT } from "../../hub/delivery/registry/campaign-states.ts";
-import { TIMES } from "../../hub/delivery/context.ts";
 import { GIVE_UP_MS, PARALLEL_DOWNLOADS } from "../../hub/delivery/receive/downloads.ts";
 import { KEEP_MS } from "../../hub/delivery/send/failed-messages.ts";
 import { RESPONSE_BYTES, TIMEOUT_MS } from "../../hub/delivery/http/http-client.ts";
@@ -25,8 +26,6 @@ import { QUEUE_BYTES as ALL_PEOPLE_QUEUE_BYTES } from "../../hub/history/follow/
 import { PRESSURE_MAX } from "../../hub/history/files/flusher.ts";
 import { QUEUE_BYTES as PERSON_QUEUE_BYTES } from "../../hub/history/follow/follower.ts";
 import { LIMITS } from "../../hub/history/model/limits.ts";
-import { STORE_SETTINGS } from "../../hub/history/open.ts";
-import { settingsOf } from "../../hub/history/model/options.ts";
 import { DECOMPRESSED_BYTES_MAX } from "../../hub/history/parquet/compression.ts";
 import { DEFAULT_LIMIT } from "../../hub/history/partition/pages.ts";
 import { JOURNAL_BYTES, WAITING_PEOPLE } from "../../hub/history/partition/partition.ts";

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { gathered } from "../../cluster/hubs.ts";
-import { OTHER_HUBS_MS } from "../../delivery/context.ts";
 import type { Delivery } from "../../delivery/delivery.ts";
 import type { Scope } from "../../delivery/registry/registry.ts";
 import type { AccountInfo, EndpointInfo } from "../../delivery/schema.ts";
+import { OTHER_HUBS_MS } from "../../delivery/times.ts";
 import type { Engine } from "../../history/engine.ts";
 import { LIMITS } from "../../history/model/limits.ts";
 import type { Page, PageOptions } from "../../history/model/schema.ts";

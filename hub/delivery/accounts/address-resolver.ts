@@ -5,6 +5,7 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { digitsOf, toAscii } from "../../../common/text/phone-numbers.ts";
 import { decrypt, encrypt, type Engine, type ForPerson, type PersonKey } from "../../history/internal.ts";
+import { isName } from "../storable.ts";
 import type { ActiveAccount } from "./accounts.ts";
 
 /** The stored entry of an address. It becomes invalid once the person has been erased. */
@@ -26,6 +27,9 @@ export interface Resolved {
 /** Returns the name for a new person who first appears with this address. */
 export const personAt = ({ name, connector }: ActiveAccount, address: string): string =>
   `${connector.hasOwnAddresses === true ? name : connector.name}:${address}`;
+
+export const isAddress = (account: ActiveAccount, address: unknown): address is string =>
+  isName(address) && isName(personAt(account, address));
 
 /** Returns the part of a name up to its colon, which all people of a channel share. */
 export const channelOf = (name: string): string => name.slice(0, name.indexOf(":") + 1);

@@ -1,31 +1,38 @@
 import type { Diagnosis } from "../../history/internal.ts";
-import { type Context, retryAfter } from "../context.ts";
-import type { ActiveAccount } from "./accounts.ts";
+import type { HttpClient } from "../http/http-client.ts";
+import { retryAfter } from "../retry-after.ts";
+import type { Accounts, ActiveAccount } from "./accounts.ts";
 
 const DIAGNOSIS_MS = 15_000;
 
+interface Parts {
+  readonly accounts: Accounts;
+  readonly http: HttpClient;
+  readonly signal: AbortSignal;
+}
+
 /** Asks channels whether accounts are set up correctly. */
 export class Diagnoses {
-  readonly #context: Context;
+  readonly #parts: Parts;
   /** Callers share a running diagnosis, so that many requests cannot use up the channel's rate limit at once. */
   readonly #running = new WeakMap<ActiveAccount, Promise<Diagnosis>>();
 
-  constructor(context: Context) {
-    this.#context = context;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   of(name: string): Promise<Diagnosis> {
-    const account = this.#context.accounts.require(name);
+    const account = this.#parts.accounts.require(name);
     const diagnosis = this.#running.get(account) ?? this.#run(account).finally(() => this.#running.delete(account));
     this.#running.set(account, diagnosis);
     return diagnosis;
   }
 
   async #run(account: ActiveAccount): Promise<Diagnosis> {
-    const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(DIAGNOSIS_MS)]);
+    const signal = AbortSignal.any([this.#parts.signal, AbortSignal.timeout(DIAGNOSIS_MS)]);
     try {
       const exchange = account.connector.diagnose?.(account);
-      const findings = exchange === undefined ? [] : await this.#context.http.run(exchange, { account, signal });
+      const findings = exchange === undefined ? [] : await this.#parts.http.run(exchange, { account, signal });
       return { findings: findings.map((finding) => ({ ...finding, detail: account.redact(finding.detail) })) };
     } catch (error) {
       const silence = `The channel did not respond within ${DIAGNOSIS_MS / 1000} seconds. Check apiUrl and the network`;

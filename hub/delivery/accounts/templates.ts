@@ -1,8 +1,8 @@
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import type { TemplateInfo } from "../../connectors/connector.ts";
 import { checked, type Page, PageOptions } from "../../history/internal.ts";
-import { retryAfter } from "../context.ts";
 import type { HttpClient } from "../http/http-client.ts";
+import { retryAfter } from "../retry-after.ts";
 import type { ActiveAccount } from "./accounts.ts";
 
 const TIMEOUT_MS = 30_000;

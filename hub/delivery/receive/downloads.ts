@@ -12,9 +12,10 @@ import {
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
-import { type Context, retryAfter, rowFor } from "../context.ts";
+import { type Context, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
 import { type Attempt, type Outcome, SKIPPED } from "../queue/queue.ts";
+import { retryAfter } from "../retry-after.ts";
 import { storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { openLink, verified, WrongFileError } from "./file-fetch.ts";

@@ -13,9 +13,10 @@ import {
   STORAGE_CODES,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { type Context, retryAfter } from "../context.ts";
+import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import { referenceTo, roundOf } from "../reference.ts";
+import { retryAfter } from "../retry-after.ts";
 import { storableText } from "../storable.ts";
 
 // The steps that sends, previews, edits and deletions share when they call a channel.

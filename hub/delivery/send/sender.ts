@@ -13,7 +13,7 @@ import {
 } from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { isSpelled } from "../accounts/address-resolver.ts";
+import { isAddress, isSpelled } from "../accounts/address-resolver.ts";
 import { type Backlog, type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, type Pointer, pointerTo, rowFor } from "../context.ts";
 import type { Paces } from "../queue/pace.ts";
@@ -21,7 +21,6 @@ import { commitProgress, type Progress } from "../progress.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { isParked } from "../queue/shelves.ts";
 import { anonymous } from "../anonymous.ts";
-import { isAddress } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { callChannel, failureOf, isRefusal, limitsOf, outgoingOf, persistently } from "./calls.ts";
 import { Cancels } from "./cancels.ts";

@@ -11,12 +11,13 @@ import {
   withoutContent,
   withRole,
 } from "../../history/internal.ts";
-import { type Context, OTHER_HUBS_MS } from "../context.ts";
+import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import type { SendOptions } from "../send/outbox.ts";
 import { storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
+import { OTHER_HUBS_MS } from "../times.ts";
 import { NEXT_DEFAULTS, TURN_LIMITS } from "../turn-limits.ts";
 import * as schema from "../turn-schema.ts";
 import type { Endpoint, Endpoints } from "../webhooks/endpoints.ts";

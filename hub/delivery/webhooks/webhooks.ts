@@ -20,7 +20,9 @@ import {
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { decodeTask, encodeTask, type Task, taskFor, tasksBetween, waitedMsOf } from "../queue/backlog.ts";
-import { type Context, newestFirst, OTHER_HUBS_MS, pointerTo, retryAfter } from "../context.ts";
+import { type Context, newestFirst, pointerTo } from "../context.ts";
+import { retryAfter } from "../retry-after.ts";
+import { OTHER_HUBS_MS } from "../times.ts";
 import { type Endpoint, type Endpoints, GONE } from "./endpoints.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
 import { type Attempt, DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";

@@ -7,8 +7,8 @@ import { Row } from "../../../node/client/store/row.ts";
 import { Concord } from "../../../node/index.ts";
 import { checkIdFile, folderIdOf, ID_FILE, type Identity, openIdentity, readIdentity } from "../keys/identity.ts";
 import { Keys } from "../keys/keys.ts";
+import { STORE_SETTINGS } from "../model/options.ts";
 import { copyRows, type Entry, openFolder } from "../moving/copy.ts";
-import { STORE_SETTINGS } from "../open.ts";
 import { type CheckedFile, HISTORY, KEYS, MANIFEST, readKeys, readList, SNAPSHOT } from "./layout.ts";
 
 export interface BackupSource {

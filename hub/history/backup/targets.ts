@@ -9,9 +9,9 @@ import type { Operation } from "../../../node/contract/operations.ts";
 import { Concord } from "../../../node/index.ts";
 import { openRestoredDirectory } from "../../../node/storage/data-directory.ts";
 import { LEASE_SECONDS } from "../../cluster/registration.ts";
+import { STORE_SETTINGS } from "../model/options.ts";
 import { copyRows, openFolder, rowsBelow } from "../moving/copy.ts";
 import { emptyTarget } from "../moving/data-directory.ts";
-import { STORE_SETTINGS } from "../open.ts";
 import { SNAPSHOT } from "./layout.ts";
 import type { Backup } from "./open.ts";
 

@@ -9,7 +9,7 @@ import { feedPositionOf } from "../partition/positions.ts";
 import { summaryOf } from "../partition/reads.ts";
 import type { Runner } from "../partition/runner.ts";
 import type { Links } from "../people/links.ts";
-import type { Erasure } from "./erasures.ts";
+import type { Erasure, Erasures } from "./erasures.ts";
 import type { Flusher } from "../files/flusher.ts";
 import { Redaction } from "./redaction.ts";
 
@@ -31,6 +31,7 @@ export interface Erased {
 
 /** Removes whole people: first the key, which makes it final, then the files, and then what others have about them. */
 export class Eraser {
+  readonly erasures: Erasures;
   readonly #people: LoadedPeople;
   readonly #groups: Groups;
   readonly #redaction: Redaction;
@@ -40,7 +41,8 @@ export class Eraser {
   /** The ids of the histories whose erasure lacks only the delivery's part. */
   readonly #awaitingDelivery = new Set<string | undefined>();
 
-  constructor(people: LoadedPeople, runner: Runner, flusher: Flusher, groups: Groups, links: Links) {
+  constructor(people: LoadedPeople, erasures: Erasures, runner: Runner, flusher: Flusher, groups: Groups, links: Links) {
+    this.erasures = erasures;
     this.#people = people;
     this.#links = links;
     this.#groups = groups;
@@ -49,7 +51,7 @@ export class Eraser {
 
   /** @param name - is undefined if a hub of release 0.2.0 has passed the request on */
   async erase(person: Person, name: string | undefined): Promise<Erased> {
-    const { cleanup, erasures } = this.#people.services;
+    const { cleanup } = this.#people.services;
     let counts: Omit<Erased, "found"> = { messages: 0, files: 0 };
     // New writes wait, because a busy group would otherwise always have copies to finish.
     const erasure = await person.admitting.run(() =>
@@ -64,9 +66,9 @@ export class Eraser {
       return { found: true, ...counts };
     }
     // This may be the retry of an erasure that could not finish, or someone whom only other histories name.
-    await erasures.revoke(person.pseudonym);
+    await this.erasures.revoke(person.pseudonym);
     await cleanup.finishAll();
-    const unfinished = await erasures.unfinished(person.pseudonym);
+    const unfinished = await this.erasures.unfinished(person.pseudonym);
     if (unfinished.length === 0 && name !== undefined)
       unfinished.push({ name, personId: undefined, isExpired: false, timeMs: Date.now() });
     return { found: (await this.#finishSoon(unfinished)) > 0, ...counts };
@@ -78,7 +80,7 @@ export class Eraser {
     await person.filing.run(() =>
       person.copying.run(() =>
         person.writing.run(async () => {
-          if ((await hasNoMessages(person)) && !(await isNeeded(person))) await deleteKey(person, true);
+          if ((await hasNoMessages(person)) && !(await isNeeded(person))) await deleteKey(this.erasures, person, true);
         }),
       ),
     );
@@ -86,22 +88,22 @@ export class Eraser {
 
   /** Finishes the erasures in this hub's partitions that a failure, a restore or the retention has left. */
   async finishAll(): Promise<void> {
-    const { erasures, cleanup, hubs, keys } = this.#people.services;
-    erasures.hasUnfinished = false;
+    const { cleanup, hubs, keys } = this.#people.services;
+    this.erasures.hasUnfinished = false;
     try {
-      if (!(await erasures.saveDeferred())) erasures.hasUnfinished = true;
+      if (!(await this.erasures.saveDeferred())) this.erasures.hasUnfinished = true;
       await cleanup.finishAll();
       if (this.#people.services.dependents !== undefined) this.#awaitingDelivery.clear();
-      const own = (await erasures.unfinished()).filter(
+      const own = (await this.erasures.unfinished()).filter(
         ({ name, personId }) =>
           !this.#finishing.has(name) &&
           !this.#awaitingDelivery.has(personId) &&
           hubs.owns(hubs.partitionOf(keys.pseudonymOf(name))),
       );
       while (own.length > 0) await this.#finish(own.splice(0, BATCH_ERASURES));
-      if (this.#awaitingDelivery.size > 0) erasures.hasUnfinished = true;
+      if (this.#awaitingDelivery.size > 0) this.erasures.hasUnfinished = true;
     } catch (error) {
-      erasures.hasUnfinished = true;
+      this.erasures.hasUnfinished = true;
       throw error;
     }
   }
@@ -112,7 +114,7 @@ export class Eraser {
       await this.#groups.finishCopies();
       const result = await person.copying.run(() =>
         // A change that this group has accepted meanwhile must still reach its members.
-        person.writing.run(async () => (person.tail.copies.length > 0 ? "again" : deleteKey(person, false))),
+        person.writing.run(async () => (person.tail.copies.length > 0 ? "again" : deleteKey(this.erasures, person, false))),
       );
       if (result !== "again") return result;
     }
@@ -120,7 +122,7 @@ export class Eraser {
 
   /** Never rejects, because the person is gone, and the background job repeats what fails here. */
   async #finishSoon(batch: readonly Erasure[]): Promise<number> {
-    const { erasures, logger } = this.#people.services;
+    const { logger } = this.#people.services;
     const name = batch[0]?.name;
     if (name === undefined) return 0;
     this.#finishing.add(name);
@@ -128,7 +130,7 @@ export class Eraser {
       .catch((error: unknown) => {
         const detail = (error as Error).message;
         logger?.warn("An erasure will be finished in the background", { event: "erasure.unfinished", detail });
-        erasures.hasUnfinished = true;
+        this.erasures.hasUnfinished = true;
         return 0;
       })
       .finally(() => this.#finishing.delete(name));
@@ -140,7 +142,7 @@ export class Eraser {
     const { services } = this.#people;
     for (const { personId = "", links = [] } of batch) await this.#links.forget(personId, links);
     const mentionedIn = await this.#redaction.run(batch);
-    const { dependents, erasures, hubs, keys } = services;
+    const { dependents, hubs, keys } = services;
     let changed = 0;
     const done = [];
     for (const erasure of batch) {
@@ -153,14 +155,14 @@ export class Eraser {
     }
     if (done.length === batch.length) await this.#redaction.finish(mentionedIn);
     const hasRemoved = changed + mentionedIn.length > 0;
-    await mapInParallel(done, async (each) => (hasRemoved || each.personId !== undefined) && erasures.finish(each));
+    await mapInParallel(done, async (each) => (hasRemoved || each.personId !== undefined) && this.erasures.finish(each));
     return changed;
   }
 }
 
-async function deleteKey(person: Person, isExpired: boolean): Promise<Erasure | undefined> {
+async function deleteKey(erasures: Erasures, person: Person, isExpired: boolean): Promise<Erasure | undefined> {
   const { pseudonym, partition } = person;
-  const { keys, files, erasures } = partition.services;
+  const { keys, files } = partition.services;
   // The store can have a key that is not known here, if the response to its creation was lost.
   const key = person.key ?? (await keys.find(pseudonym));
   if (key === undefined) return undefined;

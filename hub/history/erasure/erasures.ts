@@ -8,12 +8,12 @@ import { isMissing } from "../../../common/objects/location.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
 import type { Activity, PersonKey } from "../keys/keys.ts";
+import type { KeyEraser, Removed, Services } from "../partition/services.ts";
 import { Purge } from "./purge.ts";
 import { Revocations } from "./revocations.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { addressesOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
-import type { Removed, Services } from "../partition/services.ts";
 
 /** While the store is full, this folder has the writes of each erasure that the store could not take. */
 const DEFERRED = "erasures/";
@@ -34,7 +34,7 @@ interface Deferred {
 }
 
 /** Deletes people's keys, and keeps an encrypted record of each erasure until all of its steps are done. */
-export class Erasures {
+export class Erasures implements KeyEraser {
   readonly revocations: Revocations;
   /** Undefined if the store belongs to somebody else, who decides when it is compacted. */
   readonly purge: Purge | undefined;

@@ -9,7 +9,7 @@ import { mayMention, mentionsIn } from "../partition/mentions.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import { startOf } from "../partition/positions.ts";
-import { blockAt, type FileFilter } from "../partition/reads.ts";
+import { blockAt, blocksIn, type FileFilter } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { isNotFound } from "../storage/attachments.ts";
 import type { Erasure } from "./erasures.ts";
@@ -42,7 +42,7 @@ export class Redaction {
     this.#indexTails = hubs.atOwner("indexTails", (number) => indexTails(people, number), { isRepeatable: true });
     this.#trim = hubs.atOwner("trimJournal", (number) => trim(people, flusher, number), { isRepeatable: true });
     this.#redact = runner.defineUse("redact", (person, names: Names) => redact(person, flusher, new Map(names)));
-    this.#rebuild = runner.defineUse("indexMentions", (person) => mentions.rebuild(person));
+    this.#rebuild = runner.defineUse("indexMentions", (person) => mentions.rebuild(person, () => blocksIn(person, { first: 1, last: person.tail.changed })));
   }
 
   /**

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError } from "../../../common/errors.ts";
+import type { FlushControl } from "../partition/flush-control.ts";
 import { flush } from "./flush.ts";
 import type { Groups } from "../partition/groups.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
@@ -25,7 +26,7 @@ const BYSTANDER = { pressureMax: 4 * PRESSURE_MAX, peopleMax: 1000 } as const;
 const UNSYNCED_BYTES = 256 * 1024;
 
 /** Decides when people are flushed, and slows writers down when flushes fall behind. */
-export class Flusher {
+export class Flusher implements FlushControl {
   readonly #people: LoadedPeople;
   readonly #groups: Groups;
   /** The people who wait for a slot or have one. */

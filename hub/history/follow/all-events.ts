@@ -1,9 +1,9 @@
 import { ConcordError } from "../../../common/errors.ts";
+import type { Hubs } from "../../cluster/hubs.ts";
 import { Stream } from "../../cluster/stream.ts";
 import { Broadcast } from "./broadcast.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { HistoryEvent } from "../model/schema.ts";
-import type { Services } from "../partition/services.ts";
 
 export interface AllEvents extends AsyncIterable<HistoryEvent> {
   /** Resolves when no later change is missed. */
@@ -11,7 +11,7 @@ export interface AllEvents extends AsyncIterable<HistoryEvent> {
 }
 
 /** Returns a function that follows the changes of all people, at all hubs. */
-export function allEventsOf({ hubs, broadcast }: Services): (signal?: AbortSignal) => AllEvents {
+export function allEventsOf(hubs: Hubs, broadcast: Broadcast): (signal?: AbortSignal) => AllEvents {
   if (!hubs.isShared) return (signal) => broadcast.follow(signal);
   const followEach = hubs.atEach("followAll", () =>
     Promise.resolve(new Stream(undefined, broadcast.follow()[Symbol.asyncIterator]())),

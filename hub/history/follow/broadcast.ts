@@ -1,6 +1,7 @@
 import { Readable } from "node:stream";
 import { ConcordError } from "../../../common/errors.ts";
-import { erasedEvent, eventOf, type Notice } from "./follower.ts";
+import type { HistoryListener, Notice } from "../partition/listeners.ts";
+import { erasedEvent, eventOf } from "./follower.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import type { HistoryEvent } from "../model/schema.ts";
 
@@ -13,7 +14,7 @@ interface Queued {
 }
 
 /** Passes the durable changes of all people to live followers. */
-export class Broadcast {
+export class Broadcast implements HistoryListener {
   /** The unread bytes of each follower. */
   readonly #followers = new Map<Readable, number>();
 

@@ -8,6 +8,7 @@ import type { PersonKey } from "../keys/keys.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
+import type { FeedItem, JournalListener, RecentEntry } from "../partition/listeners.ts";
 import { partsOf } from "../partition/partition.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import { holdForFeed, partitionName, putFeedPosition, startOf } from "../partition/positions.ts";
@@ -18,22 +19,6 @@ const RETRY_MS = 1000;
 const RECENT_BYTES = 256 * 1024;
 /** Other work may run before a record of this size is parsed. */
 const TURN_BYTES = 16 * 1024;
-
-/** A durable change to a message. */
-export interface FeedItem {
-  readonly pseudonym: string;
-  /** The id of the person's history, which differs after an erasure. */
-  readonly personId: string;
-  readonly change: Change;
-  /** The change as the journal has it. `changeIn` decrypts it. */
-  readonly encrypted: Uint8Array;
-}
-
-/** An entry that this process has just appended. */
-export interface RecentEntry {
-  readonly items: readonly FeedItem[];
-  readonly bytes: number;
-}
 
 /** Decrypts a journal record. Returns undefined unless it is an event with a complete message. */
 export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefined {
@@ -47,7 +32,7 @@ export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefi
  * Reads the changes of one partition, in each person's order. The journal keeps everything after the saved position,
  * so after a crash the consumer gets some changes again and misses none.
  */
-export class Feed {
+export class Feed implements JournalListener {
   /** The first entry that has not been consumed. */
   position: number;
   readonly #people: LoadedPeople;

@@ -1,24 +1,16 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
-import type { Delta } from "../model/messages.ts";
+import type { Notice, PersonListener } from "../partition/listeners.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, rowAt } from "../partition/reads.ts";
 import { isLive, isWithin, messageOf, type Row, withRole } from "../model/row.ts";
 import type { HistoryEvent } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import type { Change } from "../partition/tail.ts";
 
 /** A follower that falls further behind than this drops its queue and catches up from the stored messages. */
 export const QUEUE_BYTES = 4 * 1024 * 1024;
 
-export interface Notice {
-  readonly type: Change["type"];
-  readonly row: Row;
-  readonly delta?: Delta | undefined;
-  readonly timeMs: number;
-}
-
 /** One subscription to a person's changes. It delivers them in order, once they are durable, and without a gap. */
-export class Follower {
+export class Follower implements PersonListener {
   /** The number after which this follower misses no change. */
   readonly start: number;
   readonly #person: Person;

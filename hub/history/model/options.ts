@@ -113,3 +113,12 @@ export function settingsOf(options: OpenOptions): Settings {
     keepHistoryMs: options.keepHistoryMs ?? Infinity,
   };
 }
+
+/**
+ * The settings of an embedded store. It compacts early, because trimmed entries and erased keys stay in its memory
+ * until then.
+ */
+export const STORE_SETTINGS = {
+  quotaBytes: 8 * 1024 ** 3,
+  autoCompaction: { mode: "periodic", retentionMs: 20_000 },
+} as const;

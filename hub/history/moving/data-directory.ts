@@ -7,8 +7,8 @@ import { op, when } from "../../../node/client/store/operations.ts";
 import { ConcordError, invalidConfiguration } from "../../../common/errors.ts";
 import { Concord } from "../../../node/index.ts";
 import { folderIdOf, ID_FILE, type Identity, readIdentity } from "../keys/identity.ts";
-import { STORE_SETTINGS } from "../open.ts";
 import { writeBytes } from "../../../common/objects/folder-bytes.ts";
+import { STORE_SETTINGS } from "../model/options.ts";
 import { copyFiles, copyRows, digestOfRows, filesIn, isBucket, openFolder, rowsBelow } from "./copy.ts";
 import { movedFile, readMove, recordMove } from "./moved.ts";
 

@@ -1,11 +1,8 @@
 import { truncateText } from "../../../common/text/truncate.ts";
 import type { Activity, PersonKey, Stamp } from "../keys/keys.ts";
 import { LIMITS } from "../model/limits.ts";
-import { isLive, messageOf } from "../model/row.ts";
+import { isLive } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
-import { ignoreDamage } from "../parquet/files.ts";
-import type { Person } from "./person.ts";
-import { blockAt, blocksIn, type FileFilter } from "./reads.ts";
 
 // The rules by which a history's messages give its `Activity` (ADR 40). A new message is added to it in constant time.
 // A change that takes something back only marks it as stale, and `repairActivity` reads the messages again.
@@ -24,23 +21,23 @@ function isActive({ bulk, campaign, time, sendAt = time, reaction, direction, ro
 }
 
 /** Returns who has spoken, if the message can start or end a wait. */
-function sideOf(message: Message): "person" | "reply" | undefined {
+export function sideOf(message: Message): "person" | "reply" | undefined {
   const { direction, role, status, group, synced } = message;
   if (!isActive(message) || group !== undefined || status === "failed" || status === "interrupted") return undefined;
   if (direction === undefined ? role === "assistant" : direction === "out") return "reply";
   return (direction === undefined ? role === "user" : synced !== true) ? "person" : undefined;
 }
 
-const handoverOf = ({ profile }: PersonKey): number =>
+export const handoverOf = ({ profile }: PersonKey): number =>
   profile.handledBy === "human" ? (profile.handledSince ?? 0) : Infinity;
 
 /** A `sender` tells that a human has written. So does a handover, unless a sent message has the role `assistant`. */
-const isByHuman = ({ id, position, sender, direction, role }: Message, key: PersonKey): boolean =>
+export const isByHuman = ({ id, position, sender, direction, role }: Message, key: PersonKey): boolean =>
   !TURN_REPLY.test(id) &&
   (sender !== undefined || (position > handoverOf(key) && (direction === undefined || role !== "assistant")));
 
 /** Live messages of channels count in the order of their arrival, because the channels' times are coarse. */
-const isInOrder = ({ account, synced }: Message): boolean => account !== undefined && synced !== true;
+export const isInOrder = ({ account, synced }: Message): boolean => account !== undefined && synced !== true;
 
 /** A time in the future proves nothing about the messages that follow. */
 const isBefore = (timeMs: number, other: Stamp | undefined): boolean =>
@@ -63,9 +60,9 @@ export function applyChange(activity: Activity, message: Message, key: PersonKey
   }
 }
 
-const stampOf = ({ position, time }: Message): Stamp => ({ position, timeMs: Date.parse(time) });
+export const stampOf = ({ position, time }: Message): Stamp => ({ position, timeMs: Date.parse(time) });
 
-function addMessage(activity: Activity, message: Message, key: PersonKey): void {
+export function addMessage(activity: Activity, message: Message, key: PersonKey): void {
   const stamp = stampOf(message);
   const { timeMs } = stamp;
   const { lastMs = timeMs, firstMs = timeMs, addresses = [] } = activity;
@@ -80,7 +77,7 @@ function addMessage(activity: Activity, message: Message, key: PersonKey): void 
   addToRecent(activity, message, stamp, key);
 }
 
-function addToRecent(activity: Activity, message: Message, stamp: Stamp, key: PersonKey): void {
+export function addToRecent(activity: Activity, message: Message, stamp: Stamp, key: PersonKey): void {
   const side = sideOf(message);
   const { timeMs, position } = stamp;
   const isImported = timeMs < key.createdMs - ARCHIVED_MS || isBefore(timeMs, activity.active);
@@ -121,56 +118,8 @@ function removeMessage(activity: Activity, message: Message): void {
   if (timeMs === lastMs) activity.lastMs = undefined;
 }
 
-/** Makes `person.activity` current. It takes `person.writing` itself, and reads files only if the activity is stale. */
-export async function repairActivity(person: Person): Promise<void> {
-  while (person.activity.stale !== undefined)
-    await person.writing.run(async () => {
-      const { key, activity: old } = person;
-      if (key === undefined || old.stale === undefined) return;
-      const unread = new Set(person.files.filter(({ isLost }) => isLost));
-      const skips: FileFilter = async (file) => {
-        const isRead = await person.partition.services.files.content(key, file).then(Boolean, ignoreDamage);
-        if (!isRead) unread.add(file);
-        return !isRead;
-      };
-      const first = old.stale === "all" ? 1 : await startOfRecent(person, key, skips);
-      const activity: Activity =
-        first === 1 ? { messages: 0 } : { ...old, stale: undefined, waiting: undefined, asked: undefined };
-      for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
-        for (const message of rows.filter(isLive).map(messageOf))
-          if (first === 1) addMessage(activity, message, key);
-          else {
-            const stamp = stampOf(message);
-            activity.lastMs = Math.max(activity.lastMs ?? stamp.timeMs, stamp.timeMs);
-            addToRecent(activity, message, stamp, key);
-          }
-      // Messages that cannot be read may be from any time, and a query over that time must report them.
-      if (unread.size > 0)
-        Object.assign(activity, { firstMs: -Number.MAX_SAFE_INTEGER, lastMs: Number.MAX_SAFE_INTEGER });
-      person.activity = activity;
-      await person.keepActivity();
-    });
-}
-
-/** Returns the position of the newest reply before which no message can be waiting, or 1. */
-async function startOfRecent(person: Person, key: PersonKey, skips: FileFilter): Promise<number> {
-  let hasAsked = false;
-  for (let last = person.tail.changed; last > 0;) {
-    const { first, rows } = await blockAt(person, last, skips);
-    for (const row of rows.filter((each) => each.position <= last && isLive(each)).reverse()) {
-      const message = messageOf(row);
-      if (!isInOrder(message) && person.activity.isShuffled === true) continue;
-      const side = sideOf(message);
-      if (side === "reply" && (hasAsked || isByHuman(message, key))) return row.position;
-      if (side === "person" && row.position <= handoverOf(key)) hasAsked = true;
-    }
-    last = first - 1;
-  }
-  return 1;
-}
-
 /** Returns the names that lead to a history, starting with its own. */
-export function addressesOf({ key, activity }: Pick<Person, "key" | "activity">): string[] {
+export function addressesOf({ key, activity }: { key: PersonKey | undefined; activity: Activity }): string[] {
   if (key === undefined) return [];
   const prefix = key.name.slice(0, key.name.indexOf(":") + 1);
   const used = activity.addresses?.map((address) => prefix + address) ?? [];

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
-import type { Flusher } from "../files/flusher.ts";
 import { fitted } from "../../load/memory.ts";
+import type { FlushControl } from "./flush-control.ts";
 import type { Partition } from "./partition.ts";
 import type { LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
@@ -24,12 +24,12 @@ const TRIM_POLL_MS = 25;
  */
 export class CopyPace {
   readonly #people: LoadedPeople;
-  readonly #flusher: () => Flusher;
+  readonly #flusher: () => FlushControl;
   #bytes = 0;
   #sinceMs = 0;
   #relief: Promise<void> | undefined;
 
-  constructor(people: LoadedPeople, flusher: () => Flusher) {
+  constructor(people: LoadedPeople, flusher: () => FlushControl) {
     this.#people = people;
     this.#flusher = flusher;
   }

@@ -2,9 +2,9 @@ import type { AtOwner } from "../../cluster/hubs.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
-import type { Flusher } from "../files/flusher.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { CopyPace } from "./copy-pace.ts";
+import type { FlushControl } from "./flush-control.ts";
 import type { LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
 import { findRows } from "./reads.ts";
@@ -42,7 +42,7 @@ export class Groups {
   readonly #finishCopies: AtOwner<number, void>;
 
   /** @param flusher - is a function, because the flusher needs this object too */
-  constructor(people: LoadedPeople, flusher: () => Flusher) {
+  constructor(people: LoadedPeople, flusher: () => FlushControl) {
     this.#people = people;
     const { hubs, keys } = people.services;
     const pace = new CopyPace(people, flusher);

@@ -7,7 +7,6 @@ import { messageOf, type Row } from "../model/row.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "./person.ts";
-import { blocksIn } from "./reads.ts";
 import type { Services } from "./services.ts";
 
 const DIGITS = 8;
@@ -76,12 +75,12 @@ export class Mentions {
     );
   }
 
-  /** Replaces a person's entry by the names that the history has now. */
-  rebuild(person: Person): Promise<void> {
+  /** Replaces a person's entry by the names in the blocks that `readAll` returns. */
+  rebuild(person: Person, readAll: () => AsyncIterable<{ readonly rows: readonly Row[] }>): Promise<void> {
     return this.#change(person, async () => {
       const names = new Set<string>();
       try {
-        for await (const { rows } of blocksIn(person, { first: 1, last: person.tail.changed })) {
+        for await (const { rows } of readAll()) {
           for (const name of rows.flatMap(mentionsIn)) names.add(name);
           if (names.size > NAMES_MAX) break;
         }

@@ -5,12 +5,11 @@ import { InFlight } from "../../../node/contract/in-flight.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import { FENCE, JournalWriter, type Mark, type Receipt, recordsOf } from "../../journal/writer.ts";
-import type { Feed, FeedItem } from "../follow/feed.ts";
 import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
-import type { Roster } from "../people/roster.ts";
 import { Marking } from "./file-states.ts";
 import { fitted } from "../../load/memory.ts";
+import type { FeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { Person, type RecoveredRecord } from "./person.ts";
@@ -44,8 +43,6 @@ export class Partition {
   readonly #waiting = new Set<Person>();
   /** The pseudonyms of the people who have changed since the roster last looked at them. */
   readonly outdated = new Set<string>();
-  /** The directory creates this when it first needs it. */
-  roster: Roster | undefined;
   /** No saved activity lacks changes that have left the journal. See `confirmActivities`. */
   hasCurrentActivities = false;
   readonly #name: string;
@@ -110,11 +107,9 @@ export class Partition {
     }
     const partition = new Partition(services, claim, merges, start, { at: end, offset });
     partition.hasCurrentActivities = confirmed?.text() === `${start} ${services.restores.floor}`;
-    if (former?.roster !== undefined) {
-      // The roster stays valid, except for the people whose changes may have been lost.
-      partition.roster = former.roster;
+    // The claim's roster stays valid, except for the people whose changes may have been lost.
+    if (former !== undefined)
       for (const pseudonym of [...former.outdated, ...former.#active.keys()]) partition.outdated.add(pseudonym);
-    }
     // An append whose outcome was unknown may have added an entry.
     partition.#feed?.extend(end);
     for (const { record, ...mark } of records) {
@@ -132,7 +127,7 @@ export class Partition {
     return this.#failure === undefined && this.claim.isValid;
   }
 
-  get #feed(): Feed | undefined {
+  get #feed(): JournalListener | undefined {
     return this.claim.isValid ? this.services.feeds.get(this.claim.number) : undefined;
   }
 

@@ -3,11 +3,11 @@ import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import type { Mark } from "../../journal/writer.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
-import type { Follower } from "../follow/follower.ts";
 import type { Activity, Marks, PersonKey } from "../keys/keys.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import { applyChange } from "./activity.ts";
+import type { PersonListener } from "./listeners.ts";
 import type { Partition } from "./partition.ts";
 import { type Row, rowOf } from "../model/row.ts";
 import { type Change, JOURNAL_PURPOSE, type JournalRecord, Tail } from "./tail.ts";
@@ -39,7 +39,7 @@ export class Person {
   keptActivity: Marks["activity"];
   /** The folder may have files that are not in `files`, so the next flush must list it. */
   hasLeftovers = false;
-  readonly followers = new Set<Follower>();
+  readonly followers = new Set<PersonListener>();
   /** Held while a write waits because of backpressure. */
   readonly admitting = new Mutex();
   /** Held while a change is checked and applied. */

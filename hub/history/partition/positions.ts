@@ -1,12 +1,18 @@
 import { op } from "../../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { PutOperation } from "../../../node/contract/operations.ts";
 import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
-import type { Services } from "./services.ts";
+import type { Journal } from "../../journal/journal.ts";
 
 // Tracks which entries of a partition are still needed. This is kept in the store, because a journal may retain trimmed
 // entries.
 
-export type JournalStorage = Pick<Services, "store" | "journalPrefix" | "journal">;
+export interface JournalStorage {
+  readonly store: KeyValueStore;
+  readonly journal: Journal;
+  /** The keys of the positions in the journal start with this. */
+  readonly journalPrefix: string;
+}
 
 export const partitionName = (number: number): string => `history-${number}`;
 

@@ -1,16 +1,22 @@
 import { LRUCache } from "lru-cache";
 import { fitted } from "../../load/memory.ts";
 import type { Row } from "../model/row.ts";
-import type { Person } from "./person.ts";
+import type { StoredFile } from "../parquet/layout.ts";
 
 /** The limit for all partitions of a hub together. */
 const READ_AHEAD_BYTES = 96 * 1024 * 1024;
 /** The memory that a row takes besides its JSON. */
 const ROW_BYTES = 250;
 
+/** The person whose rows are kept. */
+interface Reader {
+  readonly pseudonym: string;
+  readonly files: readonly StoredFile[];
+}
+
 interface Kept {
   /** The rows are valid for as long as the person has these files. */
-  readonly files: Person["files"];
+  readonly files: readonly StoredFile[];
   readonly rows: Map<number, Row>;
 }
 
@@ -27,7 +33,7 @@ export class ReadAhead {
   }
 
   /** The caller looks in the person's tail first. */
-  find({ pseudonym, files }: Person, position: number): Row | undefined {
+  find({ pseudonym, files }: Reader, position: number): Row | undefined {
     const kept = this.#people.get(pseudonym);
     return kept?.files === files ? kept.rows.get(position) : undefined;
   }
@@ -38,7 +44,7 @@ export class ReadAhead {
    * @param files - the person's files before the rows were read
    * @param readers - the number of people who share the hub's limit
    */
-  keep({ pseudonym }: Person, files: Kept["files"], rows: readonly Row[], readers: number): void {
+  keep({ pseudonym }: Reader, files: Kept["files"], rows: readonly Row[], readers: number): void {
     // People are not spread evenly over the partitions, so the shares add up to half of the limit.
     const shareBytes = Math.min(fitted(READ_AHEAD_BYTES) / readers, this.#people.maxSize) / 2;
     const copies = new Map<number, Row>();
@@ -53,12 +59,12 @@ export class ReadAhead {
   }
 
   /** Releases a row that has changed. */
-  drop({ pseudonym }: Person, position: number): void {
+  drop({ pseudonym }: Reader, position: number): void {
     const rows = this.#people.peek(pseudonym)?.rows;
     if (rows?.delete(position) === true && rows.size === 0) this.#people.delete(pseudonym);
   }
 
-  forget({ pseudonym }: Person): void {
+  forget({ pseudonym }: Reader): void {
     this.#people.delete(pseudonym);
   }
 }

@@ -1,8 +1,8 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Routing } from "../../cluster/hubs.ts";
-import type { Flusher } from "../files/flusher.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { personSlice } from "../../load/time-slices.ts";
+import type { FlushControl } from "./flush-control.ts";
 import type { Groups } from "./groups.ts";
 import { closedError, type LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
@@ -19,7 +19,7 @@ const BURST_WRITES = 4;
 /** Runs work on people's histories, and responds only with what is durable. */
 export class Runner {
   readonly #people: LoadedPeople;
-  readonly #flusher: Flusher;
+  readonly #flusher: FlushControl;
   readonly #groups: Groups;
   #running = 0;
   /** Present once `stop` has been called. It resolves when no work is running. */
@@ -27,7 +27,7 @@ export class Runner {
   /** The error of a write that was acknowledged before it was durable. */
   #lostWrite: Error | undefined;
 
-  constructor(people: LoadedPeople, flusher: Flusher, groups: Groups) {
+  constructor(people: LoadedPeople, flusher: FlushControl, groups: Groups) {
     this.#people = people;
     this.#flusher = flusher;
     this.#groups = groups;

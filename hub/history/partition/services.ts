@@ -1,36 +1,29 @@
 import type { Folder } from "../../../common/objects/location.ts";
-import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
-import type { Journal } from "../../journal/journal.ts";
+import type { Keys, PersonKey } from "../keys/keys.ts";
 import type { Attachments } from "../storage/attachments.ts";
-import type { Broadcast } from "../follow/broadcast.ts";
 import type { Cleanup } from "../storage/cleanup.ts";
-import type { Erasures } from "../erasure/erasures.ts";
-import type { Feed } from "../follow/feed.ts";
 import type { FileFormats } from "../keys/file-formats.ts";
-import type { Keys } from "../keys/keys.ts";
 import type { Restores } from "../keys/restores.ts";
 import type { Settings } from "../model/options.ts";
 import type { ParquetFiles } from "../parquet/files.ts";
+import type { HistoryListener, JournalListener } from "./listeners.ts";
 import type { Mentions } from "./mentions.ts";
 import type { Person } from "./person.ts";
+import type { JournalStorage } from "./positions.ts";
 
 /** The parts that all people of an open history share. */
-export interface Services {
+export interface Services extends JournalStorage {
   readonly settings: Settings;
   readonly logger: Logger | undefined;
-  readonly store: KeyValueStore;
   /** Every key of the history in the store starts with this. */
   readonly prefix: string;
   readonly hubs: Hubs;
-  readonly journal: Journal;
-  /** The keys of the positions in the journal start with this. */
-  readonly journalPrefix: string;
   /** The journal is outside this process, so an append of a former owner may still arrive. */
   readonly isFenced: boolean;
   /** The open feeds, by the number of their partition. */
-  readonly feeds: Map<number, Feed>;
+  readonly feeds: Map<number, JournalListener>;
   readonly folder: Folder;
   /** The variables for reaching buckets. */
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -40,11 +33,19 @@ export interface Services {
   readonly files: ParquetFiles;
   readonly attachments: Attachments;
   readonly cleanup: Cleanup;
-  readonly erasures: Erasures;
+  readonly erasures: KeyEraser;
   readonly mentions: Mentions;
-  readonly broadcast: Broadcast;
+  readonly broadcast: HistoryListener;
   /** The delivery sets this while it is open. */
   dependents?: Dependents | undefined;
+}
+
+/** The part of erasure that the folders below `erasure/` use. */
+export interface KeyEraser {
+  /** Deletes a person's key, and records the rest of the erasure as a task. */
+  deleteKey(person: Person, key: PersonKey, isExpired: boolean): Promise<unknown>;
+  /** Compacts the store. It is undefined unless the history owns the store. */
+  readonly purge: { compact(): Promise<void>; compactErased(): Promise<void> } | undefined;
 }
 
 /** A person whom an erasure or the retention has removed. */

@@ -1,7 +1,21 @@
 import { op } from "../../../node/client/store/operations.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import type { Hubs } from "../../cluster/hubs.ts";
 import { type Claim, writeAsOwner } from "../../cluster/ownership.ts";
-import type { Person } from "./person.ts";
-import type { Services } from "./services.ts";
+import type { PersonKey } from "../keys/keys.ts";
+
+interface Storage {
+  readonly store: KeyValueStore;
+  readonly prefix: string;
+  readonly hubs: Hubs;
+}
+
+/** The person whose files are merged. */
+interface Owner {
+  readonly pseudonym: string;
+  readonly existingKey: PersonKey;
+  readonly partition: { fail(cause: unknown): void };
+}
 
 /**
  * Records each merge in the store while its file is being written. The file of an unconfirmed merge can appear at any
@@ -9,22 +23,22 @@ import type { Services } from "./services.ts";
  * permanently, and `resolveFiles` ignores a file of that name.
  */
 export class UnconfirmedMerges {
-  readonly #services: Services;
+  readonly #storage: Storage;
   readonly #claim: Claim;
   /** The names of the files of unconfirmed merges, by pseudonym. */
   readonly #unconfirmed = new Map<string, string[]>();
 
-  private constructor(services: Services, claim: Claim) {
-    this.#services = services;
+  private constructor(storage: Storage, claim: Claim) {
+    this.#storage = storage;
     this.#claim = claim;
   }
 
-  static async open(services: Services, claim: Claim): Promise<UnconfirmedMerges> {
-    const merges = new UnconfirmedMerges(services, claim);
-    const prefix = `${services.prefix}merges/`;
-    for (const { key } of await services.store.list({ prefix }, { keysOnly: true })) {
+  static async open(storage: Storage, claim: Claim): Promise<UnconfirmedMerges> {
+    const merges = new UnconfirmedMerges(storage, claim);
+    const prefix = `${storage.prefix}merges/`;
+    for (const { key } of await storage.store.list({ prefix }, { keysOnly: true })) {
       const [pseudonym = "", ...path] = key.slice(prefix.length).split("/");
-      if (services.hubs.partitionOf(pseudonym) === claim.number) merges.#add(pseudonym, path.join("/"));
+      if (storage.hubs.partitionOf(pseudonym) === claim.number) merges.#add(pseudonym, path.join("/"));
     }
     return merges;
   }
@@ -36,8 +50,8 @@ export class UnconfirmedMerges {
   }
 
   /** Writes the file of a merge. Its inputs may be removed only after this has resolved. */
-  async record({ pseudonym, existingKey, partition }: Person, name: string, write: () => Promise<void>): Promise<void> {
-    const { store, prefix } = this.#services;
+  async record({ pseudonym, existingKey, partition }: Owner, name: string, write: () => Promise<void>): Promise<void> {
+    const { store, prefix } = this.#storage;
     const path = `${existingKey.id}/${name}`;
     const key = `${prefix}merges/${pseudonym}/${path}`;
     await writeAsOwner(store, this.#claim, [op.put(key, "")]);

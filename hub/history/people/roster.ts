@@ -1,10 +1,11 @@
 import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
+import type { Claim } from "../../cluster/ownership.ts";
 import type { PersonKey } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { isDamaged } from "../parquet/files.ts";
-import { repairActivity } from "../partition/activity.ts";
+import { repairActivity } from "../partition/activity-repair.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Person } from "../partition/person.ts";
 import type { Services } from "../partition/services.ts";
@@ -15,7 +16,10 @@ export const LANE = "directory";
 const BATCH_PEOPLE = 64;
 const QUIET_MS = 1000;
 
-/** The cards of all people of one partition. It is loaded from their key entries, and passes to a successor. */
+/** A roster belongs to the claim, so it passes from a failed partition to its successor. */
+const ROSTERS = new WeakMap<Claim, Roster>();
+
+/** The cards of all people of one partition. It is loaded from their key entries. */
 export class Roster {
   readonly cards = new Cards();
   /** The people whose saved activity is missing or may be older than their files. */
@@ -33,7 +37,8 @@ export class Roster {
    * its history read again every second
    */
   static async of(partition: Partition, mayPostpone = false): Promise<Roster> {
-    const roster = (partition.roster ??= new Roster());
+    const roster = ROSTERS.get(partition.claim) ?? new Roster();
+    ROSTERS.set(partition.claim, roster);
     await (roster.#loading ??= load(partition, roster).catch((error: unknown) => {
       roster.#loading = undefined;
       throw error;

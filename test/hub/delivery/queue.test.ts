@@ -1,7 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Retry } from "../../../hub/connectors/connector.ts";
 import type { Task } from "../../../hub/delivery/queue/backlog.ts";
-import { TIMES } from "../../../hub/delivery/context.ts";
 import {
   type Attempt,
   DONE,
@@ -10,6 +9,7 @@ import {
   type QueueOptions,
   SKIPPED,
 } from "../../../hub/delivery/queue/queue.ts";
+import { TIMES } from "../../../hub/delivery/times.ts";
 import { Prng } from "../../support/prng.ts";
 
 // The queue runs on a simulated clock with the hub's real pauses, so these tests can name exact times.

@@ -76,7 +76,7 @@ async function startShop(keepHistoryMs?: number) {
     (await services.store.list({ prefix: "hub/data/" }, { keysOnly: true }))
       .map(({ key }) => key.slice("hub/data/".length))
       .filter((key) => folders.some((folder) => key.startsWith(folder)));
-  const unfinished = () => services.erasures.unfinished();
+  const unfinished = () => hub.engine.erasures.unfinished();
   return { bucket, whatsApp, app, hub, keepFor, call, traces, keys, unfinished };
 }
 type Shop = Awaited<ReturnType<typeof startShop>>;

@@ -34,10 +34,15 @@ const HISTORY: readonly Module[] = [
     packages: [ANY],
   },
   {
+    folder: "hub/history/storage/",
+    purpose: "Encrypted attachments, and the removal of files that must not outlive a crash.",
+    imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/")],
+    packages: [ANY],
+  },
+  {
     folder: "hub/history/partition/",
     purpose: "The people of a partition in memory, with their reads and writes.",
-    imports: [...HISTORY_BASE, "hub/cluster/", "hub/journal/", ...history("model/", "keys/", "parquet/")],
-    types: history("follow/", "files/", "people/", "erasure/"),
+    imports: [...HISTORY_BASE, "hub/cluster/", "hub/journal/", ...history("model/", "keys/", "parquet/", "storage/")],
     packages: [ANY],
   },
   {
@@ -48,9 +53,8 @@ const HISTORY: readonly Module[] = [
   },
   {
     folder: "hub/history/files/",
-    purpose: "Flushes, merges, attachments and retention.",
-    imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/", "partition/")],
-    types: history("erasure/"),
+    purpose: "Flushes, merges, retention, and the transfer of attachments.",
+    imports: [...HISTORY_BASE, "hub/cluster/", ...history("model/", "keys/", "parquet/", "storage/", "partition/")],
     packages: [ANY],
   },
   {
@@ -65,7 +69,7 @@ const HISTORY: readonly Module[] = [
     imports: [
       ...HISTORY_BASE,
       "hub/cluster/",
-      ...history("model/", "keys/", "parquet/", "partition/", "files/", "people/"),
+      ...history("model/", "keys/", "parquet/", "storage/", "partition/", "files/", "people/"),
     ],
     packages: [ANY],
   },
@@ -95,7 +99,7 @@ const HISTORY: readonly Module[] = [
     folder: "hub/history/",
     purpose:
       "`index.ts` is the library `concord-kv/history`, and `internal.ts` the delivery's entrance. `engine.ts` " +
-      "assembles the folders above, `backup/` saves, verifies and restores backups, and `moving/` moves a history " +
+      "assembles the folders above, `backup/` saves and verifies backups, `restore-backup.ts` restores them, and `moving/` moves a history " +
       "to another store or journal.",
     imports: [
       ...HISTORY_BASE,
@@ -130,6 +134,12 @@ const DELIVERY: readonly Module[] = [
     packages: ["typebox"],
   },
   {
+    folder: "hub/delivery/status-schema.ts",
+    purpose: "The JSON of the hub's status.",
+    imports: history("model/schema.ts"),
+    packages: ["typebox"],
+  },
+  {
     folder: "hub/delivery/http/",
     purpose: "The HTTP client for channels and endpoints, and the check of their addresses.",
     imports: DELIVERY_BASE,
@@ -137,8 +147,8 @@ const DELIVERY: readonly Module[] = [
   },
   {
     folder: "hub/delivery/registry/",
-    purpose: "Encrypted tables of settings in the store, which accounts and endpoints use.",
-    imports: DELIVERY_BASE,
+    purpose: "Encrypted tables of settings in the store, for accounts, endpoints and the states of campaigns.",
+    imports: [...DELIVERY_BASE, ...delivery("campaign-schema.ts")],
     packages: [ANY],
   },
   {
@@ -161,7 +171,7 @@ const DELIVERY: readonly Module[] = [
   },
   {
     folder: "hub/delivery/campaigns/",
-    purpose: "The state and the counts of campaigns.",
+    purpose: "Pauses, cancels, retries and counts campaigns.",
     imports: [...DELIVERY_BASE, ...delivery("*", "registry/", "queue/", "accounts/", "send/")],
     packages: [ANY],
   },
@@ -241,7 +251,7 @@ export const HUB: readonly Module[] = [
     folder: "hub/client/",
     purpose: "`concord-kv/hub`: the typed client, `receive` for bots, and `chat` for browsers.",
     imports: [...HUB_BASE, ...history("client/", "model/"), ...delivery("turn-limits.ts")],
-    types: [...delivery("schema.ts", "turn-schema.ts", "campaign-schema.ts"), "hub/delivery/status-schema.ts"],
+    types: [...delivery("schema.ts", "turn-schema.ts", "campaign-schema.ts", "status-schema.ts")],
     packages: [ANY],
   },
   {
@@ -265,14 +275,14 @@ export const HUB: readonly Module[] = [
       ...["api-token", "jwks-download", "tls"].map((name) => `node/security/${name}.ts`),
       "node/service/access/denials.ts",
     ],
-    types: ["hub/api/about.ts", "hub/history/engine.ts", "hub/delivery/registry/"],
+    types: ["hub/history/engine.ts", "hub/delivery/registry/"],
     packages: [ANY],
   },
   {
     folder: "hub/console/",
     purpose: "The web console, which runs in browsers and uses only the public API.",
     imports: ["common/console/", "hub/client/chat-messages.ts"],
-    types: ["hub/history/model/schema.ts", ...delivery("schema.ts", "campaign-schema.ts")],
+    types: ["hub/api/about.ts", "hub/history/model/schema.ts", ...delivery("schema.ts", "campaign-schema.ts")],
     packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
   {
@@ -280,7 +290,7 @@ export const HUB: readonly Module[] = [
     purpose: "Opens the hub's embedded store, or connects to a cluster.",
     imports: [
       ...HUB_BASE,
-      ...history("open.ts"),
+      ...history("model/options.ts"),
       "hub/api/access/",
       "node/config/values.ts",
       "node/storage/data-directory.ts",

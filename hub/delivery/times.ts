@@ -1,0 +1,29 @@
+import type { Timing } from "./queue/queue.ts";
+
+/** The timeouts and intervals of delivery. Tests shorten them. */
+export interface Times extends Timing {
+  readonly checkpointMs: number;
+  /** How long an endpoint may take to respond. */
+  readonly webhookMs: number;
+  readonly setAsideMs: number;
+  /** After this long without a change, an open message lets later ones pass. */
+  readonly streamIdleMs: number;
+  /** After this long, its task ends. Completing the message creates another. */
+  readonly streamAbandonedMs: number;
+  /** How long a shutdown waits for running calls. */
+  readonly graceMs: number;
+}
+
+export const TIMES: Times = {
+  retryMs: 1000,
+  retryMaxMs: 600_000,
+  checkpointMs: 1000,
+  webhookMs: 15_000,
+  setAsideMs: 3_600_000,
+  streamIdleMs: 5000,
+  streamAbandonedMs: 60_000,
+  graceMs: 10_000,
+};
+
+/** How long a request waits for the other hubs when it can do without them. */
+export const OTHER_HUBS_MS = 2000;

@@ -1,0 +1,54 @@
+import type { Activity, PersonKey } from "../keys/keys.ts";
+import { isLive, messageOf } from "../model/row.ts";
+import { ignoreDamage } from "../parquet/files.ts";
+import { addMessage, addToRecent, handoverOf, isByHuman, isInOrder, sideOf, stampOf } from "./activity.ts";
+import type { Person } from "./person.ts";
+import { blockAt, blocksIn, type FileFilter } from "./reads.ts";
+
+/** Makes `person.activity` current. It takes `person.writing` itself, and reads files only if the activity is stale. */
+export async function repairActivity(person: Person): Promise<void> {
+  while (person.activity.stale !== undefined)
+    await person.writing.run(async () => {
+      const { key, activity: old } = person;
+      if (key === undefined || old.stale === undefined) return;
+      const unread = new Set(person.files.filter(({ isLost }) => isLost));
+      const skips: FileFilter = async (file) => {
+        const isRead = await person.partition.services.files.content(key, file).then(Boolean, ignoreDamage);
+        if (!isRead) unread.add(file);
+        return !isRead;
+      };
+      const first = old.stale === "all" ? 1 : await startOfRecent(person, key, skips);
+      const activity: Activity =
+        first === 1 ? { messages: 0 } : { ...old, stale: undefined, waiting: undefined, asked: undefined };
+      for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
+        for (const message of rows.filter(isLive).map(messageOf))
+          if (first === 1) addMessage(activity, message, key);
+          else {
+            const stamp = stampOf(message);
+            activity.lastMs = Math.max(activity.lastMs ?? stamp.timeMs, stamp.timeMs);
+            addToRecent(activity, message, stamp, key);
+          }
+      // Messages that cannot be read may be from any time, and a query over that time must report them.
+      if (unread.size > 0)
+        Object.assign(activity, { firstMs: -Number.MAX_SAFE_INTEGER, lastMs: Number.MAX_SAFE_INTEGER });
+      person.activity = activity;
+      await person.keepActivity();
+    });
+}
+
+/** Returns the position of the newest reply before which no message can be waiting, or 1. */
+async function startOfRecent(person: Person, key: PersonKey, skips: FileFilter): Promise<number> {
+  let hasAsked = false;
+  for (let last = person.tail.changed; last > 0;) {
+    const { first, rows } = await blockAt(person, last, skips);
+    for (const row of rows.filter((each) => each.position <= last && isLive(each)).reverse()) {
+      const message = messageOf(row);
+      if (!isInOrder(message) && person.activity.isShuffled === true) continue;
+      const side = sideOf(message);
+      if (side === "reply" && (hasAsked || isByHuman(message, key))) return row.position;
+      if (side === "person" && row.position <= handoverOf(key)) hasAsked = true;
+    }
+    last = first - 1;
+  }
+  return 1;
+}

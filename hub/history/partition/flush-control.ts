@@ -1,0 +1,13 @@
+import type { Partition } from "./partition.ts";
+import type { Person } from "./person.ts";
+
+/** What writes need from the `Flusher`, which moves their changes into files. */
+export interface FlushControl {
+  /** Returns whether a partition has so many unflushed changes that writes must call `admit`. */
+  isBehind(partition: Partition): boolean;
+  /** Resolves when a write may go ahead. */
+  admit(partition: Partition, person?: Person, isBulk?: boolean): Promise<void>;
+  /** Starts a flush if the write has made one due. */
+  afterWrite(person: Person): void;
+  flush(person: Person): Promise<void>;
+}
