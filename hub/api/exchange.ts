@@ -45,7 +45,7 @@ export class Exchange {
     this.response = response;
     this.observation = observation;
     this.usage = new Usage(shares, (reason) => this.#interrupt(reason));
-    // A pipelined response that is still waiting for its turn does not notice that the connection has closed.
+    // A pipelined response that is still waiting for earlier ones does not notice that the connection has closed.
     const { socket } = request;
     this.#closed = new Promise((resolve) => {
       const onClose = (): void => {

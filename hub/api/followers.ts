@@ -176,7 +176,7 @@ class Follower {
 
   async #sendNext(): Promise<boolean> {
     const next = await this.#events.next();
-    // The events of one person have had their turn. Each follower has its own copy, which must not wait in memory.
+    // The events of one person have had their time slice. Each follower has its own copy, which must not wait in memory.
     if (this.#admission.person === undefined) await stepSlice(this.#usage.caller);
     if (next.done === true || !this.#mayGoOn()) return false;
     const json = JSON.stringify(next.value);

@@ -72,7 +72,7 @@ export class Usage {
   caller = ANONYMOUS;
   /** The size of the body that is in memory. */
   bodyBytes = 0;
-  /** Whether the request may share its turns with others. */
+  /** Whether the request may share its time slices with others. */
   size: Size = "any";
   /** Whether the handler has started, so that the request may have had an effect. */
   isHandling = false;

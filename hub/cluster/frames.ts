@@ -34,8 +34,8 @@ const PING_MS = 1000;
 const SILENT_PINGS = 5;
 
 /**
- * Exchanges frames over a connection, and closes it when the other side falls silent. Frames that are sent in one turn
- * of the event loop share one write.
+ * Exchanges frames over a connection, and closes it when the other side falls silent. Frames that are sent in one
+ * iteration of the event loop share one write.
  *
  *     frame: u32 length of JSON │ u32 length of bytes │ JSON │ bytes, which replace `value`
  */

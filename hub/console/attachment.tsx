@@ -36,7 +36,7 @@ export function Attachment({ person, file }: { person: string; file: MessageFile
       .catch((thrown: unknown) => notify({ text: `Could not download ${name}. ${describeError(failureOf(thrown))}` }));
   return (
     <div class="attachment">
-      {type !== undefined && <Preview key={id} {...{ name, type, load }} />}
+      {type !== undefined && <Preview key={id} name={name} type={type} load={load} />}
       {id === undefined ? <Link url={url ?? ""}>{name}</Link> : <button onClick={save}>Download {name}</button>}{" "}
       <small class="muted">{pending === true ? "downloading" : bytes !== undefined && size(bytes)}</small>{" "}
       {error !== undefined && <small class="invalid">{visible(error)}</small>}

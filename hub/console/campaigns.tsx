@@ -99,7 +99,7 @@ export function Campaigns(): VNode {
       {saving.error && cancelling === undefined && <SaveNote saving={saving} done="changed" />}
       <Panel title="Progress">
         <Paged<CampaignInfo> path="v1/campaigns" what="the campaigns" empty={empty}>
-          {(rows) => <Table label="Campaigns" {...{ columns, rows }} idOf={(row) => row.name} />}
+          {(rows) => <Table label="Campaigns" columns={columns} rows={rows} idOf={(row) => row.name} />}
         </Paged>
       </Panel>
       {failed !== "" && (

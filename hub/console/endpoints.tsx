@@ -26,14 +26,14 @@ export function Endpoints(): VNode {
       { name: "Events", cell: ({ types, pull }) => types?.join(", ") ?? (pull === true ? "Turns" : "All") },
     ],
     failed: ({ failed }) => formatCount(failed, "failed event"),
-    remove: (name) => setDialog(<RemoveDialog kind="endpoint" {...{ name, effect, onClose }} />),
+    remove: (name) => setDialog(<RemoveDialog kind="endpoint" name={name} effect={effect} onClose={onClose} />),
   });
   const empty = <Empty title="No endpoints yet" children={<p>Add one to receive every message as a signed POST.</p>} />;
   return (
     <Page title="Endpoints" actions={<button class="primary" onClick={add} children="Add endpoint" />}>
       <Panel title="Webhooks and bots">
         <Paged<EndpointInfo> path="v1/endpoints" what="the endpoints" empty={empty}>
-          {(rows) => <Table label="Endpoints" {...{ columns, rows }} idOf={(row) => row.name} details={problemOf} />}
+          {(rows) => <Table label="Endpoints" columns={columns} rows={rows} idOf={(row) => row.name} details={problemOf} />}
         </Paged>
       </Panel>
       {parameter("failed") !== "" && <FailedEvents key={parameter("failed")} name={parameter("failed")} />}

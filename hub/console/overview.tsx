@@ -121,7 +121,7 @@ function Figures({ rows, fromMs, days }: Result): VNode {
       <div class="panel pad stack tight">
         <h2 class="muted line">{title}</h2>
         <b class="total">{total === undefined ? "–" : valueText(total)}</b>
-        <Chart name={title} {...{ points, valueText, timeText }} {...span} />
+        <Chart name={title} points={points} valueText={valueText} timeText={timeText} {...span} />
       </div>
     );
   };

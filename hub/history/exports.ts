@@ -45,7 +45,7 @@ export function defineExport(
   describe: (pseudonym: string) => Promise<PersonInfo | undefined>,
 ): ForPerson<Scope | undefined, AsyncIterable<Uint8Array>> {
   const page = runner.defineRead("exportPage", readPage);
-  /** @param last - the last position to export. The default is the last one when the history's turn comes */
+  /** @param last - the last position to export. The default is the last one when the export reaches the history */
   function exported(pseudonym: string, historyId: string | undefined, view: View, last?: number): Exported {
     async function* read(): AsyncGenerator<string[]> {
       for (let first = 1; first <= (last ?? 0);) {

@@ -23,14 +23,14 @@ export interface WriterListener {
 }
 
 /** A point in a partition. */
-export interface Mark {
+export interface JournalPoint {
   readonly at: number;
   /** The size of all earlier entries that this writer knows, for measuring distances. */
   readonly offset: number;
 }
 
 /** The entry that a record was put into. */
-export interface Receipt extends Mark {
+export interface Receipt extends JournalPoint {
   readonly durable: Promise<void>;
 }
 
@@ -54,7 +54,7 @@ export class JournalWriter {
   #at: number;
   #offset: number;
 
-  constructor(journal: Journal, partition: string, end: Mark, listener: WriterListener) {
+  constructor(journal: Journal, partition: string, end: JournalPoint, listener: WriterListener) {
     this.#journal = journal;
     this.#partition = partition;
     this.#listener = listener;
@@ -63,11 +63,11 @@ export class JournalWriter {
   }
 
   /** The end of the durable entries. */
-  get durableEnd(): Mark {
+  get durableEnd(): JournalPoint {
     return this.#queue[0] ?? { at: this.#at, offset: this.#offset };
   }
 
-  /** The end of everything that was added, in the unit of `Mark.offset`. */
+  /** The end of everything that was added, in the unit of `JournalPoint.offset`. */
   get offset(): number {
     return this.#offset;
   }

@@ -15,8 +15,8 @@ beforeEach(async () => {
 
 test("a short queue does not wait for a long one, nor a caller for many people", async () => {
   const order: string[] = [];
-  const run = async (name: string, turn: typeof callerSlice): Promise<void> => {
-    await turn(name);
+  const run = async (name: string, slice: typeof callerSlice): Promise<void> => {
+    await slice(name);
     order.push(name);
   };
   expect(callerSlice("first")).toBeUndefined();
@@ -55,7 +55,7 @@ test("a lane that takes long steps waits while connections are being accepted", 
   };
   await step();
   await step();
-  // This turn comes when the rest is over, so only the connections can delay the next one.
+  // This slice comes when the rest is over, so only the connections can delay the next one.
   await personSlice("exporting");
   await setImmediate();
   let hasRun = false;
@@ -69,7 +69,7 @@ test("a lane that takes long steps waits while connections are being accepted", 
   await next;
 });
 
-test("short requests of one lane take each stage together, in groups that leave turns for other lanes", async () => {
+test("short requests of one lane take each stage together, in groups that leave time slices for other lanes", async () => {
   const order: string[] = [];
   const run = async (lane: string, size: Size): Promise<void> => {
     await callerSlice(lane, size);
@@ -96,8 +96,8 @@ test.each([
       await setImmediate();
     }
     noteConnection();
-    const turn = callerSlice(lane, size);
-    expect(turn !== undefined).toBe(yields);
-    await turn;
+    const slice = callerSlice(lane, size);
+    expect(slice !== undefined).toBe(yields);
+    await slice;
   },
 );

@@ -39,7 +39,7 @@ export const sizeOf = (bytes: number): Size => (bytes <= SHORT_BYTES ? "short" :
 /** The waiting work of each lane, in the order in which the lanes are served. */
 type Lanes = Map<string, Map<() => void, Size>>;
 
-/** One caller can start work for many people, so all people together get only every second turn. */
+/** One caller can start work for many people, so all people together get only every second step. */
 class Rotation {
   readonly callers: Lanes = new Map();
   readonly people: Lanes = new Map();
@@ -97,13 +97,13 @@ export function noteConnection(): void {
 }
 
 /** Returns a promise if a caller's work must let other work run first. */
-export const callerSlice = (caller: string, size?: Size): Promise<void> | undefined => turn("callers", caller, size);
+export const callerSlice = (caller: string, size?: Size): Promise<void> | undefined => waitForSlice("callers", caller, size);
 
 /** Like `callerSlice`, for work that has begun. It does not wait behind the caller's new requests. */
-export const stepSlice = (caller: string): Promise<void> | undefined => turn("callers", `${caller}\n`);
+export const stepSlice = (caller: string): Promise<void> | undefined => waitForSlice("callers", `${caller}\n`);
 
 /** Returns a promise if the work on a person's history must let other work run first. */
-export const personSlice = (person: string, size?: Size): Promise<void> | undefined => turn("people", person, size);
+export const personSlice = (person: string, size?: Size): Promise<void> | undefined => waitForSlice("people", person, size);
 
 export async function inSlices<Result>(caller: string, steps: Steps<Result>): Promise<Result> {
   for (;;) {
@@ -113,7 +113,7 @@ export async function inSlices<Result>(caller: string, steps: Steps<Result>): Pr
   }
 }
 
-function turn(kind: "callers" | "people", lane: string, size: Size = "any"): Promise<void> | undefined {
+function waitForSlice(kind: "callers" | "people", lane: string, size: Size = "any"): Promise<void> | undefined {
   const nowMs = performance.now();
   endStep(nowMs);
   // A lane stays in its queue until that is empty, so that its work keeps its order.

@@ -61,7 +61,7 @@ const COMPOSE: Dialect = {
   },
 };
 
-/** dotenv ends a quoted value only at a quote that nothing but a comment follows. */
+/** In dotenv, only a comment may follow the closing quote. */
 const dotenvQuoted = (quote: string, group: string): string =>
   String.raw`${quote}(?<${group}>(?:\\${quote}|[^${quote}])*|[^#\n]*)${quote}(?=[ \t]*(?:#|\n|$))`;
 const DOTENV_VALUES = [

@@ -117,7 +117,7 @@ export class Stream {
   /**
    * Resolves with the size of the message, once the client is ready for another.
    *
-   * @param onEncoded - frees a message that has had its turn already
+   * @param onEncoded - frees a message that has had its time slice already
    */
   async write(json: unknown, onEncoded?: () => void): Promise<number> {
     const { usage } = this;

@@ -5,8 +5,8 @@ import { isBlank, type Span, type Style, type Styled, styled, targetAfter, unsty
 /** markdown-it drops what is nested too deeply, so from this level on, each line is only text. A list uses two. */
 const DEEPEST_LEVEL = 16;
 /** The characters that can start a token: line breaks, markers and bullets. Each costs about as much as a hundred letters. */
-const MARK = /[\n*_`[<>&\\]|\r(?!\n)|~~|(?:[-+]|\d[.)])[ \t]/g;
-const MOST_MARKS = 10_000;
+const TOKEN_START = /[\n*_`[<>&\\]|\r(?!\n)|~~|(?:[-+]|\d[.)])[ \t]/g;
+const TOKENS_MAX = 10_000;
 
 // The rule for tables loses the cells beyond the header's. It can also multiply a text's size.
 const parser = new MarkdownIt({ html: false }).disable("table");
@@ -211,8 +211,8 @@ class Writer {
  * so much markup that parsing it would block the hub.
  */
 export function parseMarkdown(source: string, linkRule: LinkRule = () => undefined): Styled {
-  const marks = source.split(MARK, MOST_MARKS + 2).length - 1;
-  if (marks > MOST_MARKS) return unstyled(source);
+  const tokens = source.split(TOKEN_START, TOKENS_MAX + 2).length - 1;
+  if (tokens > TOKENS_MAX) return unstyled(source);
   const references = new References();
   const writer = new Writer(linkRule, references);
   for (const token of parser.parse(source, references)) writer.block(token);

@@ -76,7 +76,7 @@ function Person({ name }: { name: string }): VNode {
         <Paged<Conversation> path="v1/people/-/conversations" query={query} what="the conversations" empty={empty}>
           {(items) => <ConversationTabs person={name} current={conversation} items={items} />}
         </Paged>
-        {conversation !== "" && <Thread key={conversation} {...{ name, conversation, person }} />}
+        {conversation !== "" && <Thread key={conversation} name={name} conversation={conversation} person={person} />}
       </div>
       {person && showsDetails.value && <PersonDetails person={person} change={change} />}
     </section>

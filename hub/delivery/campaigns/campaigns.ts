@@ -158,7 +158,7 @@ export class Campaigns {
     checkNotCancelled(await this.#require(name));
     const unknown = reasons.findIndex((reason) => !RETRYABLE.includes(reason));
     if (unknown >= 0) throw invalidArgument(`request.reasons[${unknown}] must be one of ${RETRYABLE.join(", ")}`);
-    // A replay of the earlier results would remove the marks of the new attempts.
+    // A replay of the earlier results would remove the records of the new attempts.
     await this.#sync().then(checkpointAll);
     const wanted = new Set<string>(reasons);
     let retried = 0;

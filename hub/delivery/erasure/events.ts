@@ -4,7 +4,7 @@ import { personSlice } from "../../load/time-slices.ts";
 import type { Context } from "../context.ts";
 import { encodeTask, type Task, tasksBetween } from "../queue/backlog.ts";
 
-// Removes an erased person from the events of other histories. An event that remains keeps its id and its turn.
+// Removes an erased person from the events of other histories. An event that remains keeps its id and its place.
 
 /** Returns the message itself to leave its event alone, and undefined to drop it. */
 export type Edit = (message: Message) => Message | undefined | Promise<Message | undefined>;

@@ -10,18 +10,18 @@ import { pagesBelow, saveWrites, type Writes } from "./rows.ts";
 type Target = Pick<Task, "personId" | "position">;
 
 /**
- * Marks the waiting messages of one partition that may have reached their channel, so that they are never reported as
- * cancelled (adr/0043). A mark that ends before the next `save` costs no write.
+ * Records the waiting messages of one partition that may have reached their channel, so that they are never reported as
+ * cancelled (adr/0043). An attempt that ends before the next `save` costs no write.
  */
 export class Attempts {
-  /** The store has a row which says that it lacks no mark of a saved task. */
+  /** The store has a row which says that it lacks no attempt of a saved task. */
   isComplete = false;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #completeKey: string;
   readonly #claim: Claim;
-  /** The value says whether the store may have the mark's row. */
-  readonly #marks = new InFlight<string, boolean>();
+  /** The value says whether the store may have the attempt's row. */
+  readonly #attempted = new InFlight<string, boolean>();
   readonly #running = new InFlight<string, true>();
   readonly #writes: Writes = new Map();
   readonly #saving = new Mutex();
@@ -38,11 +38,11 @@ export class Attempts {
   async load(): Promise<void> {
     this.isComplete = (await this.#store.read(this.#completeKey)) !== undefined;
     for await (const rows of pagesBelow(this.#store, this.#prefix))
-      for (const { key } of rows) this.#marks.set(key, true);
+      for (const { key } of rows) this.#attempted.set(key, true);
   }
 
   has(target: Target): boolean {
-    return this.#marks.has(this.#keyOf(target));
+    return this.#attempted.has(this.#keyOf(target));
   }
 
   isRunning(target: Target): boolean {
@@ -54,33 +54,36 @@ export class Attempts {
     else this.#running.delete(this.#keyOf(target));
   }
 
-  /** Marks a message, and returns whether its mark still has to be saved. */
+  /** Records an attempt, and returns whether it still has to be saved. */
   add(task: Task): boolean {
     const key = this.#keyOf(task);
-    if (this.#marks.has(key)) return this.#writes.has(key);
-    this.#marks.set(key, this.#writes.has(key));
+    if (this.#attempted.has(key)) return this.#writes.has(key);
+    this.#attempted.set(key, this.#writes.has(key));
     this.#writes.set(key, `{"pseudonym":"${task.pseudonym}"}`);
     return true;
   }
 
-  /** Marks a message only in memory, for a reason that every later owner will see too. */
+  /** Records an attempt only in memory, for a reason that every later owner will see too. */
   assume(target: Target): void {
-    if (!this.has(target)) this.#marks.set(this.#keyOf(target), false);
+    if (!this.has(target)) this.#attempted.set(this.#keyOf(target), false);
   }
 
   clear(target: Target): void {
-    if (this.#marks.size > 0) this.#clear(this.#keyOf(target));
+    if (this.#attempted.size > 0) this.#clear(this.#keyOf(target));
   }
 
   forget(personId: string): void {
-    for (const key of this.#marks.keys()) if (key.startsWith(personId, this.#prefix.length)) this.#clear(key);
+    for (const key of this.#attempted.keys()) if (key.startsWith(personId, this.#prefix.length)) this.#clear(key);
   }
 
-  /** Makes the present marks durable. If the store is full, it records that marks are missing, and returns false. */
+  /**
+   * Saves which messages may have reached their channel. If the store is full, it records that attempts are missing, and
+   * returns false.
+   */
   save(): Promise<boolean> {
     return (this.#nextSave ??= this.#saving.run(async () => {
       this.#nextSave = undefined;
-      for (const [key, value] of this.#writes) if (value !== undefined) this.#marks.set(key, true);
+      for (const [key, value] of this.#writes) if (value !== undefined) this.#attempted.set(key, true);
       try {
         await saveWrites(this.#store, this.#claim, this.#writes);
         if (!this.isComplete) await writeAsOwner(this.#store, this.#claim, [op.put(this.#completeKey, "")]);
@@ -97,8 +100,8 @@ export class Attempts {
   }
 
   #clear(key: string): void {
-    const isStored = this.#marks.get(key);
-    this.#marks.delete(key);
+    const isStored = this.#attempted.get(key);
+    this.#attempted.delete(key);
     if (isStored === true) this.#writes.set(key, undefined);
     else if (isStored === false) this.#writes.delete(key);
   }

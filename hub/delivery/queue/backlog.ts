@@ -27,7 +27,7 @@ export interface Task {
   readonly createdMs: number;
   readonly expiresMs?: number | undefined;
   readonly isBulk?: boolean | undefined;
-  /** Every attempt of this send leaves a mark in `Attempts`. Version 0.2.0 left none. */
+  /** Every attempt of this send leaves a record in `Attempts`. Version 0.2.0 left none. */
   readonly isTracked?: boolean;
   /** The size of the payload. */
   readonly bytes: number;
@@ -130,8 +130,9 @@ export class Backlog {
   }
 
   /**
-   * Marks a message before its call. A task that is only in the journal needs no write, because a replay marks it. With
-   * a full store, the next owner marks every saved task. Parked messages are too many for that, so they wait.
+   * Records an attempt before its call. A task that is only in the journal needs no write, because a replay records it.
+   * With a full store, the next owner counts every saved task as attempted. Parked messages are too many for that, so
+   * they wait.
    */
   async noteAttempt(task: Task): Promise<void> {
     if (!this.attempts.add(task) || this.#unsaved.has(task)) return;

@@ -68,7 +68,7 @@ type Reserve = (request: Omit<Reservation, "account">) => Promise<Grant>;
 /** The send slots that one queue has reserved. */
 export class SharedPace {
   readonly #reserve: Reserve;
-  #turns = 0;
+  #slots = 0;
   /** The size of the last grant. It is 0 after a wait, because no slot may be wasted while the send rate is in full use. */
   #granted = 0;
   #expiresMs = 0;
@@ -85,21 +85,21 @@ export class SharedPace {
    */
   take(waiting: number, intervalMs: number, resume: () => void): boolean {
     if (intervalMs === 0) return true;
-    if (this.#turns > 0 && performance.now() < this.#expiresMs) return this.#turns-- > 0;
+    if (this.#slots > 0 && performance.now() < this.#expiresMs) return this.#slots-- > 0;
     if (this.#reserving !== undefined) return false;
-    const turns = Math.min(Math.max(waiting, this.#expected()), Math.ceil(BATCH_MS / intervalMs));
-    void this.#wait(turns, intervalMs).then(resume);
+    const slots = Math.min(Math.max(waiting, this.#expected()), Math.ceil(BATCH_MS / intervalMs));
+    void this.#wait(slots, intervalMs).then(resume);
     return false;
   }
 
   /** Gives back a slot for which no call was made. */
   refund(): void {
-    this.#turns += 1;
+    this.#slots += 1;
   }
 
   /** Delays all hubs, because a call was of a slower kind, or because the channel requested a pause. */
   delay(spanMs: number, pauseMs = 0): void {
-    if (pauseMs > 0) this.#turns = 0;
+    if (pauseMs > 0) this.#slots = 0;
     if (spanMs + pauseMs > 0) this.#reserve({ spanMs, pauseMs }).catch(ignore);
   }
 
@@ -115,16 +115,16 @@ export class SharedPace {
   #expected(): number {
     const lateMs = performance.now() - this.#expiresMs;
     if (lateMs < 0) return 2 * this.#granted;
-    return Math.floor(((this.#granted - this.#turns) * BATCH_MS) / (BATCH_MS + lateMs));
+    return Math.floor(((this.#granted - this.#slots) * BATCH_MS) / (BATCH_MS + lateMs));
   }
 
-  async #wait(turns: number, intervalMs: number): Promise<void> {
+  async #wait(slots: number, intervalMs: number): Promise<void> {
     const { signal } = (this.#reserving = new AbortController());
-    const spanMs = turns * intervalMs;
+    const spanMs = slots * intervalMs;
     const { waitMs, isGranted } = await this.#reserve({ spanMs }).catch(() => ({ waitMs: RETRY_MS, isGranted: false }));
     const isDue = waitMs <= 0 || (await pause(Math.min(waitMs, TIMER_MS_MAX), signal));
-    this.#turns = isDue && isGranted ? turns : 0;
-    this.#granted = waitMs <= 0 ? this.#turns : 0;
+    this.#slots = isDue && isGranted ? slots : 0;
+    this.#granted = waitMs <= 0 ? this.#slots : 0;
     this.#expiresMs = performance.now() + spanMs - intervalMs + BATCH_MS;
     this.#reserving = undefined;
   }

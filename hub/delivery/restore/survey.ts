@@ -24,7 +24,7 @@ export class Survey {
   readonly #running = new Mutex();
   /** The restore for which a partition is known to have been read. */
   readonly #done = new WeakMap<Backlog, number>();
-  /** The people who were read out of turn, because they had a message to send. */
+  /** The people who were read early, because they had a message to send. */
   readonly #early = new WeakMap<Backlog, Set<string>>();
 
   /**

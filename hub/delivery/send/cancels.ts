@@ -49,7 +49,7 @@ export class Cancels {
 }
 
 async function cancel(context: Context, person: Person, { id, account }: Target): Promise<Message> {
-  // After a crash, the replay marks the messages that may have been attempted.
+  // After a crash, the replay records the messages that may have been attempted.
   const backlog = context.backlogs.of(person.pseudonym);
   await backlog.feed.caughtUp();
   const row = await findRow(person, id);

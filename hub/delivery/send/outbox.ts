@@ -27,7 +27,7 @@ import { noteAccepted, wasInternational } from "./international.ts";
 import { isInvalid, type Rejection, rejectionsIn, throwIfRejected } from "./rejections.ts";
 import { callTyping, lastReceived } from "./typing.ts";
 
-/** The lane in which batches wait for their turns on the event loop. */
+/** The lane in which batches wait for their time slices. */
 const BATCHES = "send batches";
 /** A batch is written for this many people at a time, because their writes become durable and continue together. */
 const PARALLEL_PEOPLE = 64;

@@ -42,7 +42,7 @@ export interface Call {
   readonly recorded: Promise<unknown>;
 }
 
-/** One run of a task. Its mark stays only if this run or an earlier one may have reached the channel. */
+/** One run of a task. Its attempt stays recorded only if this run or an earlier one may have reached the channel. */
 interface Run {
   readonly backlog: Backlog;
   mayHaveArrived: boolean;
@@ -62,7 +62,7 @@ export class Sender {
   /** A result reaches the history even if its partition has moved during the call. */
   readonly #progress: ForPerson<News, Message | undefined>;
   readonly #addStranded: (pseudonym: string) => Promise<boolean>;
-  /** No hub of 0.2.0 can take a task and attempt it without a mark. Each sweep has this checked again. */
+  /** No hub of 0.2.0 can take a task and attempt it without recording that. Each sweep has this checked again. */
   #isUpgraded: boolean | undefined;
 
   /** @param addStranded - after a restore, returns true if it may have added earlier messages to the queue */
@@ -167,7 +167,7 @@ export class Sender {
     const isOptedOut = (): boolean =>
       message.part === 0 && (isKnownOut || isBlocked(person.key?.profile ?? {}, message, account));
     if (!isOptedOut()) await run.backlog.noteAttempt(task);
-    // The mark may have needed a write, so these checks follow it.
+    // Recording the attempt may have needed a write, so these checks follow it.
     if (isOptedOut()) return this.#giveUp(name, task, { reason: "opted_out" });
     if (!this.scheduler.keeps(task, run.mayHaveArrived) || person.key?.id !== task.personId) return SKIPPED;
     if (this.#context.backlogs.of(task.pseudonym) !== run.backlog) throw movedError();
@@ -272,7 +272,7 @@ export class Sender {
   }
 }
 
-/** A failed message of a campaign can be retried, so it keeps its mark, unless it has certainly not arrived. */
+/** A failed message of a campaign can be retried, so it stays attempted, unless it has certainly not arrived. */
 const mayBeSent = ({ status, campaign, error }: Message): boolean =>
   status === "accepted" ||
   status === "open" ||

@@ -78,7 +78,7 @@ export class Across {
         read: (people) => this.#rowsOf(people),
       },
     };
-    return this.#inTurn(caller, () => this.#ofAll.query(source, query, format, signal));
+    return this.#inOrder(caller, () => this.#ofAll.query(source, query, format, signal));
   }
 
   /** Queries the histories with these names as one. */
@@ -142,7 +142,7 @@ export class Across {
       yield (await mapInParallel(names.splice(-BATCH_PEOPLE), lineOf)).join("");
   }
 
-  async #inTurn<Result>(caller: string, work: () => Promise<Result>): Promise<Result> {
+  async #inOrder<Result>(caller: string, work: () => Promise<Result>): Promise<Result> {
     const count = (more: number): number => {
       const total = (this.#waiting.get(caller) ?? 0) + more;
       if (total === 0) this.#waiting.delete(caller);

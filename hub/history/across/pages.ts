@@ -28,7 +28,7 @@ export interface Page {
 
 /** No further file is read for a page once its files and tails have this size. */
 const PAGE_BYTES = 2 ** 20;
-/** All such reads share one lane, so together they get the turns of one caller. */
+/** All such reads share one lane, so together they get the time slices of one caller. */
 export const LANE = "\nall people";
 
 /** Reads one page. Each message is in one page, and is at least as new as it was when the first page was requested. */
@@ -90,11 +90,11 @@ export class PageReader {
     const { services, unconfirmedMerges } = this.#partition;
     const key = await services.keys.find(pseudonym);
     if (key === undefined) return [];
-    const [only, other] = key.marks?.files ?? [];
+    const [only, other] = key.fileState?.files ?? [];
     const isOnly = other === undefined && only?.startsWith("1-") === true && only.endsWith(`-${start.changed}.parquet`);
     const names = isOnly ? [only] : await services.files.list(key);
     if (names.includes(ERASED)) return undefined;
-    const { files } = resolveFiles(names, unconfirmedMerges.namesOf(pseudonym, key.id), key.marks?.files);
+    const { files } = resolveFiles(names, unconfirmedMerges.namesOf(pseudonym, key.id), key.fileState?.files);
     return [await this.#stretch(start, key, files)];
   }
 

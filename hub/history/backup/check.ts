@@ -13,7 +13,7 @@ import { type CheckedFile, MISSING } from "./layout.ts";
 
 const ATTACHMENT = /^fi_[0-9a-f]{32}$/;
 export const INFO = ".info";
-/** A Parquet file is checked in memory. Larger ones take turns, which bounds that memory. */
+/** A Parquet file is checked in memory. Larger ones are checked one at a time, which bounds that memory. */
 const SMALL_BYTES = 1024 * 1024;
 /** These errors concern one file. Any other may be an outage, which must fail the whole run. */
 const UNREADABLE = ["EIO", "EACCES", "EISDIR", "EBADMSG"];

@@ -67,7 +67,7 @@ async function copyMessages(copy: PersonCopy, pseudonym: string, key: PersonKey)
       if (!isDamaged(error)) throw error;
       return {
         personId: key.id,
-        names: resolveFiles(await stored(), [], key.marks?.files).files.map(({ name }) => name),
+        names: resolveFiles(await stored(), [], key.fileState?.files).files.map(({ name }) => name),
       };
     });
   const copied = new Map<string, CheckedFile>();

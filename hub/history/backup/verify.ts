@@ -98,7 +98,7 @@ async function missingFiles(
 ): Promise<string[]> {
   const namesIn = (below: string): string[] =>
     paths.flatMap((path) => (path.startsWith(below) ? path.slice(below.length) : []));
-  const needed = resolveFiles(namesIn(messagesFolder(id)), [], key?.marks?.files).files.map(
+  const needed = resolveFiles(namesIn(messagesFolder(id)), [], key?.fileState?.files).files.map(
     ({ name }) => messagesFolder(id) + name,
   );
   const below = attachmentsFolder(id);

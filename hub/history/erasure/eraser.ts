@@ -74,7 +74,7 @@ export class Eraser {
     return { found: (await this.#finishSoon(unfinished)) > 0, ...counts };
   }
 
-  /** Removes a person of whom the retention has left nothing. The background job finishes such removals in batches. */
+  /** Removes a person whose messages have all expired. The background job finishes such removals in batches. */
   async removeIfEmpty(person: Person): Promise<void> {
     if (!(await hasNoMessages(person))) return;
     await person.filing.run(() =>

@@ -65,7 +65,7 @@ export class Erasures implements KeyEraser {
     const { store, keys, folder } = this.#parts;
     const erasure = { name: key.name, personId: key.id, isExpired, timeMs: Date.now(), links: key.profile.links };
     const writes = [
-      await partition.marking.retire(person),
+      await partition.fileStates.retire(person),
       ...this.writesOf(erasure, key, person.key && person.activity),
     ];
     const deletions = [keys.deletion(pseudonym), partition.services.mentions.deletion(pseudonym)];
@@ -94,7 +94,7 @@ export class Erasures implements KeyEraser {
   }
 
   /** Returns the writes that make a history finish an erasure once the person's key is deleted, and keep an opt-out. */
-  writesOf(erasure: Erasure, key: PersonKey, activity: Activity = key.marks?.activity ?? { messages: 0 }): Operation[] {
+  writesOf(erasure: Erasure, key: PersonKey, activity: Activity = key.fileState?.activity ?? { messages: 0 }): Operation[] {
     const { keys, cleanup } = this.#parts;
     const pseudonym = keys.pseudonymOf(erasure.name);
     const row = this.#rowOf(erasure);

@@ -61,7 +61,7 @@ export async function removeLeftovers(person: Person): Promise<boolean> {
   // An interrupted write may have left a name that is not durable, and the journal is about to forget its rows.
   await files.sync(key);
   person.partition.checkRunning();
-  const resolved = resolveFiles(names, unconfirmedOf(person), key.marks?.files);
+  const resolved = resolveFiles(names, unconfirmedOf(person), key.fileState?.files);
   const isPiece = (leftover: StoredFile): boolean =>
     leftover.changed > person.filed(leftover.first) && !unconfirmedOf(person).includes(leftover.name);
   adopt(person, resolved.files);

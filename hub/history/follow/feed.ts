@@ -18,7 +18,7 @@ const RETRY_MS = 1000;
 /** A feed that falls further behind than this reads the entries back from the journal. */
 const RECENT_BYTES = 256 * 1024;
 /** Other work may run before a record of this size is parsed. */
-const TURN_BYTES = 16 * 1024;
+const SLICE_BYTES = 16 * 1024;
 
 /** Decrypts a journal record. Returns undefined unless it is an event with a complete message. */
 export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefined {
@@ -182,7 +182,7 @@ export class Feed implements JournalListener {
     for (const record of recordsOf(entry)) {
       const { pseudonym, personId, encrypted } = partsOf(record);
       const key = await this.#keyOf(pseudonym);
-      if (encrypted.length > TURN_BYTES) await personSlice(pseudonym);
+      if (encrypted.length > SLICE_BYTES) await personSlice(pseudonym);
       const change = key?.id === personId ? changeIn(key, encrypted) : undefined;
       if (change !== undefined) items.push({ pseudonym, personId, change, encrypted });
     }

@@ -14,8 +14,8 @@ const KEY_BYTES = 32;
 const HASH_CHARACTERS = 20;
 const PAGE_ROWS = 250;
 
-/** What a person's key entry records about their history. See `Marking`. */
-export interface Marks {
+/** What a person's key entry records about their history. See `FileStates`. */
+export interface FileState {
   /** The names of files whose loss would leave no gap between the others. */
   readonly files: readonly string[];
   /** Pairs of successive change numbers. A number between them belongs to a change that was erased or lost. */
@@ -83,14 +83,14 @@ export class PersonKey {
   readonly createRevision: number;
   /** When the history began. It is 0 if release 0.2.0 created the key. */
   readonly createdMs: number;
-  /** The marks that were last read or saved. */
-  marks: Marks | undefined;
+  /** The file state that was last read or saved. */
+  fileState: FileState | undefined;
   profile: Profile;
   readonly #secret: string;
   #keys: { readonly cipher: KeyObject; readonly hashing: Uint8Array } | undefined;
 
   constructor({ name, id, secret, createdMs = 0, marks, profile = {} }: StoredKey, createRevision = 0) {
-    this.marks = marks;
+    this.fileState = marks;
     this.profile = profile;
     this.createRevision = createRevision;
     this.createdMs = createdMs;
@@ -109,8 +109,8 @@ export class PersonKey {
   }
 
   /** Returns the content of the key's entry. */
-  storedWith(marks: Marks | undefined, profile = this.profile): StoredKey {
-    return { name: this.name, id: this.id, secret: this.#secret, createdMs: this.createdMs, marks, profile };
+  storedWith(fileState: FileState | undefined, profile = this.profile): StoredKey {
+    return { name: this.name, id: this.id, secret: this.#secret, createdMs: this.createdMs, marks: fileState, profile };
   }
 
   /** The directory reads many entries without their keys, and a key object is expensive to create and to collect. */
@@ -127,7 +127,8 @@ interface StoredKey {
   readonly id: string;
   readonly secret: string;
   readonly createdMs?: number;
-  readonly marks?: Marks | undefined;
+  /** The stored name of `PersonKey.fileState`. */
+  readonly marks?: FileState | undefined;
   readonly profile?: Profile;
 }
 
@@ -205,11 +206,11 @@ export class Keys {
     return (await this.find(pseudonym)) ?? this.create(name, await this.optOuts.find(name));
   }
 
-  /** Returns the write that saves a person's marks and profile. It does nothing if the key has been deleted. */
-  putMarks(pseudonym: string, key: PersonKey, marks: Marks | undefined, profile = key.profile): TxnOperation {
+  /** Returns the write that saves a person's file state and profile. It does nothing if the key has been deleted. */
+  putFileState(pseudonym: string, key: PersonKey, state: FileState | undefined, profile = key.profile): TxnOperation {
     const row = this.#prefix + pseudonym;
     const isSame: Compare = { ...when.missing(row), operand: key.createRevision } as Compare;
-    const value = encrypt(this.#wrapping, pseudonym, JSON.stringify(key.storedWith(marks, profile)));
+    const value = encrypt(this.#wrapping, pseudonym, JSON.stringify(key.storedWith(state, profile)));
     return { type: "txn", compares: [isSame], success: [op.put(row, value)], failure: [] };
   }
 

@@ -106,7 +106,7 @@ export interface SqlOptions {
 }
 
 export interface Querying extends SqlOptions, Pick<Covering, "may"> {
-  /** Identifies the client, so that the queries of several take turns. */
+  /** Identifies the client, so that the queries of several alternate. */
   readonly caller?: string | undefined;
 }
 

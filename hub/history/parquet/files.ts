@@ -61,7 +61,7 @@ export class ParquetFiles {
         }
       }).catch(async (error: unknown) => {
         if (!ConcordError.is(error) || error.code !== "CONCORD_DATA_NEWER") throw error;
-        // Only the checksum of the whole file tells a newer format from a damaged digit.
+        // An unknown format number may be corruption, so verify the checksum.
         return (await this.content(key, file)).summary;
       }),
     );

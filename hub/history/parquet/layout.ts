@@ -38,7 +38,7 @@ const length = ({ first, last }: Range): number => last - first + 1;
  * Returns the files that count, in order and without a gap, and those that an interrupted flush or merge left behind.
  *
  * @param unconfirmed - names that do not count while other files have their range. See `UnconfirmedMerges`.
- * @param expected - names that count even if they are missing, until newer files have their range. See `Marking`.
+ * @param expected - names that count even if they are missing, until newer files have their range. See `FileStates`.
  */
 export function resolveFiles(
   names: readonly string[],

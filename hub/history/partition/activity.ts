@@ -4,7 +4,7 @@ import { LIMITS } from "../model/limits.ts";
 import { isLive } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
 
-// The rules by which a history's messages give its `Activity` (ADR 40). A new message is added to it in constant time.
+// Computes `Activity` from a history's messages (ADR 40). A new message is added to it in constant time.
 // A change that takes something back only marks it as stale, and `repairActivity` reads the messages again.
 
 /** The clocks of the hub and of channels may differ by this much. */

@@ -2,13 +2,13 @@ import { op, when } from "../../../node/client/store/operations.ts";
 import type { Compare, TxnOperation } from "../../../node/contract/operations.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
-import type { Marks, Profile } from "../keys/keys.ts";
+import type { FileState, Profile } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import type { Partition } from "./partition.ts";
 import type { Person } from "./person.ts";
 
 const BATCH_PEOPLE = 64;
-/** Reads keep no more people than this in memory only to save their marks. */
+/** Reads keep no more people than this in memory only to save their file state. */
 const UNSAVED_MAX = 1000;
 /** The digits of a pseudonym that select its floor. So many names share each floor that it identifies no one. */
 const FLOOR_DIGITS = 4;
@@ -18,11 +18,11 @@ const FLOOR_DIGITS = 4;
  * have gaps, and up to which number an erased history of the same name counted. It also keeps their activity,
  * which lets the directory list them without reading a file.
  *
- * Marks are saved in batches before the journal is trimmed. Until then, a replay of the journal restores them.
+ * File states are saved in batches before the journal is trimmed. Until then, a replay of the journal restores them.
  */
-export class Marking {
+export class FileStates {
   readonly #partition: Partition;
-  /** The people whose marks may have changed. Each is acquired, so that they stay in memory. */
+  /** The people whose file state may have changed. Each is acquired, so that they stay in memory. */
   readonly #unsaved = new Set<Person>();
   readonly #saving = new Mutex();
 
@@ -37,14 +37,14 @@ export class Marking {
     return true;
   }
 
-  /** Has the next `save` include a person, if their marks have changed. */
+  /** Has the next `save` include a person, if their file state has changed. */
   note(person: Person): void {
     if (this.#unsaved.has(person) || !this.#partition.isRunning) return;
     if (isSaved(person)) return;
     this.#unsaved.add(this.#partition.acquire(person.pseudonym));
   }
 
-  /** Saves the marks of the people who have been noted so far. */
+  /** Saves the file states of the people who have been noted so far. */
   async save(): Promise<void> {
     const people = [...this.#unsaved];
     while (people.length > 0) await this.#saving.run(() => this.#save(people.splice(0, BATCH_PEOPLE)));
@@ -61,12 +61,12 @@ export class Marking {
     }
   }
 
-  /** Saves a profile, which shares its entry with the marks. The caller holds `person.writing`. */
+  /** Saves a profile, which shares its entry with the file state. The caller holds `person.writing`. */
   saveProfile(person: Person, profile: Profile): Promise<void> {
     const { services, claim } = this.#partition;
     const key = person.existingKey;
     return this.#saving.run(async () => {
-      await writeAsOwner(services.store, claim, [services.keys.putMarks(person.pseudonym, key, key.marks, profile)]);
+      await writeAsOwner(services.store, claim, [services.keys.putFileState(person.pseudonym, key, key.fileState, profile)]);
       key.profile = profile;
       this.#partition.outdated.add(person.pseudonym);
     });
@@ -95,11 +95,11 @@ export class Marking {
   async #save(people: readonly Person[]): Promise<void> {
     const { services, claim } = this.#partition;
     const batch = people.flatMap((person) =>
-      this.#unsaved.has(person) && person.key !== undefined ? { person, key: person.key, marks: marksOf(person) } : [],
+      this.#unsaved.has(person) && person.key !== undefined ? { person, key: person.key, state: fileStateOf(person) } : [],
     );
-    const writes = batch.map(({ person, key, marks }) => services.keys.putMarks(person.pseudonym, key, marks));
+    const writes = batch.map(({ person, key, state }) => services.keys.putFileState(person.pseudonym, key, state));
     await writeAsOwner(services.store, claim, writes);
-    for (const { key, marks } of batch) key.marks = marks;
+    for (const { key, state } of batch) key.fileState = state;
     for (const person of people) {
       if (!this.#unsaved.has(person)) continue;
       this.#drop(person);
@@ -117,13 +117,13 @@ export class Marking {
   }
 }
 
-const NO_MARKS: Marks = { files: [], gaps: [] };
+const NO_FILES: FileState = { files: [], gaps: [] };
 
 const isSaved = (person: Person): boolean =>
-  JSON.stringify(marksOf(person)) === JSON.stringify(person.key?.marks ?? NO_MARKS);
+  JSON.stringify(fileStateOf(person)) === JSON.stringify(person.key?.fileState ?? NO_FILES);
 
 /** The last file ends the range of positions, and the one with the highest number shows an older copy of the folder. */
-function marksOf({ files, tail: { gaps }, keptActivity: activity }: Person): Marks {
+function fileStateOf({ files, tail: { gaps }, keptActivity: activity }: Person): FileState {
   const last = files.at(-1);
   if (last === undefined) return { files: [], gaps, activity };
   const newest = files.reduce((found, file) => (file.changed > found.changed ? file : found), last);

@@ -10,7 +10,7 @@ import type { Conversation, ListOptions, Message, MessagePage, Page, PageOptions
 
 export const DEFAULT_LIMIT = 50;
 /** A long page lets other work run after this many bytes. */
-const TURN_BYTES = 256 * 1024;
+const SLICE_BYTES = 256 * 1024;
 
 export interface AsJson {
   /** Asks for each item as JSON text. A hub of 0.2.0 ignores this. */
@@ -34,7 +34,7 @@ export async function listMessages(
       const { json, position } = row;
       last = { json, position };
       items.push(options.asJson ? jsonWithRole(row) : withRole(messageOf(row)));
-      if ((bytes % TURN_BYTES) + json.length >= TURN_BYTES) await personSlice(person.pseudonym);
+      if ((bytes % SLICE_BYTES) + json.length >= SLICE_BYTES) await personSlice(person.pseudonym);
       bytes += json.length;
     }
     return { items, changed };

@@ -4,10 +4,10 @@ import type { PutOperation } from "../../../node/contract/operations.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
-import { FENCE, JournalWriter, type Mark, type Receipt, recordsOf } from "../../journal/writer.ts";
+import { FENCE, JournalWriter, type JournalPoint, type Receipt, recordsOf } from "../../journal/writer.ts";
 import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
-import { Marking } from "./file-states.ts";
+import { FileStates } from "./file-states.ts";
 import { fitted } from "../../load/memory.ts";
 import type { FeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
@@ -36,7 +36,7 @@ export class Partition {
   readonly unconfirmedMerges: UnconfirmedMerges;
   readonly writer: JournalWriter;
   readonly readAhead: ReadAhead;
-  readonly marking = new Marking(this);
+  readonly fileStates = new FileStates(this);
   /** The people who need journal entries, roughly from the oldest entry to the newest. */
   readonly retaining = new Set<Person>();
   /** Those among them with changes that no flush has picked up. */
@@ -56,7 +56,7 @@ export class Partition {
   #renewedMs = Date.now();
   #failure: ConcordError | undefined;
 
-  private constructor(services: Services, claim: Claim, merges: UnconfirmedMerges, start: number, end: Mark) {
+  private constructor(services: Services, claim: Claim, merges: UnconfirmedMerges, start: number, end: JournalPoint) {
     this.services = services;
     this.claim = claim;
     this.unconfirmedMerges = merges;
@@ -98,7 +98,7 @@ export class Partition {
         "CONCORD_STORAGE_DAMAGED",
         `The journal partition ${name} ends at ${end}, but the store has read it up to ${start}. Check that the journal is the right one`,
       );
-    const records: (Mark & { readonly record: Buffer })[] = [];
+    const records: (JournalPoint & { readonly record: Buffer })[] = [];
     let offset = 0;
     for await (const { at, entry } of start < end ? services.journal.read(name, start, NEVER) : []) {
       for (const record of recordsOf(entry)) records.push({ at, offset, record });
@@ -112,12 +112,12 @@ export class Partition {
       for (const pseudonym of [...former.outdated, ...former.#active.keys()]) partition.outdated.add(pseudonym);
     // An append whose outcome was unknown may have added an entry.
     partition.#feed?.extend(end);
-    for (const { record, ...mark } of records) {
+    for (const { record, ...point } of records) {
       const { pseudonym, ...recovered } = partsOf(record);
       const person = partition.#activate(pseudonym);
       person.recovered?.push(recovered);
       // The time 0 makes the flush due at once.
-      person.needs ??= { ...mark, timeMs: 0 };
+      person.needs ??= { ...point, timeMs: 0 };
       partition.changed(person);
     }
     return partition;
@@ -219,8 +219,8 @@ export class Partition {
       let before = this.writer.durableEnd.at;
       for (const { needs } of this.retaining) before = Math.min(before, needs?.at ?? before);
       if (!this.isRunning) return;
-      // Trimming makes room in a full store, so it cannot wait for the marks there.
-      const isSaved = await this.marking.saveUnlessFull();
+      // Trimming makes room in a full store, so it cannot wait for the file states there.
+      const isSaved = await this.fileStates.saveUnlessFull();
       if (before <= this.#trimmed) return;
       const feed = await feedPositionOf(this.services, this.claim.number);
       if (feed?.isOpen === true) before = Math.min(before, feed.at);
@@ -239,7 +239,7 @@ export class Partition {
    */
   confirmActivities(): Promise<void> {
     return this.#trimming.run(async () => {
-      await this.marking.save();
+      await this.fileStates.save();
       await writeAsOwner(this.services.store, this.claim, [this.#confirmation(this.#trimmed)]);
       this.hasCurrentActivities = true;
     });

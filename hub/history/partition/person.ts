@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
-import type { Mark } from "../../journal/writer.ts";
+import type { JournalPoint } from "../../journal/writer.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
-import type { Activity, Marks, PersonKey } from "../keys/keys.ts";
+import type { Activity, FileState, PersonKey } from "../keys/keys.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import { applyChange } from "./activity.ts";
@@ -35,8 +35,8 @@ export class Person {
   files: readonly StoredFile[] = [];
   tail = new Tail(0);
   activity: Activity = { messages: 0 };
-  /** The activity as of a durable change, which `Marking` saves. */
-  keptActivity: Marks["activity"];
+  /** The activity as of a durable change, which `FileStates` saves. */
+  keptActivity: FileState["activity"];
   /** The folder may have files that are not in `files`, so the next flush must list it. */
   hasLeftovers = false;
   readonly followers = new Set<PersonListener>();
@@ -53,7 +53,7 @@ export class Person {
   /** The operations and followers that keep this object in its partition. */
   users = 0;
   /** The oldest journal entry that this person needs, and when that need began. */
-  needs: (Mark & { readonly timeMs: number }) | undefined;
+  needs: (JournalPoint & { readonly timeMs: number }) | undefined;
   lastChangeMs = 0;
   /** Present until the person is loaded. */
   recovered: RecoveredRecord[] | undefined = [];
@@ -123,10 +123,10 @@ export class Person {
 
   async #load(): Promise<void> {
     const { keys, files, cleanup, erasures } = this.partition.services;
-    const { marking } = this.partition;
+    const { fileStates } = this.partition;
     const key = await keys.find(this.pseudonym);
     const names = key === undefined ? [] : await files.list(key);
-    // A flush that was killed may not have synced the folder, and the marks and the journal are about to rely on it.
+    // A flush that was killed may not have synced the folder, and the file state and the journal are about to rely on it.
     if (key !== undefined && names.length > 0 && this.recovered?.length !== 0) await files.sync(key);
     if (key !== undefined && names.includes(ERASED)) {
       // A restore has brought back the key of a person who was erased.
@@ -134,7 +134,7 @@ export class Person {
       await cleanup.finish(key.id);
     } else if (key !== undefined) {
       const unconfirmed = this.partition.unconfirmedMerges.namesOf(this.pseudonym, key.id);
-      const resolved = resolveFiles(names, unconfirmed, key.marks?.files);
+      const resolved = resolveFiles(names, unconfirmed, key.fileState?.files);
       this.files = resolved.files;
       for (const { name } of resolved.files) if (!names.includes(name)) files.reportMissing(key, name);
       this.hasLeftovers = resolved.files.length !== names.length || resolved.leftovers.length > 0;
@@ -142,17 +142,17 @@ export class Person {
       this.#snapshotted = this.tail.changed;
       this.key = key;
     }
-    if (this.tail.changed === 0) this.#floor = await marking.floorOf(this.pseudonym);
-    // The keys that version 0.2.0 wrote have no marks.
-    else if (this.key?.marks === undefined) marking.noteIfRoom(this);
+    if (this.tail.changed === 0) this.#floor = await fileStates.floorOf(this.pseudonym);
+    // The keys that version 0.2.0 wrote have no file state.
+    else if (this.key?.fileState === undefined) fileStates.noteIfRoom(this);
     if (this.activity.stale !== undefined) this.partition.outdated.add(this.pseudonym);
     this.recovered = undefined;
   }
 
   #replay(key: PersonKey): void {
     const filed = this.files.reduce((changed, file) => Math.max(changed, file.changed), 0);
-    const tail = new Tail(filed, key.marks?.gaps);
-    let { changed: covered, ...activity }: NonNullable<Marks["activity"]> = key.marks?.activity ?? NO_ACTIVITY;
+    const tail = new Tail(filed, key.fileState?.gaps);
+    let { changed: covered, ...activity }: NonNullable<FileState["activity"]> = key.fileState?.activity ?? NO_ACTIVITY;
     // Records with another id belong to a history that was erased.
     for (const { encrypted } of this.recovered?.filter(({ personId }) => personId === key.id) ?? []) {
       const json = decrypt(key.cipher, JOURNAL_PURPOSE, encrypted);
@@ -173,7 +173,7 @@ export class Person {
     if (covered !== tail.changed) activity = { messages: 0, stale: "all" };
     this.tail = tail;
     this.activity = activity;
-    this.keptActivity = activity.stale === "all" ? undefined : key.marks?.activity;
+    this.keptActivity = activity.stale === "all" ? undefined : key.fileState?.activity;
   }
 
   /** Has the current activity saved, once the changes that it includes are durable. */
@@ -232,7 +232,7 @@ export class Person {
       this.#retain({ type: "updated", origin: row.origin, mark: row.mark, timeMs, isRepeat: true }, row.json);
     }
     await Promise.all([this.#durable, this.keepActivity()]);
-    this.partition.marking.note(this);
+    this.partition.fileStates.note(this);
     this.needs = this.#needsAfterFlush;
     this.partition.flushed(this);
   }
@@ -268,7 +268,7 @@ export class Person {
     this.needs ??= this.#needsAfterFlush;
   }
 
-  #record(json: string, event?: Change): Mark {
+  #record(json: string, event?: Change): JournalPoint {
     const { id, cipher } = this.existingKey;
     const receipt = this.partition.add(this.pseudonym, id, encrypt(cipher, JOURNAL_PURPOSE, json), event);
     this.#durable = receipt.durable;

@@ -13,7 +13,7 @@ export type ForPerson<Args, Result> = (pseudonym: string, args: Args, signal?: A
 type Work<Args, Result> = (person: Person, args: Args, signal?: AbortSignal) => Result | Promise<Result>;
 type Step<Result> = (person: Person) => Result | Promise<Result>;
 
-/** Up to this many requests for one person run without taking turns. */
+/** Up to this many requests for one person run without waiting for a time slice. */
 const BURST_WRITES = 4;
 
 /** Runs work on people's histories, and responds only with what is durable. */

@@ -75,7 +75,7 @@ async function runAt(person: Person, range: Range): Promise<Run> {
   const { files } = person.partition.services;
   const content = await files.content(person.existingKey, file);
   const next = last < range.last ? fileAt(person.files, last + 1) : undefined;
-  // The next file is read into the cache meanwhile. If that fails, its own turn reports the cause.
+  // The next file is read into the cache meanwhile. If that fails, its own read reports the cause.
   if (next?.isLost === false) files.content(person.existingKey, next).catch(() => undefined);
   if (content.isEncrypted && !content.hasPayloads) return { last };
   const newer = [...person.tail.rows.keys()].filter((position) => position >= range.first && position <= last);

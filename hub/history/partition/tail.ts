@@ -1,4 +1,4 @@
-import type { Marks } from "../keys/keys.ts";
+import type { FileState } from "../keys/keys.ts";
 import type { Delta } from "../model/messages.ts";
 import { channelIdsOf, idsOf, messageOf, type Row, rowOf } from "../model/row.ts";
 import type { Message, MessageEvent } from "../model/schema.ts";
@@ -75,9 +75,9 @@ export class Tail {
   copies: PendingCopy[] = [];
   /** Attachments that must be removed unless another message has them. */
   readonly released = new Set<string>();
-  gaps: Marks["gaps"];
+  gaps: FileState["gaps"];
 
-  constructor(changed: number, gaps: Marks["gaps"] = []) {
+  constructor(changed: number, gaps: FileState["gaps"] = []) {
     this.changed = changed;
     this.gaps = gaps;
   }

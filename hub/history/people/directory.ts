@@ -95,7 +95,7 @@ export class PeopleDirectory {
     while (count < Math.min(limit, places.length) && bytes < LIMITS.pageBytes) {
       const batch = places.slice(count, Math.min(limit, count + step));
       count += batch.length;
-      for (const info of await mapInParallel(batch, ({ pseudonym }) => this.#inTurn(pseudonym, { last }))) {
+      for (const info of await mapInParallel(batch, ({ pseudonym }) => this.#describeInSlice(pseudonym, { last }))) {
         if (info === undefined) continue;
         items.push(viewer.mayRead?.(info.name) === false ? { name: info.name, changed: info.changed } : info);
         if (info.last !== undefined) bytes += JSON.stringify(info.last).length;
@@ -168,7 +168,7 @@ export class PeopleDirectory {
     }
   }
 
-  async #inTurn(pseudonym: string, wanted: Wanted): Promise<PersonInfo | undefined> {
+  async #describeInSlice(pseudonym: string, wanted: Wanted): Promise<PersonInfo | undefined> {
     await personSlice(LANE, "short");
     return this.find(pseudonym, wanted);
   }
@@ -180,7 +180,7 @@ export class PeopleDirectory {
     if (partition?.hasCurrentActivities !== true || partition.peek(pseudonym) !== undefined) return undefined;
     if (partition.outdated.has(pseudonym)) return undefined;
     const key = await keys.find(pseudonym);
-    const activity = key?.marks?.activity;
+    const activity = key?.fileState?.activity;
     return key && activity && [marked(infoFrom(key, activity, activity.changed), key.profile)];
   }
 
@@ -195,7 +195,7 @@ export class PeopleDirectory {
       ...(attributes !== undefined && { attributes: attributes ?? undefined }),
       ...(isHandover && { handledBy, handledSince: person.tail.changed }),
     };
-    if (JSON.stringify(profile) !== JSON.stringify(old)) await person.partition.marking.saveProfile(person, profile);
+    if (JSON.stringify(profile) !== JSON.stringify(old)) await person.partition.fileStates.saveProfile(person, profile);
     // A reply needs the lock that this holds, so none is stored after a takeover.
     if (handledBy === "human") this.onTakeover?.(id, lease);
   }
@@ -222,7 +222,7 @@ async function saveAlias(person: Person, { alias, isRemoved = false }: AliasChan
   const { profile } = person.key;
   const { aliases: old = [] } = profile;
   const aliases = isRemoved ? old.filter((each) => each !== alias) : [...old, alias].slice(-ADDRESSES_MAX);
-  if (old.includes(alias) === isRemoved) await person.partition.marking.saveProfile(person, { ...profile, aliases });
+  if (old.includes(alias) === isRemoved) await person.partition.fileStates.saveProfile(person, { ...profile, aliases });
 }
 
 function checkedPersonPatch(given: unknown): PersonPatch {

@@ -146,7 +146,7 @@ export class Links {
     throw new ConcordError("CONCORD_CONDITION_FAILED", message);
   }
 
-  /** @param isRemoved - is undefined to delete the half */
+  /** Saves one side of a link. Deletes it if `isRemoved` is undefined. */
   #saveHalf(own: Member, { pseudonym, id }: Member, isRemoved: boolean | undefined): Promise<void> {
     const half = isRemoved === undefined ? undefined : { pseudonym, id, isRemoved };
     return this.#write(own.pseudonym, { id: own.id, otherId: id, half });
@@ -197,5 +197,5 @@ async function saveHalf(person: Person, { id, otherId, half }: HalfChange): Prom
   // The records of removed links would otherwise let an entry grow without bound.
   const dropped = all.filter((each) => !holds(each)).slice(0, -LIMITS.linkedHistories);
   const links = all.filter((each) => !dropped.includes(each));
-  await person.partition.marking.saveProfile(person, { ...key.profile, links: links.length > 0 ? links : undefined });
+  await person.partition.fileStates.saveProfile(person, { ...key.profile, links: links.length > 0 ? links : undefined });
 }

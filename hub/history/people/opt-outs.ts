@@ -11,7 +11,7 @@ export async function optOut(person: Person, by: OptOutSource, timeMs?: number):
   const optedOut = profile.optedOut === "request" ? "request" : by;
   const optedOutMs = timeMs === undefined ? undefined : Math.max(Math.min(timeMs, Date.now()), profile.optedOutMs ?? 0);
   if (optedOut !== profile.optedOut || optedOutMs !== profile.optedOutMs)
-    await person.partition.marking.saveProfile(person, { ...profile, optedOut, optedOutMs });
+    await person.partition.fileStates.saveProfile(person, { ...profile, optedOut, optedOutMs });
 }
 
 export async function optIn(person: Person, by: OptOutSource, timeMs = Infinity): Promise<void> {
@@ -19,5 +19,5 @@ export async function optIn(person: Person, by: OptOutSource, timeMs = Infinity)
   // Channels retry their events for days, so an opt-in can arrive after the opt-out that followed it.
   if (profile.optedOut === undefined || (by === profile.optedOut && timeMs < (profile.optedOutMs ?? 0))) return;
   await person.partition.services.keys.optOuts.remove(addressesOf(person));
-  await person.partition.marking.saveProfile(person, { ...profile, optedOut: undefined, optedOutMs: undefined });
+  await person.partition.fileStates.saveProfile(person, { ...profile, optedOut: undefined, optedOutMs: undefined });
 }

@@ -11,7 +11,7 @@ import type { Person } from "../partition/person.ts";
 import type { Services } from "../partition/services.ts";
 import { type Card, Cards } from "./cards.ts";
 
-/** The lane in which the directory's long jobs wait for their turns on the event loop. */
+/** The lane in which the directory's long jobs wait for their time slices. */
 export const LANE = "directory";
 const BATCH_PEOPLE = 64;
 const QUIET_MS = 1000;
@@ -58,7 +58,7 @@ export class Roster {
       signal.throwIfAborted();
       await this.#checking.run(async () => {
         await this.#refresh(partition, firstOf(this.unchecked));
-        await partition.marking.saveUnlessFull();
+        await partition.fileStates.saveUnlessFull();
       });
     }
     if (partition.hasCurrentActivities || !this.#mayConfirm) return;
@@ -80,7 +80,7 @@ export class Roster {
         if (person.key === undefined) this.cards.delete(pseudonym);
         else this.cards.put(pseudonym, person.key, person.activity, person.tail.changed);
         // The flush of a person who has changes in the journal saves their activity.
-        if (person.needs === undefined && !partition.marking.noteIfRoom(person)) this.#mayConfirm = false;
+        if (person.needs === undefined && !partition.fileStates.noteIfRoom(person)) this.#mayConfirm = false;
       } catch (error) {
         // The person's own requests report the damage, which must not keep everybody else from being listed.
         if (!isDamaged(error)) throw error;
@@ -137,7 +137,7 @@ function load({ services, claim, hasCurrentActivities }: Partition, roster: Rost
 function loadCard({ roster, isCurrent }: Target, pseudonym: string, open: () => PersonKey): void {
   try {
     const key = open();
-    const activity = key.marks?.activity;
+    const activity = key.fileState?.activity;
     roster.cards.put(pseudonym, key, activity ?? { messages: 0 }, activity?.changed ?? 0);
     if (activity === undefined || !isCurrent) roster.unchecked.add(pseudonym);
   } catch (error) {

@@ -12,7 +12,7 @@ import { evenBatches } from "./batches.ts";
 type Bytes = AsyncIterable<Uint8Array>;
 
 export interface ExportSource {
-  /** The lane in which the export takes turns with other work. */
+  /** The lane in which the export waits for its time slices. */
   readonly lane: string;
   /** Yields the JSON of the live messages in order, without those that were added after the export began. */
   read(): AsyncIterable<readonly string[]>;

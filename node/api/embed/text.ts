@@ -7,7 +7,7 @@ const encoder = new TextEncoder();
 /** Encodes the keys of synchronous reads without allocating. */
 export class KeyBuffer {
   readonly #bytes = new Uint8Array(BUFFER_BYTES);
-  /** The start of the buffer, by length. */
+  /** Entry n is a cached view of the first n bytes. */
   readonly #views = new Array<Uint8Array | undefined>(BUFFER_BYTES + 1).fill(undefined);
 
   /** The result is valid until the next call. */
