@@ -16,7 +16,7 @@ import {
   type Services,
   statusOf,
 } from "./route.ts";
-import { callerKey } from "./access/caller-key.ts";
+import { callerKey } from "./access/caller.ts";
 import { CONNECTION_BYTES } from "../load/connections.ts";
 import { markDecoded, messagesIn } from "./decoding.ts";
 import { SMALL_BYTES, type Usage } from "./shares.ts";

@@ -1,8 +1,14 @@
+import * as history from "../history/model/schema.ts";
+import * as turns from "../delivery/turn-schema.ts";
+import * as delivery from "../delivery/schema.ts";
+import * as campaigns from "../delivery/campaign-schema.ts";
 import type { TSchema } from "typebox";
 import { withIntegerFormat } from "../../common/integer-format.ts";
 import { VERSION } from "../../common/package.ts";
+import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import { MessageEvent } from "../history/model/schema.ts";
-import { NAMED_SCHEMAS } from "./named-schemas.ts";
+import { batchSchemaOf } from "./messages/batches.ts";
+import { Status } from "./observability/status.ts";
 import { Problem } from "./problem.ts";
 import { BYTES, BYTES_TYPE, JSON_TYPE, type Route, statusOf } from "./route.ts";
 
@@ -48,6 +54,32 @@ const WEBHOOKS = {
     },
   },
 };
+
+/** The names that generated clients give to their types. The OpenAPI document has those that a route uses. */
+const NAMED_SCHEMAS = Object.entries({
+  ...history,
+  ...delivery,
+  ...turns,
+  ...campaigns,
+  Identity,
+  PersonToken,
+  TokenRequest,
+  Status,
+  Problem,
+  DeltaEvent,
+  ErasedEvent,
+  MessageBatch: batchSchemaOf(Message),
+  NewMessageBatch: batchSchemaOf(history.NewMessage),
+  SendBatch: batchSchemaOf(delivery.SendRequest),
+  ConversationPage: pageOf(history.Conversation),
+  PersonPage: pageOf(history.PersonInfo),
+  CampaignPage: pageOf(campaigns.CampaignInfo),
+  TemplatePage: pageOf(history.TemplateInfo),
+  AccountPage: pageOf(delivery.AccountInfo),
+  EndpointPage: pageOf(delivery.EndpointInfo),
+  FailedMessagePage: pageOf(Message),
+  FailedEventPage: pageOf(delivery.FailedEvent),
+}).filter(([name]) => /^[A-Z][a-z]/.test(name)) as [string, TSchema][];
 
 export function openApiDocument(routes: readonly Route[]): object {
   const paths: Record<string, Record<string, object>> = {};
@@ -136,3 +168,6 @@ function withReferences(value: unknown, schemas: Record<string, unknown>): unkno
 function mapValues<Value>(object: Readonly<Record<string, Value>>, map: (value: Value) => unknown): object {
   return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, map(value)]));
 }
+
+const { pageOf, Message } = history;
+const [, DeltaEvent, ErasedEvent] = history.HistoryEvent.anyOf;

@@ -6,7 +6,7 @@ import { fitted, MEMORY_BYTES } from "../load/memory.ts";
 import { ANONYMOUS, type Hold, Pool } from "../load/pool.ts";
 import { callerSlice, type Size, stepSlice } from "../load/time-slices.ts";
 import { overloaded } from "../load/overload.ts";
-import { isPerson } from "./access/caller-key.ts";
+import { isPerson } from "./access/caller.ts";
 import { CONNECTION_BYTES, Connections } from "../load/connections.ts";
 import { Space } from "../load/space.ts";
 

@@ -1,6 +1,7 @@
+import { type Command, Option } from "commander";
+import { setFlagsFromString } from "node:v8";
 import { once } from "node:events";
 import { resolve } from "node:path";
-import { type Command, Option } from "commander";
 import type { CommandIo } from "../../node/cli/context.ts";
 import { ServiceManager } from "../../common/service-manager.ts";
 import { surviveSignals } from "../../common/signals.ts";
@@ -10,21 +11,11 @@ import { ConcordError, exitStatus } from "../../common/errors.ts";
 import { jsonLogger, type LogLevel } from "../../common/observability/log.ts";
 import { packagePath } from "../../common/package.ts";
 import { shellWord } from "../../common/text/shell.ts";
-import { tuneCollector } from "./collector.ts";
+import { MECHANISMS } from "../journal/kafka-settings.ts";
+import { MEMORY_BYTES } from "../load/memory.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
 import { clusterOptions } from "./cluster-options.ts";
-import { kafkaOptions } from "./kafka-options.ts";
-import {
-  DATA_DIR_DEFAULT,
-  integer,
-  LIST,
-  LISTEN_DEFAULT,
-  option,
-  type Parser,
-  repeatable,
-  switchOption,
-  TEXT,
-} from "./options.ts";
+import { DATA_DIR_DEFAULT, integer, LIST, LISTEN_DEFAULT, option, type Parser, repeatable, switchOption, TEXT } from "./options.ts";
 
 /** Every acknowledged change is durable, so a shutdown can be interrupted. Kubernetes kills a pod after 30 seconds. */
 const STOP_MAX_MS = 25_000;
@@ -53,6 +44,30 @@ const RATE = integer(0, 1_000_000_000);
 
 const choice = (flags: string, description: string, choices: readonly string[], fallback: string): Option =>
   new Option(flags, description).choices(choices).default(fallback);
+
+const CHECK_MS = 100;
+/**
+ * The growth of the heap between full collections, in percent. Each one slows requests for a tenth of a second, and V8
+ * would run one every few seconds, because the heap of a hub is hardly larger than its young generation.
+ */
+const HEAP_GROWTH_PERCENT = 200;
+
+const BROKERS: Parser = {
+  expected: "addresses such as kafka-1:9092,kafka-2:9092, without a scheme",
+  parse(text) {
+    const addresses = text.split(/[\s,]+/).filter((address) => address !== "");
+    const ports = addresses.map((address) => Number(/^(?:\[[\da-f:.]+\]|[\w.-]+):(\d+)$/i.exec(address)?.[1]));
+    return ports.length > 0 && ports.every((port) => port >= 1 && port <= 65_535) ? addresses : undefined;
+  },
+};
+const TOPIC: Parser = {
+  expected: "up to 249 letters, digits, dots, underscores and hyphens",
+  parse: (text) => /^(?!\.\.?$)[\w.-]{1,249}$/.exec(text)?.[0],
+};
+const MECHANISM: Parser = {
+  expected: "plain, scram-sha-256 or scram-sha-512",
+  parse: (text) => MECHANISMS.find((name) => name === text.toUpperCase()),
+};
 
 /** The only definition of the server's flags. The help, the variables and the manual are derived from it. */
 export function addServerOptions(command: Command): void {
@@ -184,3 +199,35 @@ function startMessage(
   ];
   return lines.map((line) => (line === undefined ? "" : `${line}\n`)).join("");
 }
+
+/**
+ * Sets the garbage collector for speed while the hub uses less than half of its memory, and for size above that. V8
+ * itself lets the heap of each thread grow as if it had half of the memory, and keeps the pages that it frees.
+ */
+function tuneCollector(): Disposable {
+  // V8 would allocate requests in the old generation once many have survived a collection, and they would die there.
+  setFlagsFromString("--no-allocation-site-pretenuring");
+  let wasScarce: boolean | undefined;
+  return setInterval(() => {
+    const isScarce = process.memoryUsage.rss() > MEMORY_BYTES / 2;
+    if (isScarce === wasScarce) return;
+    wasScarce = isScarce;
+    setFlagsFromString(isScarce ? "--optimize-for-size" : "--no-optimize-for-size");
+    // With 0, V8 chooses the growth. A small hub cannot afford more.
+    setFlagsFromString(`--heap-growing-percent=${isScarce || MEMORY_BYTES < 2 ** 30 ? 0 : HEAP_GROWTH_PERCENT}`);
+  }, CHECK_MS).unref();
+}
+
+/** The flags that put the journal into Kafka. */
+export const kafkaOptions = (): Option[] => [
+  repeatable("--kafka <host:port,...>", "keep the journal in Kafka, at these brokers", BROKERS),
+  option("--kafka-topic <name>", "topic of the journal; by default, concord-hub-<id of the history>", TOPIC),
+  option("--kafka-replicas <number>", "replicas of the topic; by default 3, if there are 3 brokers", integer(1, 99)),
+  switchOption("--kafka-tls [boolean]", "connect to Kafka with TLS; a CA or a certificate implies it"),
+  option("--kafka-cacert <path>", "CA of the brokers' certificates (PEM); by default, the public CAs", TEXT),
+  option("--kafka-cert <path>", "client certificate for Kafka (PEM)", TEXT),
+  option("--kafka-key <path>", "private key of that certificate (PEM)", TEXT),
+  option("--kafka-sasl <mechanism>", "authenticate to Kafka with plain, scram-sha-256 or scram-sha-512", MECHANISM),
+  option("--kafka-user <name>", "user name for SASL", TEXT),
+  option("--kafka-password-file <path>", "file with that user's password", TEXT),
+];

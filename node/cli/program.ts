@@ -1,13 +1,15 @@
+import { Command, CommanderError, type Help } from "commander";
 import { isUtf8 } from "node:buffer";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
-import { Command, CommanderError, type Help } from "commander";
 import { adviceFor } from "../contract/advice.ts";
 import { ConcordError, exitStatus } from "../../common/errors.ts";
 import type { CommandIo } from "./context.ts";
 import { ALIASES, organizeCommands, TopicHelp } from "./help.ts";
-import { warnOfRepeatedFlags } from "./repeated-flags.ts";
 import { stopSignals } from "../../common/signals.ts";
+
+/** Wrapper scripts set these, and their callers override them on purpose. */
+const OVERRIDABLE = ["endpoints", "cacert", "cert", "key", "user", "token-file", "timeout", "output"];
 
 /** Standard streams for commands whose input or output may not fit into memory. */
 export interface StreamingIo extends CommandIo {
@@ -234,4 +236,21 @@ export function processIo(env: CommandIo["env"]): StreamingIo {
     },
     interrupted: stopSignals(),
   };
+}
+
+/** Makes every client command warn when a flag drops an earlier value, as in `--roles a --roles b`. */
+function warnOfRepeatedFlags(command: Command, io: CommandIo): void {
+  for (const subcommand of command.commands) warnOfRepeatedFlags(subcommand, io);
+  if (!command.options.some((option) => option.name() === "endpoints")) return;
+  for (const option of command.options) {
+    // A flag with a parser of its own collects or rejects repeated values.
+    if (!option.required || option.variadic || option.parseArg !== undefined) continue;
+    if (OVERRIDABLE.includes(option.name())) continue;
+    let earlier: string | undefined;
+    command.on(`option:${option.name()}`, (value: string) => {
+      if (earlier !== undefined && earlier !== value)
+        io.stderr(`Warning: --${option.name()} is given more than once, and only its last value is used\n`);
+      earlier = value;
+    });
+  }
 }

@@ -1,18 +1,22 @@
 /** Compares an input with the store, and writes the differences. */
 import { toBase64 } from "../../common/base64.ts";
 import { compareBytes } from "../../common/bytes.ts";
+import { isJson, isJsonDocument, isJsonType } from "../../common/text/json-text.ts";
+import { textOf } from "../../common/text/utf8.ts";
 import { op, when } from "../client/store/operations.ts";
 import type { KeyValueStore } from "../client/store/store.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Operation } from "../contract/operations.ts";
 import { TXN_OPERATIONS_MAX } from "../contract/rest-limits.ts";
-import { brokenJsonWarnings, isBrokenJson } from "./broken-json.ts";
 import type { Checked } from "./check.ts";
-import { type Content, type Entry, type InputEntry, quote } from "./entry.ts";
+import { type Content, type Entry, type InputEntry, type Locate, quote, warningFor } from "./entry.ts";
 import { isReserved, leaseWarning, scan } from "./read-keys.ts";
 
 /** A third of the default request limit, so that other clients' writes do not wait long behind a batch. */
 const BATCH_BYTES = 512 * 1024;
+
+/** Finding a line scans the input, so only this many keys get their own warning. */
+const LOCATED_MAX = 10;
 
 export type Step = (
   | (Entry & { readonly action: "create" | "change" })
@@ -156,4 +160,26 @@ async function inBatches<T extends Step | Entry>(
       countMax = Math.ceil(batch.length / 2);
     }
   }
+}
+
+/** Finds imported values that should be JSON but are not. They are still written, so that exports round-trip. */
+
+/** Without a content type, a value should be JSON if it begins like JSON and replaces a JSON object or array. */
+function isBrokenJson(value: Uint8Array, contentType: string | undefined, stored?: Uint8Array): boolean {
+  if (isJsonType(contentType)) return !isJson(textOf(value) ?? "");
+  if (contentType !== undefined || stored === undefined) return false;
+  const text = textOf(value) ?? "";
+  return /^\s*[[{]/.test(text) && !isJson(text) && isJsonDocument(textOf(stored) ?? "");
+}
+
+/** The warnings do not quote the values, which may be secrets. */
+function brokenJsonWarnings(entries: readonly InputEntry[], locate: Locate): string[] {
+  const effect = "so programs that read it as JSON will fail or skip it. Correct it, and import again";
+  const others = entries.slice(LOCATED_MAX).map(({ key }) => key);
+  return [
+    ...entries
+      .slice(0, LOCATED_MAX)
+      .map(({ key, at }) => `${locate(at)}: the value of ${quote(key)} is not valid JSON, ${effect}`),
+    ...warningFor(others, (keys) => `The JSON of another ${keys} is not valid either`),
+  ];
 }

@@ -1,17 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import { effectiveSpec } from "../api/v1alpha1/defaults.ts";
-import type {
-  ClusterInfo,
-  HashReport,
-  NodeInfo,
-  ObjectInfo,
-  Observed,
-  OperationInfo,
-  OperatorSettings,
-  VolumeClaimInfo,
-  JobInfo,
-  Restoration,
-} from "../plan/observed.ts";
+import { clientCopies } from "../plan/certificates/client-copies.ts";
+import type { ClientCopyInfo, ClusterInfo, HashReport, JobInfo, NodeInfo, ObjectInfo, Observed, OperationInfo, OperatorSettings, Restoration, VolumeClaimInfo } from "../plan/observed.ts";
 import { identitySecretNames } from "../plan/access.ts";
 import { currentOperation } from "../plan/operation.ts";
 import { providedSecretNames } from "../plan/certificates/ca.ts";
@@ -35,35 +25,30 @@ import {
   volumeClaimSerial,
   volumeJobName,
 } from "../resources/names.ts";
+import { isRejected } from "../runtime/api-error.ts";
 import type { Expectations } from "../runtime/expectations.ts";
 import { type KubernetesObject, objectKey, type ResourceType, RESOURCES } from "../runtime/kubernetes-object.ts";
 import type { RestClient } from "../runtime/rest-client.ts";
 import { BY_CLUSTER_UID, type Caches, type CacheSet, type Cluster } from "./caches.ts";
-import { observeClientCopies } from "./client-copies.ts";
 import { type CaKey, caKeyOf } from "./certificate-info.ts";
-import {
-  clusterInfo,
-  objectInfo,
-  podInfo,
-  secretData,
-  secretInfo,
-  statefulSetInfo,
-  volumeClaimInfo,
-} from "./object-info.ts";
+import { NamedCache } from "./named-cache.ts";
+import { clusterInfo, objectInfo, podInfo, secretData, secretInfo, statefulSetInfo, volumeClaimInfo } from "./object-info.ts";
 import type { LastAppliedMemory } from "./last-applied.ts";
 import { maintenanceAt } from "./maintenance.ts";
 import type { MemberClients } from "./member-clients.ts";
 import { type JobSources, observeJob } from "./jobs.ts";
 import { restoreSource } from "./restore-source.ts";
 import { Incidents, stuckObjects } from "./incidents.ts";
-import { NamedCache } from "./named-cache.ts";
 import { Nodes } from "./nodes.ts";
 import { operationsOf } from "./operations.ts";
-import { ShipperClient } from "./shipper-client.ts";
 import type { PodObject, SecretObject } from "./shapes.ts";
+import { ShipperClient } from "./shipper-client.ts";
 
 /** Polling interval for objects that have one of the operator's names but not its label. */
 const FOREIGN_OBJECT_AGE_MS_MAX = 60_000;
+
+/** This is short because an application can be reinstalled at any time, and its pods wait for the Secret's data. */
+const AGE_MS_MAX = 4_000;
 
 export interface ObserverParts {
   readonly client: RestClient;
@@ -331,3 +316,21 @@ const retainedClaims = ({ volumeClaims }: CacheSet, { name, namespace, uid }: Cl
       return hasSameName && labels[LABEL.clusterUid] !== uid;
     })
     .map(({ metadata }) => metadata.name);
+
+/** Reads the Secrets in other namespaces that should receive the client certificate. */
+const observeClientCopies = (
+  secrets: NamedCache<SecretObject>,
+  cluster: ClusterInfo,
+  signal: AbortSignal,
+): Promise<readonly ClientCopyInfo[]> =>
+  Promise.all(
+    clientCopies(cluster, cluster.spec).map(async (copy) => {
+      try {
+        const secret = await secrets.get(copy.namespace, copy.name, signal, AGE_MS_MAX);
+        return { ...copy, secret: secret && secretInfo(secret, [], undefined), unreadable: undefined };
+      } catch (error) {
+        if (!isRejected(error)) throw error;
+        return { ...copy, secret: undefined, unreadable: error.message };
+      }
+    }),
+  );

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { loadEtcdServices } from "../../node/api/etcd/definition.ts";
-import { countFields } from "../../node/api/etcd/field-count.ts";
+import { countFields } from "../../node/api/etcd/wire.ts";
 import { frameInSteps } from "../../node/api/etcd/large-response.ts";
 import { txnResponse } from "../../node/api/etcd/responses.ts";
 import { encodeMessage, piecesOf } from "../../node/api/gateway/encode.ts";

@@ -40,3 +40,9 @@ export const ADMIN_KEY = "admin";
 export const accountKey = (account: string): string => `account/${account}`;
 export const endpointKey = (endpoint: string): string => `endpoint/${endpoint}`;
 export const personKey = (person: string): string => `person/${person}`;
+
+/** Names the holder of a share. All tokens of one person or user have the same one. */
+export const callerKey = ({ person, user = "" }: Caller): string =>
+  person === undefined ? `user ${user}` : `person ${person}`;
+
+export const isPerson = (key: string): boolean => key.startsWith("person ");

@@ -14,7 +14,7 @@ import type { Overload } from "../../load/overload.ts";
 import { problemOf } from "../problem.ts";
 import { type CommonExchange, JSON_TYPE, type ProtectedRoute, type Services, statusOf } from "../route.ts";
 import { ROUTES } from "../routes.ts";
-import { callerKey } from "../access/caller-key.ts";
+import { callerKey } from "../access/caller.ts";
 import { CONNECTION_BYTES } from "../../load/connections.ts";
 import { type Shares, SMALL_BYTES } from "../shares.ts";
 import type { Json } from "./codec.ts";

@@ -3,7 +3,7 @@ import { invalidArgument } from "../../../common/errors.ts";
 import type { SqlFormat } from "../../history/model/backend.ts";
 import * as schema from "../../history/model/schema.ts";
 import { BYTES, type Call, json, JSON_TYPE, type Route, route } from "../route.ts";
-import { callerKey } from "../access/caller-key.ts";
+import { callerKey } from "../access/caller.ts";
 import { coveringOf } from "./link-routes.ts";
 
 const ARROW_TYPE = "application/vnd.apache.arrow.stream";

@@ -1,6 +1,5 @@
 import type { IncomingFile, MessageReceived } from "../connector.ts";
 import { describeFile, type Fields, fieldsOf, idOf, isFields, listOf, numberOf, present, textOf } from "../content.ts";
-import { blocksIn, plainText } from "./rich.ts";
 
 // Reads what a person wrote or attached from a `Message` of the Bot API.
 
@@ -102,3 +101,41 @@ export function quoteOf(message: Fields): MessageReceived["quote"] {
   });
   return Object.keys(quote).length > 0 ? quote : undefined;
 }
+
+// A rich message is a tree of blocks. These functions go by field and not by type, so they read new types too.
+
+/** Returns the words of a `RichText`, which is a string, a list, or an object that formats another one. */
+function inlineText(text: unknown): string {
+  if (Array.isArray(text)) return text.map(inlineText).join("");
+  if (!isFields(text)) return textOf(text) ?? "";
+  return inlineText(text["text"] ?? text["alternative_text"] ?? text["expression"] ?? text["button"]);
+}
+
+const lines = (texts: readonly string[]): string => texts.filter((text) => text !== "").join("\n");
+
+function itemText(item: Fields): string {
+  const box = item["has_checkbox"] === true ? (item["is_checked"] === true ? "[x]" : "[ ]") : undefined;
+  return [textOf(item["label"]), box, plainText(item)].filter(Boolean).join(" ");
+}
+
+/** Returns the words of a rich message or a block. Each block starts a line, and tabs separate the cells of a table. */
+function plainText(block: unknown): string {
+  if (!isFields(block)) return inlineText(block);
+  return lines([
+    inlineText(block["summary"]),
+    inlineText(block),
+    ...listOf(block["items"]).map((item) => itemText(fieldsOf(item))),
+    ...listOf(block["cells"]).map((row) => listOf(row).map(inlineText).join("\t")),
+    ...listOf(block["buttons"]).map(inlineText),
+    ...listOf(block["blocks"]).map(plainText),
+    plainText(block["caption"]),
+    inlineText(block["credit"]),
+  ]);
+}
+
+/** Lists the blocks of a rich message at any depth, in reading order. */
+const blocksIn = (parent: unknown): Fields[] =>
+  [...listOf(fieldsOf(parent)["items"]), ...listOf(fieldsOf(parent)["blocks"])].flatMap((block) => [
+    fieldsOf(block),
+    ...blocksIn(block),
+  ]);

@@ -1,21 +1,14 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
+import { otherFormOf } from "../../../common/text/phone-numbers.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { Outgoing, Sent } from "../../connectors/connector.ts";
-import {
-  type Failure,
-  type ForPerson,
-  type Message,
-  messageOf,
-  type Person,
-  readAhead,
-  rowInMemory,
-} from "../../history/internal.ts";
+import { type Failure, type ForPerson, type Message, messageOf, type Person, type Profile, readAhead, rowInMemory } from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { isAddress, isSpelled } from "../accounts/address-resolver.ts";
-import { type Backlog, type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, type Pointer, pointerTo, rowFor } from "../context.ts";
+import { type Backlog, type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import type { Paces } from "../queue/pace.ts";
 import { commitProgress, type Progress } from "../progress.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
@@ -26,7 +19,6 @@ import { callChannel, failureOf, isRefusal, limitsOf, outgoingOf, persistently }
 import { Cancels } from "./cancels.ts";
 import { Changes, isChange, noteLateId } from "./changes.ts";
 import { Hints } from "./hints.ts";
-import { isBlocked, isBlockedElsewhere } from "./opt-outs.ts";
 import { isForShelf, Scheduler } from "./scheduler.ts";
 import { STREAM_HOLD, Streams } from "./streams.ts";
 
@@ -321,3 +313,38 @@ function problemOfStream(account: ActiveAccount, message: Outgoing): Failure | u
 const problemOfUnknown = ({ code = "none", detail = "no description" }: Failure): string =>
   `The channel rejects the messages of many conversations with an unknown error (code ${code}: ${detail}). ` +
   "Check the account at the channel. The messages wait, and the first success ends the pause.";
+
+/**
+ * Returns whether an opt-out stops a message. Bulk messages outside campaigns reached everyone in version 0.2.0, so
+ * they are stopped only if the shop has asked for that.
+ */
+function isBlocked(
+  { optedOut }: Profile,
+  { campaign, bulk }: Pick<Message, "campaign" | "bulk">,
+  { optOutWords }: Pick<ActiveAccount, "optOutWords">,
+): boolean {
+  if (optedOut === undefined) return false;
+  return campaign !== undefined || (bulk === true && (optedOut === "request" || optOutWords.size > 0));
+}
+
+/**
+ * Like `isBlocked`, for the other histories of a number that has two forms. A customer list has the form that is
+ * dialled, whereas the channel may have reported an opt-out under the other one.
+ */
+async function isBlockedElsewhere(
+  { engine, resolver }: Context,
+  person: Person,
+  message: Outgoing,
+  account: ActiveAccount,
+): Promise<boolean> {
+  const other =
+    message.bulk === true && account.connector.isInternational !== undefined && otherFormOf(message.address);
+  for (const address of other ? [message.address, other] : []) {
+    const { person: name } = await resolver.resolve(account, address);
+    if (name === message.person) continue;
+    const key = await engine.keyOf(engine.pseudonymOf(name));
+    const profile = key?.profile ?? { optedOut: await person.partition.services.keys.optOuts.find(name) };
+    if (isBlocked(profile, message, account)) return true;
+  }
+  return false;
+}

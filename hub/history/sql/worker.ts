@@ -3,9 +3,9 @@ import { resolve as absolute } from "node:path";
 import { LRUCache } from "lru-cache";
 import { invariant } from "../../../common/assert.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { fitted, MEMORY_BYTES } from "../../load/memory.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
-import { fitted } from "../../load/memory.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { MessageSource } from "../parquet/message-source.ts";
 import { batchesOf, isWorthPlan, narrowed } from "./batches.ts";
@@ -18,8 +18,35 @@ import {
   type SqlRequest,
   type SqlResponse,
 } from "./protocol.ts";
-import { ResultBuffer } from "./result-buffer.ts";
 import { type ColumnName, COLUMNS } from "./table.ts";
+
+const SMALL_BYTES = 1024 * 1024;
+/** The limit of a result does not count its description of the columns, whose names can be as long as a request. */
+const LARGE_BYTES = LIMITS.sqlBytes + 16 * LIMITS.requestBytes;
+
+/** Collects the pieces of a result. Pages that were never written take no memory, so a large one is copied only once. */
+class ResultBuffer {
+  #buffer = new Uint8Array();
+  #length = 0;
+
+  add(piece: Uint8Array): void {
+    const length = this.#length + piece.length;
+    if (length > this.#buffer.length) {
+      const larger = new Uint8Array(length <= SMALL_BYTES ? 2 * length : Math.max(length, LARGE_BYTES));
+      larger.set(this.#buffer.subarray(0, this.#length));
+      this.#buffer = larger;
+    }
+    this.#buffer.set(piece, this.#length);
+    this.#length = length;
+  }
+
+  /** The result is aligned for Arrow. Its buffer has no spare room, unless a copy would take too much memory. */
+  bytes(): Uint8Array {
+    return this.#length > MEMORY_BYTES / 16
+      ? this.#buffer.subarray(0, this.#length)
+      : this.#buffer.slice(0, this.#length);
+  }
+}
 
 export interface WorkerLimits {
   /** How long a query may run. Loading the messages does not count, or a large history could never be queried. */

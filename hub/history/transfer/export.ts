@@ -7,7 +7,6 @@ import type { Download } from "../model/backend.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message, PersonInfo } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import { evenBatches } from "./batches.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
 
@@ -157,4 +156,21 @@ function safeName(name: string): string {
   while (Buffer.byteLength(characters.join("")) > 200) characters.shift();
   const safe = characters.join("").replace(/[. ]$/, "_");
   return /^((con|prn|aux|nul|com\d|lpt\d)(\.|$)|$)/i.test(safe) ? `_${safe}` : safe;
+}
+
+/** Regroups the JSON of messages into batches of about one size, whatever the size of the stored files is. */
+async function* evenBatches(batches: AsyncIterable<readonly string[]>, size: number): AsyncGenerator<string[]> {
+  let lines: string[] = [];
+  let characters = 0;
+  for await (const batch of batches) {
+    for (const line of batch) {
+      lines.push(line);
+      characters += line.length;
+      if (characters < size) continue;
+      yield lines;
+      lines = [];
+      characters = 0;
+    }
+  }
+  if (lines.length > 0) yield lines;
 }

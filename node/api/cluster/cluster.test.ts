@@ -4,7 +4,7 @@ import { Contacts, silentSince } from "./contacts.ts";
 import { History } from "./history.ts";
 import type { MemberStep } from "./report.ts";
 import { compareSettings, settingsHash, formatSettings, withoutSecrets } from "./settings.ts";
-import { fullInMs, lastingSince } from "./trends.ts";
+import { fullInMs, lastingSince } from "./recorder.ts";
 
 const step = (at: number, more: Partial<MemberStep> = {}): MemberStep => ({
   atMs: at * 10_000,

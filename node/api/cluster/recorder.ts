@@ -1,5 +1,5 @@
 import { type ClusterEvent, EVENTS_MAX } from "../../contract/cluster/events.ts";
-import { type BackupReads, type Load, STEPS_MAX } from "../../contract/cluster/status.ts";
+import { type BackupReads, type Load, STEP_MS, STEPS_MAX } from "../../contract/cluster/status.ts";
 import type { MemberHealth } from "../../contract/health/health.ts";
 import { CHANNELS } from "../../observability/channels.ts";
 import { listen } from "../../observability/listen.ts";
@@ -8,7 +8,6 @@ import { Contacts } from "./contacts.ts";
 import { Cursors, Journal } from "./journal.ts";
 import type { MemberStep, Report } from "./report.ts";
 import { Sampler } from "./sampler.ts";
-import { fullInMs, lastingSince } from "./trends.ts";
 
 /** Polling interval, which limits the time resolution of changes without an event, such as a lost connection. */
 const POLL_MS = 1_000;
@@ -29,6 +28,15 @@ const PROBLEMS = [
     shows: ({ loopDelayP99Ms }: MemberStep) => loopDelayP99Ms > 100,
   },
 ] as const;
+
+/** Five minutes. */
+const LASTING_STEPS = 30;
+/** A problem is sustained if it appears in this share of the steps, and ends below `OVER_SHARE`. */
+const LASTING_SHARE = 0.8;
+const OVER_SHARE = 0.2;
+/** Half an hour, the minimum for a forecast over days. */
+const GROWTH_STEPS_MIN = 180;
+const FORECAST_MS_MAX = 30 * 86_400_000;
 
 type Problem = (typeof PROBLEMS)[number]["fact"];
 type Happening = Omit<ClusterEvent, "atMs" | "seenBy"> & { readonly atMs?: number };
@@ -202,4 +210,37 @@ export class Recorder {
   #note(happening: Happening): void {
     this.#events.add({ atMs: Date.now(), seenBy: this.#seen.memberName, ...happening });
   }
+}
+
+/** Trends derived from a member's last hour of steps. */
+
+/**
+ * Returns when a sustained problem began, or undefined if there is none.
+ *
+ * @param sinceMs - the result for the previous step
+ */
+export function lastingSince(
+  steps: readonly MemberStep[],
+  hasProblem: (step: MemberStep) => boolean,
+  sinceMs: number | undefined,
+): number | undefined {
+  const affected = steps.slice(-LASTING_STEPS).filter(hasProblem);
+  if (sinceMs !== undefined) return affected.length < OVER_SHARE * LASTING_STEPS ? undefined : sinceMs;
+  const lasts = steps.length >= LASTING_STEPS && affected.length >= LASTING_SHARE * LASTING_STEPS;
+  return lasts ? affected[0]?.atMs : undefined;
+}
+
+/**
+ * Estimates the time until the data reaches the quota; undefined if that is over a month. Compaction makes the size
+ * fluctuate, so the minimum of the first half of the steps is compared with that of the second.
+ */
+export function fullInMs(steps: readonly MemberStep[], quotaBytes: number): number | undefined {
+  const last = steps.at(-1);
+  if (last === undefined || steps.length < GROWTH_STEPS_MIN) return undefined;
+  const half = Math.floor(steps.length / 2);
+  const lowest = (part: readonly MemberStep[]): number => Math.min(...part.map((step) => step.databaseBytes));
+  const bytesPerMs = (lowest(steps.slice(half)) - lowest(steps.slice(0, half))) / (half * STEP_MS);
+  if (bytesPerMs <= 0) return undefined;
+  const leftMs = Math.round(Math.max(0, quotaBytes - last.databaseBytes) / bytesPerMs);
+  return leftMs > FORECAST_MS_MAX ? undefined : leftMs;
 }

@@ -1,3 +1,4 @@
+import type { ElectionRequest, HealthCheckResponse, LeaderResponse, RangeStreamResponse, SnapshotResponse } from "./messages.ts";
 import type { MethodDefinition } from "./method-definition.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Configuration } from "../../config/configuration.ts";
@@ -16,14 +17,34 @@ import { kvMethods } from "./kv.ts";
 import { healthMethods, HealthStream } from "./health.ts";
 import { electionMethods, lockMethods } from "./concurrency.ts";
 import { leaseMethods } from "./lease.ts";
-import { ObserveStream } from "./observe-stream.ts";
 import { maintenanceMethods } from "./maintenance.ts";
-import type { HealthCheckResponse, RangeStreamResponse, SnapshotResponse } from "./messages.ts";
 import { RangeStream } from "./range-stream.ts";
+import { keyValue } from "./responses.ts";
+import { ServerStream } from "./server-stream.ts";
 import { SnapshotStream } from "./snapshot-stream.ts";
 import { grpcStatus } from "./status.ts";
 import { WatchStream, type WatchStreamOptions } from "./watch-stream.ts";
 import { codecOf } from "./wire.ts";
+
+/**
+ * v3electionpb.Election.Observe: streams the successive leaders of one election. A slow client causes backpressure, so
+ * unread changes stay in the store and are not buffered.
+ */
+class ObserveStream extends ServerStream<ElectionRequest, LeaderResponse> {
+  readonly #end = new AbortController();
+
+  override closed(): void {
+    this.#end.abort();
+    super.closed();
+  }
+
+  protected async answer({ name }: ElectionRequest): Promise<void> {
+    const principal = this.calls.principal(this.call);
+    for await (const { revision, row } of this.calls.services.election.observe(principal, name, this.#end.signal)) {
+      await this.write({ header: this.calls.header(revision), kv: keyValue(row) });
+    }
+  }
+}
 
 export type EtcdApiConfiguration = Pick<
   Configuration,

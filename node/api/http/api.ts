@@ -1,8 +1,8 @@
 import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Socket } from "node:net";
-import { NO_CHALLENGE_HEADER } from "../../../common/rejections.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { NO_CHALLENGE_HEADER } from "../../../common/rejections.ts";
 import { InFlight } from "../../contract/in-flight.ts";
 import { CLUSTER_ID_HEADER } from "../../contract/rest-limits.ts";
 import type { Logger } from "../../../common/observability/log.ts";
@@ -12,26 +12,59 @@ import { gatewayRoute, isGatewayPath } from "../gateway/routes.ts";
 import type { GatewaySockets } from "../gateway/websocket.ts";
 import type { HeaderText } from "../http2/headers.ts";
 import type { Stream } from "../http2/stream.ts";
+import { LoopShare, WORK } from "../loop-share.ts";
 import { connectionStateOf } from "../open-connections.ts";
 import type { RequestEvents } from "../request-events.ts";
 import { isSessionPath, type SessionApi } from "../ws/api.ts";
 import type { Upgrade } from "../ws/handshake.ts";
-import { admitListedOrigin } from "./cross-origin.ts";
+import { isPreflight, setCorsHeaders } from "./cors.ts";
+import { type ApiContext, RESPONSE_HEADERS } from "./endpoint.ts";
 import { EventStream } from "./event-stream.ts";
 import { Exchange } from "./exchange.ts";
 import { PROBES } from "./health.ts";
 import { checkSyntax, Http2Request, http2Messages } from "./http2-messages.ts";
 import type { HttpRequest, HttpResponse } from "./messages.ts";
 import { openApiDocument } from "./openapi.ts";
-import type { ApiContext } from "./endpoint.ts";
 import { ENDPOINT_GROUPS } from "./endpoints.ts";
 import type { OwnPages } from "./own-page.ts";
-import { Pipeline } from "./pipelining.ts";
 import { sendProblem } from "./problem.ts";
 import { rejectWhereAtGateway } from "./query/where.ts";
 import { hangUp, Rejections } from "./rejections.ts";
 import { dispatch, Router } from "./router.ts";
 import { StalledResponses } from "./stalled-responses.ts";
+
+const EXPOSED_HEADERS = [...Object.keys(RESPONSE_HEADERS), "Retry-After", "Warning", "WWW-Authenticate"].join(", ");
+
+/** Starts the pipelined requests of one HTTP/1.1 connection in order, a share in each iteration of the event loop. */
+class Pipeline {
+  readonly #socket: Socket;
+  readonly #share = new LoopShare(() => this.#continue());
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(socket: Socket) {
+    this.#socket = socket;
+  }
+
+  add(start: () => void): void {
+    this.#waiting.push(start);
+    this.#startWaiting();
+    // The parser resumes the socket after each request, so the pause has to come after the whole chunk.
+    if (this.#waiting.length > 0) process.nextTick(() => this.#socket.pause());
+  }
+
+  #continue(): void {
+    if (this.#socket.destroyed) return;
+    this.#startWaiting();
+    if (this.#waiting.length === 0) this.#socket.resume();
+  }
+
+  #startWaiting(): void {
+    while (this.#waiting.length > 0 && !this.#share.isUsedUp) {
+      this.#share.spend(WORK.httpRequest);
+      this.#waiting.shift()?.();
+    }
+  }
+}
 
 export interface HttpApiOptions extends Omit<ApiContext, "streams" | "openApiDocument"> {
   /** Serves only probes and metrics, for addresses that require no certificate. */
@@ -311,4 +344,33 @@ export class HttpApi {
 
 function isWebSocket({ headers }: IncomingMessage): boolean {
   return headers.upgrade?.toLowerCase() === "websocket";
+}
+
+/**
+ * A listed page can reach the same data through a WebSocket session, to which CORS does not apply. Administration and
+ * monitoring stay closed to it, because with auth off a browser on the member's machine counts as an administrator.
+ */
+const isOpenToPages = (path: string): boolean => path.startsWith("/api/v1/") && !path.startsWith("/api/v1/cluster");
+
+/**
+ * Sets the CORS headers if the request has a listed origin. Responses are `no-store`, so others need no `Vary`.
+ *
+ * @returns whether the request is a preflight that may succeed. It needs no route, so that the page can read a 404.
+ * @throws ConcordError `CONCORD_PERMISSION_DENIED` for a path that pages of other origins may not use
+ */
+function admitListedOrigin({ request, response, path }: Exchange, pages: OwnPages): boolean {
+  const { origin } = request.headers;
+  if (origin === undefined || !pages.isListed(origin)) return false;
+  if (isOpenToPages(path)) {
+    setCorsHeaders(request, response, EXPOSED_HEADERS);
+    return isPreflight(request);
+  }
+  // A POST without a body needs no preflight. The console behind a proxy is listed too, but sends `same-origin`.
+  const site = request.headers["sec-fetch-site"] ?? "same-origin";
+  if (isPreflight(request) || (request.method === "POST" && site !== "same-origin"))
+    throw new ConcordError(
+      "CONCORD_PERMISSION_DENIED",
+      "Cross-origin requests are allowed only for /api/v1/, except /api/v1/cluster. Send this request from a server",
+    );
+  return false;
 }

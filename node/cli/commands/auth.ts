@@ -7,11 +7,10 @@ import { CAPABILITIES, VERBS } from "../../machine/access/objects.ts";
 import { changeAccess, isOrdinaryUser, oneOf, withAdmin } from "../access.ts";
 import { adviceText, isClear, observed, observedText } from "../auth-observations.ts";
 import { promptYesNo } from "../confirm.ts";
-import { addClientOptions, type ClientOptions, type CommandIo } from "../context.ts";
+import { addClientOptions, type ClientOptions, type CommandIo, type OutputFormat } from "../context.ts";
 import { addKeyFlags, type KeyFlags, rangeOfArguments } from "../key-arguments.ts";
-import { print } from "../output.ts";
+import { addOutputOption, print } from "../output.ts";
 import { keysText, permissionsText } from "../permissions-text.ts";
-import { registerAuthRecover } from "./auth-recover.ts";
 
 interface SwitchOptions extends ClientOptions {
   readonly yes?: boolean;
@@ -154,4 +153,19 @@ async function denialText(access: AccessClient, user: string, action: string, ra
 function decisionText({ allowed, roles, disabled }: CanAnswer): string {
   if (allowed) return `yes, by the ${roles.length === 1 ? "role" : "roles"} ${roles.join(", ")}\n`;
   return disabled ? "no, the user is disabled\n" : "no\n";
+}
+
+/**
+ * The command only leaves a request for the member. Users are replicated, so only a running cluster can change them.
+ */
+function registerAuthRecover(auth: Command, io: CommandIo): void {
+  addOutputOption(auth.command("recover"))
+    .description("recover from a lockout: the member writes a new root token when it next starts")
+    .requiredOption("--data-dir <path>", "data directory of any member; it may be running")
+    .action(async ({ dataDir, output }: { readonly dataDir: string; readonly output: OutputFormat }) => {
+      const { requestRootToken } = await import("../../storage/data-directory.ts");
+      const tokenFile = requestRootToken(dataDir);
+      const text = `Restart this member. Once it has rejoined its cluster, it writes a new root token to ${tokenFile}\n`;
+      print(io, output, { tokenFile }, () => text);
+    });
 }

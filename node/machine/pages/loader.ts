@@ -1,4 +1,6 @@
 import type { Bytes } from "../../contract/operations.ts";
+import { Store } from "../store.ts";
+import { Leaf, LeafCursor } from "../tables/tree-node.ts";
 import { finishAccess, isAccessPage, loadAccessPage } from "./access-pages.ts";
 import { bytesOfKey } from "../access/ledger.ts";
 import { countTenants } from "../access/tenant-limits.ts";
@@ -13,10 +15,7 @@ import { decodeRecordPage, isRecordPage, loadRecords } from "./write-record-page
 import type { RecordSegment } from "../tables/write-records.ts";
 import { finishSessions, isSessionPage, loadSessionPage } from "./write-session-pages.ts";
 import { sortChanges } from "./change-order.ts";
-import { Store } from "../store.ts";
 import { KeyList } from "../tables/key-list.ts";
-import { Leaf } from "../tables/tree-node.ts";
-import { checkValues } from "./value-check.ts";
 
 interface KeyPage {
   readonly number: number;
@@ -225,4 +224,20 @@ function missingPart({ number, parts }: OpenPage): CorruptPageError {
 
 function partition(leaves: readonly Leaf[]): [empty: Leaf[], filled: Leaf[]] {
   return [leaves.filter(({ keys }) => keys.length === 0), leaves.filter(({ keys }) => keys.length > 0)];
+}
+
+/**
+ * Verifies that every compressed value decompresses.
+ *
+ * @throws CorruptPageError
+ */
+function checkValues({ committed, keys, versions, decompress }: Store): void {
+  const cursor = new LeafCursor(committed.root, keys);
+  for (let { leaf } = cursor; leaf !== undefined; leaf = cursor.leaf) {
+    for (const slot of leaf.keys.slots)
+      for (let version = keys.head(slot); version !== 0; version = versions.previous(version))
+        if (versions.isCompressed(version) && decompress(versions.value(version)) === undefined)
+          throw new CorruptPageError(`Page ${leaf.page}: has a value that cannot be decompressed`);
+    cursor.advance();
+  }
 }

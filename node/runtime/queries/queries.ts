@@ -1,22 +1,17 @@
 import { ConcordError } from "../../../common/errors.ts";
-import type {
-  DiffReply,
-  DiffRequest,
-  FolderReply,
-  FolderRequest,
-  QueryReply,
-} from "../../contract/wire/query-types.ts";
+import type { KeyValue } from "../../contract/operations.ts";
+import type { DiffReply, DiffRequest, FolderReply, FolderRequest, QueryReply, RowDifference } from "../../contract/wire/query-types.ts";
 import type { Sliced } from "../../machine/budget.ts";
 import type { ReplyMeter } from "../../machine/reply-meter.ts";
 import { ByteArena } from "../../machine/tables/byte-arena.ts";
+import type { Where } from "../../query/where.ts";
 import type { Environment } from "../environment.ts";
 import type { FolderOptions, QueryOptions } from "../node-api.ts";
 import { FIRST_UNITS } from "../read-scheduler.ts";
 import { MemoryDenied, withMemory } from "../response-memory.ts";
-import { diff } from "./diff.ts";
 import { folderPage } from "./folder.ts";
 import { Indexes, type IndexHost, type OwnedIndexStatus } from "./indexes.ts";
-import { Reading } from "./reading.ts";
+import { bytesOfRow, Reading } from "./reading.ts";
 import type { Parsed, Query } from "./requests.ts";
 import { select } from "./select.ts";
 
@@ -171,4 +166,38 @@ export class Queries {
 function timedOut(): ConcordError {
   const message = "The sort or count did not finish in time; add an index, narrow the range or allow a longer timeout";
   return new ConcordError("CONCORD_TIMEOUT", message);
+}
+
+/** Returns a page of the keys whose value or content type differs between two revisions and that match at either. */
+function* diff(reading: Reading, { request, where, span }: Parsed<DiffRequest>): Sliced<DiffReply> {
+  const { rows } = reading;
+  const from = reading.open(request.fromRevision);
+  const to = reading.open(request.toRevision);
+  const { items, cursor } = yield* reading.page<RowDifference>({
+    view: to,
+    span,
+    next: rows.walk(to, span),
+    limit: request.limit,
+    concerns: (slot) => rows.versionOf(from, slot) !== rows.versionOf(to, slot),
+    itemOf: (slot) => differenceOf(reading, where, [rows.versionOf(from, slot), rows.versionOf(to, slot)]),
+    bytesOf: ({ before, after }) => bytesOfRow(before) + bytesOfRow(after),
+  });
+  return { type: "diff", differences: items, toRevision: to.revision, cursor, unread: reading.unread };
+}
+
+function differenceOf(reading: Reading, where: Where, versions: readonly [number, number]): RowDifference | undefined {
+  reading.looked += 1;
+  const both = versions.map((version) => (version === 0 ? undefined : reading.plainRow(version)));
+  const [before, after] = both;
+  if (before !== undefined && after !== undefined && haveSameContent(before, after)) return undefined;
+  const results = both.map((row) => row !== undefined && reading.test(where, row));
+  if (results.every((decision) => decision === false)) return undefined;
+  if (results.includes(true) && both.every((row) => !row?.compressed))
+    return { before: before && reading.kept(before), after: after && reading.kept(after) };
+  reading.unread += 1;
+  return undefined;
+}
+
+function haveSameContent(a: KeyValue, b: KeyValue): boolean {
+  return a.contentType === b.contentType && a.compressed === b.compressed && Buffer.compare(a.value, b.value) === 0;
 }

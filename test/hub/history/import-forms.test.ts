@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { withoutMarks } from "../../../hub/history/transfer/formats/chatgpt-marks.ts";
+import { withoutMarks } from "../../../hub/history/transfer/formats/chatgpt.ts";
 import type { ImportProgress } from "../../../hub/history/transfer/report.ts";
 import { jsonLines, useImports, zipOf } from "../../support/hub/imports.ts";
 

@@ -1,5 +1,5 @@
 import { Command } from "commander";
-import { kafkaOptions } from "../../../hub/cli/kafka-options.ts";
+import { kafkaOptions } from "../../../hub/cli/serve.ts";
 import { kafkaOpener } from "../../../hub/journal/kafka-settings.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 
