@@ -102,16 +102,15 @@ test("common/ imports no product, and the hub only listed files of the store", (
   expect(mayImport("hub/api/server.ts", "node/api/http/api.ts")).toBe(false);
 });
 
-test("the delivery has one entrance to the history, and only types point back within the history", () => {
+test("the delivery has one entrance to the history, and not even types point back within the history", () => {
   const entrances = SOURCES.filter(
-    (path) => path.startsWith("hub/delivery/") && !/^hub\/delivery\/(turn-|campaign-)?schema\.ts$/.test(path),
+    (path) => path.startsWith("hub/delivery/") && !/^hub\/delivery\/(turn-|campaign-|status-)?schema\.ts$/.test(path),
   )
     .flatMap((path) => imports(path).map(({ to }) => to))
     .filter((to) => to.startsWith("hub/history/"));
   expect([...new Set(entrances)]).toEqual(["hub/history/internal.ts"]);
   expect(mayImport("hub/delivery/send/sender.ts", "hub/history/partition/tail.ts", true)).toBe(false);
-  expect(mayImport("hub/history/partition/services.ts", "hub/history/follow/feed.ts", true)).toBe(true);
-  expect(mayImport("hub/history/partition/services.ts", "hub/history/follow/feed.ts")).toBe(false);
+  expect(mayImport("hub/history/partition/services.ts", "hub/history/follow/feed.ts", true)).toBe(false);
 });
 
 test("every path in the import table exists", () => {
@@ -146,6 +145,16 @@ test("there are no import cycles", () => {
   };
   for (const path of graph.keys()) visit(path, []);
   expect(cycles).toEqual([]);
+});
+
+test("no more than five files of the hub form a loop, counting imports of types", () => {
+  const hub = SOURCES.filter((path) => path.startsWith("hub/"));
+  const graph = new Map(hub.map((path) => [path, imports(path).map(({ to }) => to)]));
+  const reached = new Map(hub.map((path) => [path, new Set(graph.get(path))]));
+  // The iteration of a set includes what is added to it meanwhile.
+  for (const found of reached.values()) for (const each of found) for (const to of graph.get(each) ?? []) found.add(to);
+  const loops = [...reached].map(([path, found]) => [...found].filter((each) => reached.get(each)?.has(path)));
+  expect(loops.find((loop) => loop.length > 5)).toBeUndefined();
 });
 
 test("tracing libraries are loaded only when tracing is on", () => {

@@ -1,24 +1,14 @@
 import { MODULES } from "../lint/import-table.ts";
-import { HUB_BASE } from "../lint/modules/hub.ts";
-import { ANY } from "../lint/modules/module.ts";
 
-/** Returns the list of modules of a top-level folder. It leaves out the imports that most of them share. */
+/** Returns the list of modules of a top-level folder, each with its purpose. */
 export function mapOf(top: "common" | "node" | "operator" | "hub"): string {
-  const name = (path: string): string => `\`${path.replace(`${top}/`, "").replace(/\/$/, "")}\``;
-  const implied = [ANY, `${top}/`, ...(top === "hub" ? HUB_BASE : [])];
-  const isShown = (path: string): boolean =>
-    !implied.includes(path) && (top === "common" || !path.startsWith("common/"));
   return MODULES.filter(({ folder }) => folder.startsWith(`${top}/`))
-    .map(({ folder, purpose, pure, imports, types = [], packages }) => {
-      const title = folder === `${top}/` ? "top-level files" : name(folder);
-      const all = imports.includes(`${top}/`) || folder === `${top}/`;
-      const from = [...imports, ...packages].filter(isShown).map(name);
-      const reach = all || from.length === 0 ? [] : [`Imports ${from.join(", ")}.`];
-      if (types.length > 0) reach.push(`Imports only types of ${types.map(name).join(", ")}.`);
-      return wrapped([`- **${title}**${pure ? " (pure)" : ""}: ${purpose}`, ...reach].join(" "));
+    .map(({ folder, purpose, pure }) => {
+      const name = folder.slice(top.length + 1).replace(/\/$/, "");
+      const title = name === "" ? "top-level files" : `\`${name}\``;
+      return `${wrapped(`- **${title}**${pure ? " (pure)" : ""}: ${purpose}`)}\n`;
     })
-    .join("\n")
-    .concat("\n");
+    .join("");
 }
 
 /** Wraps a list item at 120 characters. */

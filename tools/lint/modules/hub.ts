@@ -1,7 +1,7 @@
 import { ANY, type Module } from "./module.ts";
 
 /** The store's library and client, and the log. Any other file of the store must be listed by name where it is used. */
-export const HUB_BASE = ["node/index.ts", "node/client/", "node/contract/", "common/observability/"];
+const HUB_BASE = ["node/index.ts", "node/client/", "node/contract/", "common/observability/"];
 
 const history = (...paths: string[]): string[] => paths.map((path) => `hub/history/${path}`);
 const delivery = (...paths: string[]): string[] => paths.map((path) => `hub/delivery/${path}`);
