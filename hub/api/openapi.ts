@@ -1,10 +1,10 @@
-import * as history from "../history/model/schema.ts";
-import * as turns from "../delivery/turn-schema.ts";
-import * as delivery from "../delivery/schema.ts";
-import * as campaigns from "../delivery/campaign-schema.ts";
 import type { TSchema } from "typebox";
 import { withIntegerFormat } from "../../common/integer-format.ts";
 import { VERSION } from "../../common/package.ts";
+import * as campaigns from "../delivery/campaign-schema.ts";
+import * as delivery from "../delivery/schema.ts";
+import * as turns from "../delivery/turn-schema.ts";
+import * as history from "../history/model/schema.ts";
 import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
 import { MessageEvent } from "../history/model/schema.ts";
 import { batchSchemaOf } from "./messages/batches.ts";
@@ -54,6 +54,9 @@ const WEBHOOKS = {
     },
   },
 };
+
+const { pageOf, Message } = history;
+const [, DeltaEvent, ErasedEvent] = history.HistoryEvent.anyOf;
 
 /** The names that generated clients give to their types. The OpenAPI document has those that a route uses. */
 const NAMED_SCHEMAS = Object.entries({
@@ -169,5 +172,3 @@ function mapValues<Value>(object: Readonly<Record<string, Value>>, map: (value: 
   return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, map(value)]));
 }
 
-const { pageOf, Message } = history;
-const [, DeltaEvent, ErasedEvent] = history.HistoryEvent.anyOf;

@@ -15,7 +15,17 @@ import { MECHANISMS } from "../journal/kafka-settings.ts";
 import { MEMORY_BYTES } from "../load/memory.ts";
 import type { HubSettings, RunningHub } from "../server.ts";
 import { clusterOptions } from "./cluster-options.ts";
-import { DATA_DIR_DEFAULT, integer, LIST, LISTEN_DEFAULT, option, type Parser, repeatable, switchOption, TEXT } from "./options.ts";
+import {
+  DATA_DIR_DEFAULT,
+  integer,
+  LIST,
+  LISTEN_DEFAULT,
+  option,
+  type Parser,
+  repeatable,
+  switchOption,
+  TEXT,
+} from "./options.ts";
 
 /** Every acknowledged change is durable, so a shutdown can be interrupted. Kubernetes kills a pod after 30 seconds. */
 const STOP_MAX_MS = 25_000;
@@ -45,7 +55,7 @@ const RATE = integer(0, 1_000_000_000);
 const choice = (flags: string, description: string, choices: readonly string[], fallback: string): Option =>
   new Option(flags, description).choices(choices).default(fallback);
 
-const CHECK_MS = 100;
+const HEAP_CHECK_MS = 100;
 /**
  * The growth of the heap between full collections, in percent. Each one slows requests for a tenth of a second, and V8
  * would run one every few seconds, because the heap of a hub is hardly larger than its young generation.
@@ -215,7 +225,7 @@ function tuneCollector(): Disposable {
     setFlagsFromString(isScarce ? "--optimize-for-size" : "--no-optimize-for-size");
     // With 0, V8 chooses the growth. A small hub cannot afford more.
     setFlagsFromString(`--heap-growing-percent=${isScarce || MEMORY_BYTES < 2 ** 30 ? 0 : HEAP_GROWTH_PERCENT}`);
-  }, CHECK_MS).unref();
+  }, HEAP_CHECK_MS).unref();
 }
 
 /** The flags that put the journal into Kafka. */

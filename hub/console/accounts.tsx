@@ -19,7 +19,8 @@ export function Accounts({ about }: { about: About }): VNode {
   const onClose = (): void => setDialog(undefined);
   const edit = (old?: AccountInfo): void => setDialog(<AccountDialog about={about} old={old} onClose={onClose} />);
   const effect = "Its queued messages fail, and it stops receiving messages. Conversations are kept.";
-  const remove = (name: string): void => setDialog(<RemoveDialog kind="account" name={name} effect={effect} onClose={onClose} />);
+  const remove = (name: string): void =>
+    setDialog(<RemoveDialog kind="account" name={name} effect={effect} onClose={onClose} />);
   const hook = (url: string): VNode => (
     <div class="row">
       <code>{url}</code> <CopyButton text={url} what="the hook URL" />
@@ -39,7 +40,9 @@ export function Accounts({ about }: { about: About }): VNode {
     <Page title="Accounts" actions={<button class="primary" onClick={() => edit()} children="Add account" />}>
       <Panel title="Bots, phone numbers and Pages">
         <Paged<AccountInfo> path="v1/accounts" what="the accounts" empty={<Empty title="No accounts yet" />}>
-          {(rows) => <Table label="Accounts" columns={columns} rows={rows} idOf={(row) => row.name} details={problemOf} />}
+          {(rows) => (
+            <Table label="Accounts" columns={columns} rows={rows} idOf={(row) => row.name} details={problemOf} />
+          )}
         </Paged>
       </Panel>
       {name !== "" && <Failures key={name} name={name} path="v1/accounts/-/failed" {...FAILED_MESSAGES} />}

@@ -33,7 +33,9 @@ export function Endpoints(): VNode {
     <Page title="Endpoints" actions={<button class="primary" onClick={add} children="Add endpoint" />}>
       <Panel title="Webhooks and bots">
         <Paged<EndpointInfo> path="v1/endpoints" what="the endpoints" empty={empty}>
-          {(rows) => <Table label="Endpoints" columns={columns} rows={rows} idOf={(row) => row.name} details={problemOf} />}
+          {(rows) => (
+            <Table label="Endpoints" columns={columns} rows={rows} idOf={(row) => row.name} details={problemOf} />
+          )}
         </Paged>
       </Panel>
       {parameter("failed") !== "" && <FailedEvents key={parameter("failed")} name={parameter("failed")} />}

@@ -32,8 +32,6 @@ function passes(check: () => unknown): boolean {
 export const isName = (name: unknown): name is string =>
   typeof name === "string" && passes(() => checkedName("name", name));
 
-
-
 /** Formats the time of an event. It falls back to the current time if the channel's is missing or out of range. */
 export const timeOf = (timeMs = NaN): string =>
   new Date(timeMs > 0 && timeMs < Date.UTC(9999) ? timeMs : Date.now()).toISOString();

@@ -97,13 +97,15 @@ export function noteConnection(): void {
 }
 
 /** Returns a promise if a caller's work must let other work run first. */
-export const callerSlice = (caller: string, size?: Size): Promise<void> | undefined => waitForSlice("callers", caller, size);
+export const callerSlice = (caller: string, size?: Size): Promise<void> | undefined =>
+  waitForSlice("callers", caller, size);
 
 /** Like `callerSlice`, for work that has begun. It does not wait behind the caller's new requests. */
 export const stepSlice = (caller: string): Promise<void> | undefined => waitForSlice("callers", `${caller}\n`);
 
 /** Returns a promise if the work on a person's history must let other work run first. */
-export const personSlice = (person: string, size?: Size): Promise<void> | undefined => waitForSlice("people", person, size);
+export const personSlice = (person: string, size?: Size): Promise<void> | undefined =>
+  waitForSlice("people", person, size);
 
 export async function inSlices<Result>(caller: string, steps: Steps<Result>): Promise<Result> {
   for (;;) {

@@ -1,4 +1,13 @@
-import type { AddOperation, Bytes, DeleteOperation, KeyRange, KeyValue, Operation, PutOperation, TxnOperation } from "../contract/operations.ts";
+import type {
+  AddOperation,
+  Bytes,
+  DeleteOperation,
+  KeyRange,
+  KeyValue,
+  Operation,
+  PutOperation,
+  TxnOperation,
+} from "../contract/operations.ts";
 import { overfills } from "./access/tenant-limits.ts";
 import { unreachable } from "../../common/assert.ts";
 import { atOnce, Budget, type Sliced } from "./budget.ts";

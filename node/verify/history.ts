@@ -1,4 +1,15 @@
-import { type Call, type Change, type Client, type ClientResult, intendedWrites, isLock, type Operation, revisionOf, rowsOf, type Watch } from "./calls.ts";
+import {
+  type Call,
+  type Change,
+  type Client,
+  type ClientResult,
+  intendedWrites,
+  isLock,
+  type Operation,
+  revisionOf,
+  rowsOf,
+  type Watch,
+} from "./calls.ts";
 import { checkKeys, lateness } from "./check-keys.ts";
 import { checkWatch } from "./check-watches.ts";
 import { isLinearizable, type RegisterCall } from "./linearizability.ts";

@@ -1,7 +1,24 @@
 import { ConcordError } from "../../node/client/index.ts";
 import { secretData } from "../observe/object-info.ts";
 import type { PodObject, SecretObject } from "../observe/shapes.ts";
-import type { Action, AddLearnerAction, CompactAction, CopyClientSecretAction, CreateJobAction, DeleteObjectAction, DeletePodAction, DisarmAlarmsAction, IssueCaAction, IssueLeavesAction, LabelPodAction, PromoteAction, RaiseVersionAction, RemoveMemberAction, SetAuthAction, TransferLeadershipAction } from "../plan/actions.ts";
+import type {
+  Action,
+  AddLearnerAction,
+  CompactAction,
+  CopyClientSecretAction,
+  CreateJobAction,
+  DeleteObjectAction,
+  DeletePodAction,
+  DisarmAlarmsAction,
+  IssueCaAction,
+  IssueLeavesAction,
+  LabelPodAction,
+  PromoteAction,
+  RaiseVersionAction,
+  RemoveMemberAction,
+  SetAuthAction,
+  TransferLeadershipAction,
+} from "../plan/actions.ts";
 import { clientSecretName } from "../resources/names.ts";
 import { isAlreadyExists, isConflict, isNotFound, isRejected } from "../runtime/api-error.ts";
 import { StaleObservationError } from "../runtime/errors.ts";
@@ -13,7 +30,7 @@ import { type ActionContext, expectDelete, expectWrite, openLeader, readLive, re
 import { executeGrantBootstrap } from "./grant-bootstrap.ts";
 import { readCa, writeSecret } from "./secret-write.ts";
 
-const KEYS = ["ca.crt", "tls.crt", "tls.key"];
+const CLIENT_SECRET_KEYS = ["ca.crt", "tls.crt", "tls.key"];
 
 /**
  * Executes one action. It is safe to repeat: each action either takes effect once, or finds that the state has changed.
@@ -101,10 +118,7 @@ async function executeRemoveMember(context: ActionContext, action: RemoveMemberA
   await leader.remove(action.memberId, { signal: context.signal });
 }
 
-async function executeTransferLeadership(
-  context: ActionContext,
-  action: TransferLeadershipAction,
-): Promise<void> {
+async function executeTransferLeadership(context: ActionContext, action: TransferLeadershipAction): Promise<void> {
   await readLiveCluster(context);
   const leader = await openLeader(context, action.leader);
   await leader.transfer(action.toId, { signal: context.signal });
@@ -207,7 +221,7 @@ async function executeCopyClientSecret(context: ActionContext, action: CopyClien
     throw new StaleObservationError(`Secret ${clientSecretName(cluster)} not found`);
   }
   const { name, namespace } = action.object.metadata;
-  const data = Object.fromEntries(Object.entries(source.data ?? {}).filter(([key]) => KEYS.includes(key)));
+  const data = Object.fromEntries(Object.entries(source.data ?? {}).filter(([key]) => CLIENT_SECRET_KEYS.includes(key)));
   const patch = { metadata: { resourceVersion: action.resourceVersion }, data };
   try {
     secrets.put(await client.patchMerge<SecretObject>(RESOURCES.secrets, namespace, name, patch, { signal }));

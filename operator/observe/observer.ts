@@ -1,7 +1,19 @@
 import { createHash, randomBytes } from "node:crypto";
 import { effectiveSpec } from "../api/v1alpha1/defaults.ts";
 import { clientCopies } from "../plan/certificates/client-copies.ts";
-import type { ClientCopyInfo, ClusterInfo, HashReport, JobInfo, NodeInfo, ObjectInfo, Observed, OperationInfo, OperatorSettings, Restoration, VolumeClaimInfo } from "../plan/observed.ts";
+import type {
+  ClientCopyInfo,
+  ClusterInfo,
+  HashReport,
+  JobInfo,
+  NodeInfo,
+  ObjectInfo,
+  Observed,
+  OperationInfo,
+  OperatorSettings,
+  Restoration,
+  VolumeClaimInfo,
+} from "../plan/observed.ts";
 import { identitySecretNames } from "../plan/access.ts";
 import { currentOperation } from "../plan/operation.ts";
 import { providedSecretNames } from "../plan/certificates/ca.ts";
@@ -32,7 +44,15 @@ import type { RestClient } from "../runtime/rest-client.ts";
 import { BY_CLUSTER_UID, type Caches, type CacheSet, type Cluster } from "./caches.ts";
 import { type CaKey, caKeyOf } from "./certificate-info.ts";
 import { NamedCache } from "./named-cache.ts";
-import { clusterInfo, objectInfo, podInfo, secretData, secretInfo, statefulSetInfo, volumeClaimInfo } from "./object-info.ts";
+import {
+  clusterInfo,
+  objectInfo,
+  podInfo,
+  secretData,
+  secretInfo,
+  statefulSetInfo,
+  volumeClaimInfo,
+} from "./object-info.ts";
 import type { LastAppliedMemory } from "./last-applied.ts";
 import { maintenanceAt } from "./maintenance.ts";
 import type { MemberClients } from "./member-clients.ts";
@@ -48,7 +68,7 @@ import { ShipperClient } from "./shipper-client.ts";
 const FOREIGN_OBJECT_AGE_MS_MAX = 60_000;
 
 /** This is short because an application can be reinstalled at any time, and its pods wait for the Secret's data. */
-const AGE_MS_MAX = 4_000;
+const COPIES_AGE_MS_MAX = 4_000;
 
 export interface ObserverParts {
   readonly client: RestClient;
@@ -326,7 +346,7 @@ const observeClientCopies = (
   Promise.all(
     clientCopies(cluster, cluster.spec).map(async (copy) => {
       try {
-        const secret = await secrets.get(copy.namespace, copy.name, signal, AGE_MS_MAX);
+        const secret = await secrets.get(copy.namespace, copy.name, signal, COPIES_AGE_MS_MAX);
         return { ...copy, secret: secret && secretInfo(secret, [], undefined), unreadable: undefined };
       } catch (error) {
         if (!isRejected(error)) throw error;

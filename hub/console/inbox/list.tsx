@@ -50,7 +50,15 @@ export function PeopleList({ current }: { current: string }): VNode {
         <Field label="Search" placeholder="Name or number" bare required value={typed} onInput={setTyped} />
         <Segments label="Show" value={filter} choices={FILTERS} onChange={setFilter} />
       </Form>
-      <Paged<PersonInfo> key={filter + search} path="v1/people" what="the people" query={query} empty={empty} denied={denied} endsAt={endsAt}>
+      <Paged<PersonInfo>
+        key={filter + search}
+        path="v1/people"
+        what="the people"
+        query={query}
+        empty={empty}
+        denied={denied}
+        endsAt={endsAt}
+      >
         {(people) => (
           <nav aria-label="People list" onKeyDown={moveFocus}>
             {people.map((person) => (

@@ -74,7 +74,10 @@ export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() 
     <Form class="reply stack tight" onSubmit={submit}>
       <SaveNote saving={saving} done="sent" />
       <textarea
-        value={text} placeholder={`${label}, as ${visible(sender)}`} aria-label={label} onKeyDown={onKeyDown}
+        value={text}
+        placeholder={`${label}, as ${visible(sender)}`}
+        aria-label={label}
+        onKeyDown={onKeyDown}
         dir="auto"
         onInput={(event) => setText(event.currentTarget.value)}
       />

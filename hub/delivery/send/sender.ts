@@ -3,7 +3,16 @@ import { otherFormOf } from "../../../common/text/phone-numbers.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { Outgoing, Sent } from "../../connectors/connector.ts";
-import { type Failure, type ForPerson, type Message, messageOf, type Person, type Profile, readAhead, rowInMemory } from "../../history/internal.ts";
+import {
+  type Failure,
+  type ForPerson,
+  type Message,
+  messageOf,
+  type Person,
+  type Profile,
+  readAhead,
+  rowInMemory,
+} from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { isAddress, isSpelled } from "../accounts/address-resolver.ts";

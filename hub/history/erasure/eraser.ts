@@ -41,7 +41,14 @@ export class Eraser {
   /** The ids of the histories whose erasure lacks only the delivery's part. */
   readonly #awaitingDelivery = new Set<string | undefined>();
 
-  constructor(people: LoadedPeople, erasures: Erasures, runner: Runner, flusher: Flusher, groups: Groups, links: Links) {
+  constructor(
+    people: LoadedPeople,
+    erasures: Erasures,
+    runner: Runner,
+    flusher: Flusher,
+    groups: Groups,
+    links: Links,
+  ) {
     this.erasures = erasures;
     this.#people = people;
     this.#links = links;
@@ -114,7 +121,9 @@ export class Eraser {
       await this.#groups.finishCopies();
       const result = await person.copying.run(() =>
         // A change that this group has accepted meanwhile must still reach its members.
-        person.writing.run(async () => (person.tail.copies.length > 0 ? "again" : deleteKey(this.erasures, person, false))),
+        person.writing.run(async () =>
+          person.tail.copies.length > 0 ? "again" : deleteKey(this.erasures, person, false),
+        ),
       );
       if (result !== "again") return result;
     }
@@ -155,7 +164,10 @@ export class Eraser {
     }
     if (done.length === batch.length) await this.#redaction.finish(mentionedIn);
     const hasRemoved = changed + mentionedIn.length > 0;
-    await mapInParallel(done, async (each) => (hasRemoved || each.personId !== undefined) && this.erasures.finish(each));
+    await mapInParallel(
+      done,
+      async (each) => (hasRemoved || each.personId !== undefined) && this.erasures.finish(each),
+    );
     return changed;
   }
 }

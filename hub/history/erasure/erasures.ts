@@ -94,7 +94,11 @@ export class Erasures implements KeyEraser {
   }
 
   /** Returns the writes that make a history finish an erasure once the person's key is deleted, and keep an opt-out. */
-  writesOf(erasure: Erasure, key: PersonKey, activity: Activity = key.fileState?.activity ?? { messages: 0 }): Operation[] {
+  writesOf(
+    erasure: Erasure,
+    key: PersonKey,
+    activity: Activity = key.fileState?.activity ?? { messages: 0 },
+  ): Operation[] {
     const { keys, cleanup } = this.#parts;
     const pseudonym = keys.pseudonymOf(erasure.name);
     const row = this.#rowOf(erasure);

@@ -42,7 +42,9 @@ export class Redaction {
     this.#indexTails = hubs.atOwner("indexTails", (number) => indexTails(people, number), { isRepeatable: true });
     this.#trim = hubs.atOwner("trimJournal", (number) => trim(people, flusher, number), { isRepeatable: true });
     this.#redact = runner.defineUse("redact", (person, names: Names) => redact(person, flusher, new Map(names)));
-    this.#rebuild = runner.defineUse("indexMentions", (person) => mentions.rebuild(person, () => blocksIn(person, { first: 1, last: person.tail.changed })));
+    this.#rebuild = runner.defineUse("indexMentions", (person) =>
+      mentions.rebuild(person, () => blocksIn(person, { first: 1, last: person.tail.changed })),
+    );
   }
 
   /**

@@ -1,7 +1,17 @@
 import { targetOfPartial } from "../../../common/objects/file-location.ts";
 import { observed, type Tally } from "../model/telemetry.ts";
 import { isDamaged } from "../parquet/files.ts";
-import { fileAt, isSmall, mayNeedMerge, overlaps, packed, resolveFiles, type Size, type StoredFile, storedFile } from "../parquet/layout.ts";
+import {
+  fileAt,
+  isSmall,
+  mayNeedMerge,
+  overlaps,
+  packed,
+  resolveFiles,
+  type Size,
+  type StoredFile,
+  storedFile,
+} from "../parquet/layout.ts";
 import type { Groups } from "../partition/groups.ts";
 import type { Person } from "../partition/person.ts";
 import { summaryOf } from "../partition/reads.ts";

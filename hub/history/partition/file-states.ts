@@ -66,7 +66,9 @@ export class FileStates {
     const { services, claim } = this.#partition;
     const key = person.existingKey;
     return this.#saving.run(async () => {
-      await writeAsOwner(services.store, claim, [services.keys.putFileState(person.pseudonym, key, key.fileState, profile)]);
+      await writeAsOwner(services.store, claim, [
+        services.keys.putFileState(person.pseudonym, key, key.fileState, profile),
+      ]);
       key.profile = profile;
       this.#partition.outdated.add(person.pseudonym);
     });
@@ -95,7 +97,9 @@ export class FileStates {
   async #save(people: readonly Person[]): Promise<void> {
     const { services, claim } = this.#partition;
     const batch = people.flatMap((person) =>
-      this.#unsaved.has(person) && person.key !== undefined ? { person, key: person.key, state: fileStateOf(person) } : [],
+      this.#unsaved.has(person) && person.key !== undefined
+        ? { person, key: person.key, state: fileStateOf(person) }
+        : [],
     );
     const writes = batch.map(({ person, key, state }) => services.keys.putFileState(person.pseudonym, key, state));
     await writeAsOwner(services.store, claim, writes);

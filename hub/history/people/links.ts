@@ -197,5 +197,8 @@ async function saveHalf(person: Person, { id, otherId, half }: HalfChange): Prom
   // The records of removed links would otherwise let an entry grow without bound.
   const dropped = all.filter((each) => !holds(each)).slice(0, -LIMITS.linkedHistories);
   const links = all.filter((each) => !dropped.includes(each));
-  await person.partition.fileStates.saveProfile(person, { ...key.profile, links: links.length > 0 ? links : undefined });
+  await person.partition.fileStates.saveProfile(person, {
+    ...key.profile,
+    links: links.length > 0 ? links : undefined,
+  });
 }

@@ -5,8 +5,19 @@ import { digitsOf, otherFormOf, toAscii, withoutSeparators } from "../../../comm
 
 /** Unicode does not decompose these letters. */
 const PLAIN_LETTERS: Readonly<Record<string, string>> = {
-  ß: "ss", æ: "ae", œ: "oe", þ: "th", ø: "o", đ: "d", ð: "d",
-  ħ: "h", ı: "i", ł: "l", ŧ: "t", ə: "e", ς: "σ",
+  ß: "ss",
+  æ: "ae",
+  œ: "oe",
+  þ: "th",
+  ø: "o",
+  đ: "d",
+  ð: "d",
+  ħ: "h",
+  ı: "i",
+  ł: "l",
+  ŧ: "t",
+  ə: "e",
+  ς: "σ",
 };
 const SPECIAL_LETTER = new RegExp(`[${Object.keys(PLAIN_LETTERS).join("")}]`, "g");
 /** The accents of Latin, Greek, Cyrillic, Hebrew and Arabic. In other scripts, a mark is a part of its letter. */

@@ -20,9 +20,9 @@ import {
 } from "./protocol.ts";
 import { type ColumnName, COLUMNS } from "./table.ts";
 
-const SMALL_BYTES = 1024 * 1024;
+const SMALL_RESULT_BYTES = 1024 * 1024;
 /** The limit of a result does not count its description of the columns, whose names can be as long as a request. */
-const LARGE_BYTES = LIMITS.sqlBytes + 16 * LIMITS.requestBytes;
+const LARGE_RESULT_BYTES = LIMITS.sqlBytes + 16 * LIMITS.requestBytes;
 
 /** Collects the pieces of a result. Pages that were never written take no memory, so a large one is copied only once. */
 class ResultBuffer {
@@ -32,7 +32,7 @@ class ResultBuffer {
   add(piece: Uint8Array): void {
     const length = this.#length + piece.length;
     if (length > this.#buffer.length) {
-      const larger = new Uint8Array(length <= SMALL_BYTES ? 2 * length : Math.max(length, LARGE_BYTES));
+      const larger = new Uint8Array(length <= SMALL_RESULT_BYTES ? 2 * length : Math.max(length, LARGE_RESULT_BYTES));
       larger.set(this.#buffer.subarray(0, this.#length));
       this.#buffer = larger;
     }

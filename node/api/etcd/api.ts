@@ -1,4 +1,10 @@
-import type { ElectionRequest, HealthCheckResponse, LeaderResponse, RangeStreamResponse, SnapshotResponse } from "./messages.ts";
+import type {
+  ElectionRequest,
+  HealthCheckResponse,
+  LeaderResponse,
+  RangeStreamResponse,
+  SnapshotResponse,
+} from "./messages.ts";
 import type { MethodDefinition } from "./method-definition.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Configuration } from "../../config/configuration.ts";

@@ -1,6 +1,13 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { KeyValue } from "../../contract/operations.ts";
-import type { DiffReply, DiffRequest, FolderReply, FolderRequest, QueryReply, RowDifference } from "../../contract/wire/query-types.ts";
+import type {
+  DiffReply,
+  DiffRequest,
+  FolderReply,
+  FolderRequest,
+  QueryReply,
+  RowDifference,
+} from "../../contract/wire/query-types.ts";
 import type { Sliced } from "../../machine/budget.ts";
 import type { ReplyMeter } from "../../machine/reply-meter.ts";
 import { ByteArena } from "../../machine/tables/byte-arena.ts";

@@ -15,7 +15,7 @@ import { serverOptions, WRONG_SECRET } from "./pre-shared-key.ts";
 import { removeStaleSocket } from "./socket-file.ts";
 
 /** The first bytes of HTTP/1.1 and HTTP/2: a method and a space. */
-const HTTP = /^(GET|HEAD|POST|PUT|DELETE|PATCH|OPTIONS|CONNECT|PRI) /;
+const HTTP_REQUEST = /^(GET|HEAD|POST|PUT|DELETE|PATCH|OPTIONS|CONNECT|PRI) /;
 const TLS_HANDSHAKE = 0x16;
 /** Time for the client to read the response. */
 const LINGER_MS = 1_000;
@@ -326,7 +326,7 @@ function checkCertificate(socket: TLSSocket, credentials: PeerCredentials): Call
 /** Detects an HTTP or TLS client from a connection's first bytes. */
 function foreignProtocolOf(first: Buffer): "http" | "tls" | undefined {
   if (first[0] === TLS_HANDSHAKE) return "tls";
-  return HTTP.test(first.subarray(0, 16).toString("latin1")) ? "http" : undefined;
+  return HTTP_REQUEST.test(first.subarray(0, 16).toString("latin1")) ? "http" : undefined;
 }
 
 /** Tells a client that it has the wrong address. Simply closing the connection would hide the cause from its user. */

@@ -5,6 +5,8 @@ import { BUILT_IN } from "../../../hub/connectors/index.ts";
 import { Delivery } from "../../../hub/delivery/delivery.ts";
 import { openEngine } from "../../../hub/history/open.ts";
 import type { Partition } from "../../../hub/history/partition/partition.ts";
+import { Cards } from "../../../hub/history/people/cards.ts";
+import { Roster } from "../../../hub/history/people/roster.ts";
 import { Concord } from "../../../node/index.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { numberOf } from "./population.ts";
@@ -22,7 +24,7 @@ function usedBytes(): number {
   return process.memoryUsage().heapUsed;
 }
 
-/** Measures what is freed when the rosters of all partitions are dropped. */
+/** Measures what is freed when the cards of all partitions are dropped. */
 async function memory(): Promise<number> {
   const engine = await openEngine({ dataDir });
   await engine.people({ sort: "active", limit: 1 });
@@ -31,7 +33,7 @@ async function memory(): Promise<number> {
     await engine.runner.use(engine.pseudonymOf(String(at)), ({ partition }) => partitions.add(partition));
   await delay(100);
   const before = usedBytes();
-  for (const partition of partitions) partition.roster = undefined;
+  for (const partition of partitions) Object.assign(await Roster.of(partition), { cards: new Cards() });
   const bytes = before - usedBytes();
   await engine.close();
   return bytes / people;

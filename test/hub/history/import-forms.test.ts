@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { withoutMarks } from "../../../hub/history/transfer/formats/chatgpt.ts";
+import { withoutAnnotations } from "../../../hub/history/transfer/formats/chatgpt.ts";
 import type { ImportProgress } from "../../../hub/history/transfer/report.ts";
 import { jsonLines, useImports, zipOf } from "../../support/hub/imports.ts";
 
@@ -20,7 +20,7 @@ describe("ChatGPT", () => {
     ["Rain【3†source】 and 【sun】 \ue200cite\ue202turn", "Rain and 【sun】"],
   ])("shows %j as it was shown", (text, shown) => {
     const reference = { matched_text: mark("cite", "turn0search1"), alt: "([Guide](https://example.com))" };
-    expect(withoutMarks(text, { content_references: [reference] })).toBe(shown);
+    expect(withoutAnnotations(text, { content_references: [reference] })).toBe(shown);
   });
 
   test("finds every kind of attachment in the archives of the privacy portal", async () => {

@@ -123,8 +123,8 @@ test("deleted and expired messages leave neither their name nor their time", asy
   await rig.restart();
   await expect.poll(() => waitingSince(rig.engine).catch(String)).toBe(kept.time);
   await rig.engine.flush();
-  const { marks } = (await rig.engine.keyOf(rig.engine.pseudonymOf(ANN)))!;
-  expect(JSON.stringify(marks)).not.toMatch(new RegExp(`name"|${Date.parse(old.time)}`));
+  const { fileState } = (await rig.engine.keyOf(rig.engine.pseudonymOf(ANN)))!;
+  expect(JSON.stringify(fileState)).not.toMatch(new RegExp(`name"|${Date.parse(old.time)}`));
   expect((await rig.engine.people({ search: "oldname" })).items).toEqual([]);
 });
 

@@ -26,7 +26,7 @@ export const OPERATOR: readonly Module[] = [
   },
   ...[
     ["observe", "Combines the caches and the admin API's responses into one `Observed`."],
-    ["execute", "One file for each action. Each rechecks the preconditions of its decision."],
+    ["execute", "Executes actions. Each rechecks the preconditions of its decision."],
     ["tls", "Generates keys and certificates."],
     ["runtime", "REST client, reflector, caches, work queue, leader election, expectations, Events, traces."],
     ["report", "`concord report`: a support archive of a cluster, without credentials."],

@@ -1,8 +1,20 @@
-import { type Digest, type Fields, fieldsOf, isFields, type Item, listOf, messageOf, objectsIn, skip, textOf, titleOf } from "./draft.ts";
+import {
+  type Digest,
+  type Fields,
+  fieldsOf,
+  isFields,
+  type Item,
+  listOf,
+  messageOf,
+  objectsIn,
+  skip,
+  textOf,
+  titleOf,
+} from "./draft.ts";
 import { isoOf, NO_TIME_NOTE, readTime } from "./time.ts";
 
-/** The last alternative is a character that only brackets cited text, or the rest of a mark that was cut off. */
-const MARK = /( ?)(\ue200[^\ue200\ue201]*(?:\ue201|$)|【\d+(?::\d+)?†[^【】]{0,200}】|[\ue200-\ue206])/g;
+/** The last alternative is a character that only brackets cited text, or the rest of an annotation that was cut off. */
+const ANNOTATION = /( ?)(\ue200[^\ue200\ue201]*(?:\ue201|$)|【\d+(?::\d+)?†[^【】]{0,200}】|[\ue200-\ue206])/g;
 
 /**
  * Reads one entry of ChatGPT's conversations.json. It is a tree, of which the user sees one path.
@@ -64,7 +76,7 @@ export function* readChatGpt(
         role,
         sender: textOf(fieldsOf(author)["name"]),
         // An answer that was stopped can end within an emoji.
-        text: textOf((role === "user" ? text : withoutMarks(text, metadata)).toWellFormed()),
+        text: textOf((role === "user" ? text : withoutAnnotations(text, metadata)).toWellFormed()),
         content: { ...rest, title: titleOf(title), type, model, recipient, attachments, parts: objects[0] && objects },
         files: [...assets.values()],
       }),
@@ -104,9 +116,9 @@ function newestLeaf(nodes: ReadonlyMap<string, Fields>): string | undefined {
 
 // ChatGPT writes sources, names and widgets as U+E200, a kind, arguments that each follow U+E202, and U+E201.
 
-/** Returns what ChatGPT shows for a mark that the export does not explain. */
-function labelOf(mark: string): string {
-  const [kind = "", first = "", second = ""] = mark.replace(/[\ue200\ue201]/g, "").split("\ue202");
+/** Returns what ChatGPT shows for an annotation that the export does not explain. */
+function labelOf(annotation: string): string {
+  const [kind = "", first = "", second = ""] = annotation.replace(/[\ue200\ue201]/g, "").split("\ue202");
   if (/entity$|^product$/.test(kind) && first.startsWith("[")) {
     try {
       return textOf(listOf(JSON.parse(first))[1]) ?? "";
@@ -118,8 +130,8 @@ function labelOf(mark: string): string {
   return /^https?:/.test(second) ? `[${first}](${second})` : first;
 }
 
-/** Replaces the marks in an answer with the names and Markdown links that they stand for. */
-export function withoutMarks(text: string, metadata: unknown): string {
+/** Replaces the annotations in an answer with the names and Markdown links that they stand for. */
+export function withoutAnnotations(text: string, metadata: unknown): string {
   const { content_references: references, citations } = fieldsOf(metadata);
   const shown = new Map<unknown, string | undefined>();
   for (const { start_ix: start, end_ix: end, metadata: source } of listOf(citations).map(fieldsOf)) {
@@ -127,10 +139,10 @@ export function withoutMarks(text: string, metadata: unknown): string {
     if (typeof url === "string")
       shown.set(text.slice(Number(start), Number(end)), `([${textOf(title) ?? url}](${url}))`);
   }
-  for (const { matched_text: mark, alt } of listOf(references).map(fieldsOf))
-    shown.set(mark, textOf(alt) ?? shown.get(mark));
-  return text.replace(MARK, (_, space: string, mark: string) => {
-    const label = shown.get(mark)?.replace(/[\ue200-\ue206]/g, "") ?? labelOf(mark);
-    return label === "" && mark.length > 1 ? "" : space + label;
+  for (const { matched_text: annotation, alt } of listOf(references).map(fieldsOf))
+    shown.set(annotation, textOf(alt) ?? shown.get(annotation));
+  return text.replace(ANNOTATION, (_, space: string, annotation: string) => {
+    const label = shown.get(annotation)?.replace(/[\ue200-\ue206]/g, "") ?? labelOf(annotation);
+    return label === "" && annotation.length > 1 ? "" : space + label;
   });
 }

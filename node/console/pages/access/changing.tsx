@@ -177,7 +177,15 @@ function ConfirmationDialog({ what, onClose }: { what: DestructiveAction; onClos
     notify({ text: what.result });
   };
   return (
-    <ConfirmDialog title={`${action} ${name}?`} action={action} done={done} name={name} saving={saving} onClose={onClose} onSubmit={destroy}>
+    <ConfirmDialog
+      title={`${action} ${name}?`}
+      action={action}
+      done={done}
+      name={name}
+      saving={saving}
+      onClose={onClose}
+      onSubmit={destroy}
+    >
       <p>{consequence}</p>
     </ConfirmDialog>
   );

@@ -36,7 +36,11 @@ export function Figures({ status, steps }: { status: ClusterStatus; steps: reado
           <span class="overview-unit">{present === undefined ? "no recent writes" : unit}</span>
         </p>
         <Chart
-          name={name} points={points} toMs={toMs} valueText={valueText} timeText={timeText}
+          name={name}
+          points={points}
+          toMs={toMs}
+          valueText={valueText}
+          timeText={timeText}
           fromMs={toMs - spanMs}
           gapMs={1.5 * STEP_MS}
           barMs={isLatency ? STEP_MS : undefined}
