@@ -171,4 +171,3 @@ function withReferences(value: unknown, schemas: Record<string, unknown>): unkno
 function mapValues<Value>(object: Readonly<Record<string, Value>>, map: (value: Value) => unknown): object {
   return Object.fromEntries(Object.entries(object).map(([name, value]) => [name, map(value)]));
 }
-

@@ -221,7 +221,9 @@ async function executeCopyClientSecret(context: ActionContext, action: CopyClien
     throw new StaleObservationError(`Secret ${clientSecretName(cluster)} not found`);
   }
   const { name, namespace } = action.object.metadata;
-  const data = Object.fromEntries(Object.entries(source.data ?? {}).filter(([key]) => CLIENT_SECRET_KEYS.includes(key)));
+  const data = Object.fromEntries(
+    Object.entries(source.data ?? {}).filter(([key]) => CLIENT_SECRET_KEYS.includes(key)),
+  );
   const patch = { metadata: { resourceVersion: action.resourceVersion }, data };
   try {
     secrets.put(await client.patchMerge<SecretObject>(RESOURCES.secrets, namespace, name, patch, { signal }));

@@ -34,5 +34,5 @@ export const MUTANTS = [
   mutant("a key is returned twice", "machine/tables/slot-walk", "if (slot === right)", "else"),
   mutant("a read pins nothing", "reading", "this.keep(this.rows.pin(view.revision));", ""),
   mutant("a sort compares only prefixes", "best-rows", "whole ?? start", "start"),
-  mutant("a diff ignores the content type", "diff", "a.contentType === b.contentType && ", ""),
+  mutant("a diff ignores the content type", "queries", "a.contentType === b.contentType && ", ""),
 ];
