@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Eraser } from "./erasure/eraser.ts";
 import type { Flusher } from "./files/flusher.ts";
-import { Isolation } from "./partition/isolation.ts";
+import { Isolation } from "./files/isolation.ts";
 import { ignore } from "../../common/concurrency.ts";
 import type { LoadedPeople } from "./partition/loaded-people.ts";
 import { feedPositionOf } from "./partition/positions.ts";

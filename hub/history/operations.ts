@@ -9,7 +9,7 @@ import { checkReach } from "./partition/own-messages.ts";
 import { listConversations, listMessages } from "./partition/pages.ts";
 import type { LoadedPeople } from "./partition/loaded-people.ts";
 import { findRow } from "./partition/reads.ts";
-import { sourceOf } from "./partition/source.ts";
+import { sourceOf } from "./files/source.ts";
 import { isLive, messageOf, withRole } from "./model/row.ts";
 import type { PeopleDirectory } from "./people/directory.ts";
 import type { Runner } from "./partition/runner.ts";

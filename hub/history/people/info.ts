@@ -1,7 +1,7 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
 import type { Activity, PersonKey, Stamp } from "../keys/keys.ts";
 import type { PersonInfo } from "../model/schema.ts";
-import { repairActivity } from "../partition/activity-repair.ts";
+import { repairActivity } from "./activity-repair.ts";
 import { addressesOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
 

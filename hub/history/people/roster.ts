@@ -5,7 +5,7 @@ import type { PersonKey } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { isDamaged } from "../parquet/files.ts";
-import { repairActivity } from "../partition/activity-repair.ts";
+import { repairActivity } from "./activity-repair.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Person } from "../partition/person.ts";
 import type { Services } from "../partition/services.ts";

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { MessageInput } from "../../../hub/history/model/messages.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
-import { repairActivity } from "../../../hub/history/partition/activity-repair.ts";
+import { repairActivity } from "../../../hub/history/people/activity-repair.ts";
 import { findRow } from "../../../hub/history/partition/reads.ts";
 import { appendMessages } from "../../../hub/history/partition/writes.ts";
 import { commitProgress } from "../../../hub/delivery/progress.ts";

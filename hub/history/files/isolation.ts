@@ -1,6 +1,6 @@
 import { LEASE_SECONDS } from "../../cluster/registration.ts";
-import type { LoadedPeople } from "./loaded-people.ts";
-import { partitionName } from "./positions.ts";
+import type { LoadedPeople } from "../partition/loaded-people.ts";
+import { partitionName } from "../partition/positions.ts";
 
 /** By this time, another hub that is unreachable because it has died is no longer registered. */
 const GRACE_PERIOD_MS = 1000 * (LEASE_SECONDS + 2);

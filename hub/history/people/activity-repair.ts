@@ -1,9 +1,9 @@
 import type { Activity, PersonKey } from "../keys/keys.ts";
 import { isLive, messageOf } from "../model/row.ts";
 import { ignoreDamage } from "../parquet/files.ts";
-import { addMessage, addToRecent, handoverOf, isByHuman, isInOrder, sideOf, stampOf } from "./activity.ts";
-import type { Person } from "./person.ts";
-import { blockAt, blocksIn, type FileFilter } from "./reads.ts";
+import { addMessage, addToRecent, handoverOf, isByHuman, isInOrder, sideOf, stampOf } from "../partition/activity.ts";
+import type { Person } from "../partition/person.ts";
+import { blockAt, blocksIn, type FileFilter } from "../partition/reads.ts";
 
 /** Makes `person.activity` current. It takes `person.writing` itself, and reads files only if the activity is stale. */
 export async function repairActivity(person: Person): Promise<void> {

@@ -4,8 +4,8 @@ import { personSlice } from "../../load/time-slices.ts";
 import type { ParquetFile } from "../parquet/format.ts";
 import { fileAt, type Range } from "../parquet/layout.ts";
 import type { Part, MessageSource, StoredBlocks } from "../parquet/message-source.ts";
-import type { Person } from "./person.ts";
-import { blocksIn, consistently, rangeOfBlock } from "./reads.ts";
+import type { Person } from "../partition/person.ts";
+import { blocksIn, consistently, rangeOfBlock } from "../partition/reads.ts";
 
 // Reads a person's whole history for SQL, in steps that let other requests run.
 
