@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { afterEach, expect, test, vi } from "vitest";
-import { SpanReceiver } from "../../test/support/span-receiver.ts";
+import { SpanReceiver } from "../../test/support/network/span-receiver.ts";
 import { SILENT_LOGGER } from "../../test/support/silent-logger.ts";
 import { wantsTraces } from "./otlp-endpoint.ts";
 import { SpanSender } from "./span-sender.ts";

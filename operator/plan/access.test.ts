@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { newCluster, NOW, runningCluster, waitingReport } from "../../test/support/operator-observed.ts";
+import { newCluster, NOW, runningCluster, waitingReport } from "../../test/support/operator/observed.ts";
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import { contentHash } from "../resources/hash.ts";
 import { bootstrapAuth } from "./access.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { NOW } from "../../test/support/operator-observed.ts";
+import { NOW } from "../../test/support/operator/observed.ts";
 import type { ConcordBackupScheduleSpec } from "../api/v1alpha1/backup.ts";
 import type { BackupInfo } from "./backup.ts";
 import { type ObservedSchedule, planSchedule } from "./backup-schedule.ts";

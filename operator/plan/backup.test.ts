@@ -1,6 +1,6 @@
 import type { JobInfo } from "./observed.ts";
 import { describe, expect, it } from "vitest";
-import { CLUSTER, CLUSTER_ID, NOW } from "../../test/support/operator-observed.ts";
+import { CLUSTER, CLUSTER_ID, NOW } from "../../test/support/operator/observed.ts";
 import type { ConcordBackupSpec, ConcordBackupStatus } from "../api/v1alpha1/backup.ts";
 import { type BackupInfo, FINALIZER, type ObservedBackup, planBackup } from "./backup.ts";
 import { conditionOf } from "./status/status.ts";

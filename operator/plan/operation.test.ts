@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { CLUSTER_ID, NOW, raftId, runningCluster, withStopped } from "../../test/support/operator-observed.ts";
+import { CLUSTER_ID, NOW, raftId, runningCluster, withStopped } from "../../test/support/operator/observed.ts";
 import { restoreSource } from "../observe/restore-source.ts";
 import { Store } from "../runtime/store.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alpha1/operation.ts";

@@ -11,7 +11,7 @@ import {
   statefulSet,
   waitingReport,
   withStopped,
-} from "../../test/support/operator-observed.ts";
+} from "../../test/support/operator/observed.ts";
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
 import { isDecisive, type DecisiveAction } from "./actions.ts";

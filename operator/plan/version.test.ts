@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { NOW, runningCluster } from "../../test/support/operator-observed.ts";
+import { NOW, runningCluster } from "../../test/support/operator/observed.ts";
 import { isDecisive } from "./actions.ts";
 import { plan } from "./plan.ts";
 import { conditionOf } from "./status/status.ts";

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
-import { OperatorProcess } from "../support/operator-process.ts";
+import { OperatorProcess } from "../support/operator/process.ts";
 import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
 import { CHANNELS } from "../../node/observability/channels.ts";
-import { Http2Client } from "../support/http2-client.ts";
+import { Http2Client } from "../support/network/http2-client.ts";
 import { startTestServer, type TestServer, rawExchange } from "../support/test-server.ts";
 
 async function open(): Promise<TestServer> {

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
-import { LEFT_OUT, MONITORS } from "../support/etcd-monitoring.ts";
+import { LEFT_OUT, MONITORS } from "./etcd-monitoring.ts";
 import { etcdClient } from "../support/test-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
 import { until } from "../support/wait.ts";

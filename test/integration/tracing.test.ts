@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { jsonLogger } from "../../common/observability/log.ts";
 import { etcdClient } from "../support/test-server.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
+import { type ReceivedSpan, SpanReceiver } from "../support/network/span-receiver.ts";
 
 // These tests check the traces that real members send to an OTLP/HTTP receiver.
 

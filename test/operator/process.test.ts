@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { residentBytesOf } from "../bench/system.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
-import { OperatorProcess } from "../support/operator-process.ts";
-import { type ReceivedSpan, SpanReceiver } from "../support/span-receiver.ts";
+import { OperatorProcess } from "../support/operator/process.ts";
+import { type ReceivedSpan, SpanReceiver } from "../support/network/span-receiver.ts";
 
 // These tests run the operator in its own process, to check its flags and its memory use.
 

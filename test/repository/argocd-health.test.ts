@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { expect, it } from "vitest";
-import { NOW, newCluster, runningCluster } from "../support/operator-observed.ts";
+import { NOW, newCluster, runningCluster } from "../support/operator/observed.ts";
 import { plan } from "../../operator/plan/plan.ts";
 import type { Observed } from "../../operator/plan/observed.ts";
 

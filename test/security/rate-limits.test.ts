@@ -4,7 +4,7 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { AdminClient, connect } from "../../node/client/index.ts";
 import { RequestRates } from "../../node/service/access/usage.ts";
-import { FaultProxy } from "../support/fault-proxy.ts";
+import { FaultProxy } from "../support/network/fault-proxy.ts";
 import { etcdClient } from "../support/test-server.ts";
 import { serverForEach } from "../support/server-fixture.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { randomBytes } from "node:crypto";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { STALLED_RESPONSE_MS, STALLED_RESPONSES_MAX } from "../../node/api/http/stalled-responses.ts";
-import { Http2Client } from "../support/http2-client.ts";
+import { Http2Client } from "../support/network/http2-client.ts";
 import { startTestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { put } from "../support/session-tester.ts";

@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { NameServer } from "../../../test/support/name-server.ts";
+import { NameServer } from "../../../test/support/network/name-server.ts";
 import { SILENT_LOGGER } from "../../../test/support/silent-logger.ts";
 import type { Discovery, Found } from "../discovery.ts";
 import { NameResolver } from "../tcp/resolver.ts";

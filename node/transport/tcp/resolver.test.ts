@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import type { LookupAddress } from "node:dns";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { NameServer } from "../../../test/support/name-server.ts";
+import { NameServer } from "../../../test/support/network/name-server.ts";
 import { candidateNames, hostsAddresses, NameResolver, parseResolvConf, type ServiceTarget } from "./resolver.ts";
 import { temporaryFolder } from "../../../test/support/folder.ts";
 

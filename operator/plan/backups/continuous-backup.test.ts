@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { CLUSTER_ID, newCluster, NOW, runningCluster, statefulSet } from "../../../test/support/operator-observed.ts";
+import { CLUSTER_ID, newCluster, NOW, runningCluster, statefulSet } from "../../../test/support/operator/observed.ts";
 import type { ConcordClusterStatus } from "../../api/v1alpha1/cluster-status.ts";
 import { isDecisive } from "../actions.ts";
 import type { ShipperPod, ShipperReport } from "../observed.ts";

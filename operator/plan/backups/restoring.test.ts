@@ -10,7 +10,7 @@ import {
   runningCluster,
   statefulSet,
   waitingReport,
-} from "../../../test/support/operator-observed.ts";
+} from "../../../test/support/operator/observed.ts";
 import { type GrantBootstrapAction, isDecisive } from "../actions.ts";
 import { plan, type Plan } from "../plan.ts";
 import { conditionOf } from "../status/status.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it, test } from "vitest";
-import { NOW, newCluster } from "../../../test/support/operator-observed.ts";
+import { NOW, newCluster } from "../../../test/support/operator/observed.ts";
 import type { IssueLeavesAction } from "../actions.ts";
 import type { CertificateInfo, Observed, SecretInfo } from "../observed.ts";
 import { keyRotation } from "./ca.ts";

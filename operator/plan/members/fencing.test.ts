@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { NOW, runningCluster } from "../../../test/support/operator-observed.ts";
+import { NOW, runningCluster } from "../../../test/support/operator/observed.ts";
 import { plan, type Plan } from "../plan.ts";
 import { conditionOf } from "../status/status.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { newCluster, NOW, runningCluster } from "../../../test/support/operator-observed.ts";
+import { newCluster, NOW, runningCluster } from "../../../test/support/operator/observed.ts";
 import type { Observed } from "../observed.ts";
 import { plan } from "../plan.ts";
 import { conditionOf } from "../status/status.ts";

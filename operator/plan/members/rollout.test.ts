@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { NOW, pod, runningCluster } from "../../../test/support/operator-observed.ts";
+import { NOW, pod, runningCluster } from "../../../test/support/operator/observed.ts";
 import type { ConcordClusterSpec } from "../../api/v1alpha1/cluster.ts";
 import { isDecisive } from "../actions.ts";
 import type { Maintenance, Observed } from "../observed.ts";

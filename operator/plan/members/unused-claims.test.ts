@@ -7,7 +7,7 @@ import {
   runningCluster,
   statefulSet,
   waitingReport,
-} from "../../../test/support/operator-observed.ts";
+} from "../../../test/support/operator/observed.ts";
 import { contentHash } from "../../resources/hash.ts";
 import { isDecisive } from "../actions.ts";
 import type { Observed, VolumeClaimInfo } from "../observed.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { claim, newCluster, NOW, runningCluster, statefulSet } from "../../../test/support/operator-observed.ts";
+import { claim, newCluster, NOW, runningCluster, statefulSet } from "../../../test/support/operator/observed.ts";
 import type { Observed } from "../observed.ts";
 import { plan } from "../plan.ts";
 import { toleratedFailures } from "../members/redundancy.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { NOW, runningCluster } from "../../../test/support/operator-observed.ts";
+import { NOW, runningCluster } from "../../../test/support/operator/observed.ts";
 import { plan } from "../plan.ts";
 import { conditionOf } from "./status.ts";
 

@@ -3,7 +3,7 @@ import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { op } from "../../../node/client/store/operations.ts";
 import { runCommand } from "../../support/command.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { ConsoleCluster, PASSWORD } from "../support/cluster.ts";
 import { sees, tabTo, useBrowser } from "../support/journey.ts";
 import { goTo, signIn } from "../support/tabs.ts";

@@ -5,7 +5,7 @@ import { packagePath } from "../../../common/package.ts";
 import { connect } from "../../../hub/client/index.ts";
 import { Child } from "../../support/child.ts";
 import { send, startTestHub } from "../../support/hub/hub.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { button, field } from "../support/hub.ts";
 import { sees, useBrowser } from "../support/journey.ts";

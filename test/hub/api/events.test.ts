@@ -5,7 +5,7 @@ import { type ClientOptions, WebSocket } from "ws";
 import type { HistoryEvent } from "../../../hub/history/model/schema.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { Child } from "../../support/child.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 
 let hub: TestHub;

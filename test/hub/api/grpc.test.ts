@@ -12,7 +12,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { startHubProcess } from "../../support/hub/command.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { type Fields, type GrpcClient, grpcClient, HUB_METHODS, struct, value } from "./grpc-client.ts";

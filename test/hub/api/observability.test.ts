@@ -6,7 +6,7 @@ import { Observer } from "../../../hub/api/observability/observer.ts";
 import { OPERATIONS } from "../../../hub/history/model/telemetry.ts";
 import { jsonLogger } from "../../../common/observability/log.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
-import { SpanReceiver } from "../../support/span-receiver.ts";
+import { SpanReceiver } from "../../support/network/span-receiver.ts";
 import { textOf } from "../../repository/documents.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { onTestFinished } from "vitest";
 import { connect as connectWithFetch } from "../../../hub/client/browser.ts";
 import { connect as connectWithNode, type ConnectOptions, type Hub } from "../../../hub/client/index.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import type { TestHub } from "../../support/hub/hub.ts";
 
 export type Connect = (options: ConnectOptions) => Promise<Hub>;

@@ -4,7 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ConcordError, type Hub } from "../../../hub/client/index.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
-import { rewritingProxy } from "../../support/rewriting-proxy.ts";
+import { rewritingProxy } from "../../support/network/rewriting-proxy.ts";
 import { CONNECTS, proxyOf, requestsOf, serverWith, TRANSPORTS } from "./clients.ts";
 
 let hub: TestHub;

@@ -9,7 +9,7 @@ import { decompress } from "../../../node/audit/decompress.ts";
 import { Child } from "../../support/child.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { runCommand } from "../../support/command.ts";
-import { SpanReceiver } from "../../support/span-receiver.ts";
+import { SpanReceiver } from "../../support/network/span-receiver.ts";
 import { MockTelegram, telegramError } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";

@@ -8,9 +8,9 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { checkedRemote } from "../../../hub/history/client/remote-checks.ts";
 import type { ConnectOptions } from "../../../hub/history/client/remote-connection.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
-import { PATH_REWRITES, rewritingProxy } from "../../support/rewriting-proxy.ts";
+import { PATH_REWRITES, rewritingProxy } from "../../support/network/rewriting-proxy.ts";
 
 let hub: TestHub;
 beforeAll(async () => void (hub = await startTestHub()));

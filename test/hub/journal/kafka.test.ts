@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import type { Journal } from "../../../hub/journal/journal.ts";
 import { KafkaJournal, type KafkaJournalOptions } from "../../../hub/journal/kafka-journal.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../../support/kafka.ts";
 import { bytes, journalSuite, numbers, P0, P1, type Subject, take, texts } from "./journal.suite.ts";

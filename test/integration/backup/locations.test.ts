@@ -6,7 +6,7 @@ import { type BackupInfo, type BackupPlan, FINALIZER, planBackup } from "../../.
 import { continuousLocation } from "../../../operator/resources/shipper.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
-import { NOW } from "../../support/operator-observed.ts";
+import { NOW } from "../../support/operator/observed.ts";
 import { ShipperProcess } from "../../support/shipper-process.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { startMember } from "../../support/member.ts";

@@ -5,7 +5,7 @@ import { connect } from "../../../node/client/connect.ts";
 import type { Summary } from "../../../node/verify/summary.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../../support/command.ts";
-import { rewritingProxy } from "../../support/rewriting-proxy.ts";
+import { rewritingProxy } from "../../support/network/rewriting-proxy.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";

@@ -11,7 +11,7 @@ import {
   when,
   type WriteOptions,
 } from "../../../node/client/index.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { freePort, freeUrl } from "../../support/free-port.ts";
 import { LocalNode } from "../../support/local-node.ts";
 import { startTestServer, type TestServer } from "../../support/test-server.ts";

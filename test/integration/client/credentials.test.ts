@@ -8,7 +8,7 @@ import type { Credentials } from "../../../node/client/credentials.ts";
 import { AdminClient, type Client, connect, HttpConnection } from "../../../node/client/index.ts";
 import { jsonLogger } from "../../../common/observability/log.ts";
 import { runCommand } from "../../support/command.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { put, SessionTester, utf8, watchOf } from "../../support/session-tester.ts";
 import { temporaryFolder } from "../../support/folder.ts";

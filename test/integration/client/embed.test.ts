@@ -2,9 +2,9 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { CHANNELS, Concord, type OpenOptions, op, when } from "../../../node/index.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
-import { NameServer } from "../../support/name-server.ts";
+import { NameServer } from "../../support/network/name-server.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 
 const open: Concord[] = [];

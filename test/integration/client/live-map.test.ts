@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { connect, type KeyValueStore, type LiveMap, op, type Row } from "../../../node/client/index.ts";
 import { Concord } from "../../../node/index.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestServer } from "../../support/test-server.ts";
 import { collectWarnings } from "../../support/warnings.ts";
 

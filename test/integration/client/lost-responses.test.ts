@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { connect } from "../../../node/client/index.ts";
 import { CHANNELS, Concord } from "../../../node/index.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { freePort } from "../../support/free-port.ts";
 
 const PATIENT = { timeoutMs: 60_000 };

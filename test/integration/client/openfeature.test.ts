@@ -4,7 +4,7 @@ import { ConcordProvider } from "../../../node/adapters/openfeature.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord, ConcordError, type KeyValueStore } from "../../../node/index.ts";
 import { startTestServer } from "../../support/test-server.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 
 let domains = 0;
 afterEach(() => OpenFeature.clearProviders());

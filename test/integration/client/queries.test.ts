@@ -4,7 +4,7 @@ import { type Client, connect } from "../../../node/client/connect.ts";
 import { Concord } from "../../../node/index.ts";
 import { Release } from "../../compat/released/release.ts";
 import { openServer } from "../../conformance/apis/member.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 
 const LONG_MS = 60_000;

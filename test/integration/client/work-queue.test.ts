@@ -4,7 +4,7 @@ import { z } from "zod";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord, type Job, type JobHandler, op, type Queue, type WorkOptions } from "../../../node/index.ts";
 import { openServer } from "../../conformance/apis/member.ts";
-import { FaultProxy } from "../../support/fault-proxy.ts";
+import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { collectWarnings } from "../../support/warnings.ts";
 
 let store: Concord;

@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { JoinOptions } from "../../../node/api/embed/join-options.ts";
 import { sized } from "../../support/depth.ts";
-import type { Zone } from "../../support/name-server.ts";
+import type { Zone } from "../../support/network/name-server.ts";
 import { canIsolate, Networks, type Process } from "./networks.ts";
 
 const SECRET = "the secret of these tests";

@@ -10,7 +10,7 @@ import { sealAnnouncement } from "../../../node/transport/discovery/announcement
 import { parseJoinEntry } from "../../../node/transport/discovery/entries.ts";
 import { NetworkDiscovery } from "../../../node/transport/discovery/network-discovery.ts";
 import { clientOptions } from "../../../node/transport/tcp/pre-shared-key.ts";
-import { NameServer, type Zone } from "../../support/name-server.ts";
+import { NameServer, type Zone } from "../../support/network/name-server.ts";
 
 const GROUP = parseJoinEntry("multicast://");
 const TOKEN = "concord-cluster";

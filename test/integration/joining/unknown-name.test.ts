@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { NameResolver } from "../../../node/transport/tcp/resolver.ts";
-import { NameServer } from "../../support/name-server.ts";
+import { NameServer } from "../../support/network/name-server.ts";
 import { failureOf, Replicas, withTimeouts } from "./replicas.ts";
 
 test("a name that does not resolve is in the error and the log, and is looked up again", async () => {

@@ -7,7 +7,7 @@ import { GATEWAY_PATHS } from "../../../node/api/gateway/routes.ts";
 import { ENDPOINT_GROUPS } from "../../../node/api/http/endpoints.ts";
 import { KEEPALIVE_INTERVAL_MS } from "../../../node/api/http2-server.ts";
 import { authSetting, newToken, newUser, putting } from "../../../node/service/access/changes.ts";
-import { Http2Client, readUntil, resultOf } from "../../support/http2-client.ts";
+import { Http2Client, readUntil, resultOf } from "../../support/network/http2-client.ts";
 import { startTestServer, type TestServer } from "../../support/test-server.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { put } from "../../support/session-tester.ts";

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { PATH_REWRITES, rewritingProxy } from "../../support/rewriting-proxy.ts";
+import { PATH_REWRITES, rewritingProxy } from "../../support/network/rewriting-proxy.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
 
 const NAMES = [

@@ -37,7 +37,7 @@ test.runIf(hasPython())("openapi-python-client generates a working client", asyn
   await using hub = await startTestHub();
   using client = new PythonClient();
   await client.generate(`${hub.url}/openapi.json`);
-  expect(await client.python([join(import.meta.dirname, "openapi-client.py"), hub.url, hub.token])).toEqual([
+  expect(await client.python([join(import.meta.dirname, "python-client.py"), hub.url, hub.token])).toEqual([
     "account shop active 50",
     "accounts ['sandbox', 'shop']",
     "endpoint active whsec_ 204",

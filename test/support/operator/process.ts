@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Child, EXECUTABLE } from "./child.ts";
-import type { FakeCluster } from "./fake-apiserver/index.ts";
-import { temporaryFolder } from "./folder.ts";
+import { Child, EXECUTABLE } from "../child.ts";
+import type { FakeCluster } from "../fake-apiserver/index.ts";
+import { temporaryFolder } from "../folder.ts";
 
 /** Runs an operator in a process of its own, as in production. It expects the members' APIs on port 2379. */
 export class OperatorProcess {

@@ -1,15 +1,15 @@
-import type { ConcordClusterSpec } from "../../operator/api/v1alpha1/cluster.ts";
-import type { ConcordClusterStatus } from "../../operator/api/v1alpha1/cluster-status.ts";
+import type { ConcordClusterSpec } from "../../../operator/api/v1alpha1/cluster.ts";
+import type { ConcordClusterStatus } from "../../../operator/api/v1alpha1/cluster-status.ts";
 import type {
   MemberReport,
   Observed,
   PodInfo,
   StatefulSetInfo,
   VolumeClaimInfo,
-} from "../../operator/plan/observed.ts";
-import { buildView } from "../../operator/plan/view.ts";
-import { ANNOTATION } from "../../operator/resources/labels.ts";
-import { memberName, podName, volumeClaimName } from "../../operator/resources/names.ts";
+} from "../../../operator/plan/observed.ts";
+import { buildView } from "../../../operator/plan/view.ts";
+import { ANNOTATION } from "../../../operator/resources/labels.ts";
+import { memberName, podName, volumeClaimName } from "../../../operator/resources/names.ts";
 
 export const CLUSTER = { name: "demo", namespace: "default", uid: "0a1b2c3d-demo" } as const;
 export const CLUSTER_ID = "00000000000000aa";

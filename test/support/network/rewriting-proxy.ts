@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { posix } from "node:path";
-import { percentDecode } from "../../node/api/http/exchange.ts";
+import { percentDecode } from "../../../node/api/http/exchange.ts";
 
 /** Ways in which proxies rewrite the path of a request. */
 export const PATH_REWRITES = {
