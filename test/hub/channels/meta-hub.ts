@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from "vitest";
-import { TIMES } from "../../../hub/delivery/context.ts";
+import { TIMES } from "../../../hub/delivery/times.ts";
 import { openDelivery, started } from "../../support/hub/delivery.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 import { allMessages } from "./expected.ts";
