@@ -16,6 +16,18 @@ const CLOCK_AND_IO = [
   "Date",
 ].map((name) => ({ name, message: "A pure module takes time, randomness and I/O as inputs." }));
 
+const FOLDERS = { importNames: ["mkdtemp", "mkdtempSync", "mkdtempDisposable", "mkdtempDisposableSync"] };
+/** Each of these has a helper in `test/support/`, which also cleans up. */
+const WITH_A_HELPER = [
+  { name: "node:child_process", importNames: ["spawn", "fork", "exec", "execFile"], message: "Use `Child`." },
+  ...["node:fs", "node:fs/promises"].map((name) => ({ name, ...FOLDERS, message: "Use `temporaryFolder`." })),
+];
+const WAITS = ["waitFor", "waitUntil"].map((property) => ({
+  object: "vi",
+  property,
+  message: "Use `expect.poll` or `until`.",
+}));
+
 const config: OxlintConfig = defineConfig({
   ignorePatterns: ["test/compat/released/[0-9]*/**"],
   plugins: ["typescript"],
@@ -59,6 +71,14 @@ const config: OxlintConfig = defineConfig({
         "no-unsafe-optional-chaining": "off",
         "typescript/no-non-null-assertion": "off",
         "typescript/no-unsafe-assignment": "off",
+      },
+    },
+    {
+      files: ["**/*.test.ts", "test/**"],
+      excludeFiles: ["test/support/{child,folder}.ts"],
+      rules: {
+        "no-restricted-imports": ["error", { paths: WITH_A_HELPER }],
+        "no-restricted-properties": ["error", ...WAITS],
       },
     },
   ],

@@ -18,7 +18,7 @@ export async function until<T>(
   find: () => T | false | undefined | null | Promise<T | false | undefined | null>,
   { what = String(find), timeoutMs = POLL.timeout, intervalMs = POLL.interval }: WaitOptions = {},
 ): Promise<T> {
-  for (const deadline = performance.now() + timeoutMs; ; await delay(intervalMs)) {
+  for (const deadline = performance.now() + timeoutMs; ; ) {
     // The last attempt begins after the deadline, so that a pause of this process cannot cause a timeout.
     const isLast = performance.now() > deadline;
     let cause: unknown;
@@ -28,8 +28,8 @@ export async function until<T>(
     } catch (error) {
       cause = error;
     }
-    if (!isLast) continue;
     const reason = cause instanceof Error ? `: ${cause.message}` : "";
-    throw new Error(`Timed out after ${timeoutMs} ms waiting for ${what}${reason}`, { cause });
+    if (isLast) throw new Error(`Timed out after ${timeoutMs} ms waiting for ${what}${reason}`, { cause });
+    await delay(intervalMs);
   }
 }

@@ -4,7 +4,7 @@ import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { MockEndpoint } from "../delivery/endpoint-mock.ts";
 import { ALWAYS, started } from "../../support/hub/delivery.ts";
 import { type ClusterHub, HubCluster } from "../../support/hub/cluster.ts";
-import { type TestHubOptions } from "../../support/hub/hub.ts";
+import type { TestHubOptions } from "../../support/hub/hub.ts";
 
 /** Two hubs with the account `shop`, and an address that each of them owns. */
 async function twoHubs(settings?: object, options?: TestHubOptions) {

@@ -55,8 +55,8 @@ describe("a repeated request makes one message", () => {
   test("after a crash, a flush and a restart, and other content is rejected", async () => {
     await using rig = await TestHistory.open();
     const first = [await byId(rig.engine), await byKey(rig.engine)];
-    for (const event of [ignore, () => rig.crashAndRestart(), () => rig.engine.flush(), () => rig.restart()]) {
-      await event();
+    for (const event of [undefined, () => rig.crashAndRestart(), () => rig.engine.flush(), () => rig.restart()]) {
+      await event?.();
       for (const [at, request] of [byId, byKey].entries()) {
         expect(await request(rig.engine)).toEqual({ ...first[at], added: 0 });
         await expect(request(rig.engine, "Other")).rejects.toMatchObject(CONFLICT);
