@@ -7,3 +7,5 @@ editOnLoad({
   find: "SEGMENT_BYTES_MAX = 64 * MIB",
   replace: "SEGMENT_BYTES_MAX = MIB / 4",
 });
+// The first segment that other tests ask for would be larger than these.
+delete process.env["_CONCORD_SMALL_LOG"];
