@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         script:
-          - check
+          - check -- --mode=all
           - test:coverage
           - contract
           - test:console

@@ -18,7 +18,7 @@ export async function until<T>(
   find: () => T | false | undefined | null | Promise<T | false | undefined | null>,
   { what = String(find), timeoutMs = POLL.timeout, intervalMs = POLL.interval }: WaitOptions = {},
 ): Promise<T> {
-  for (const deadline = performance.now() + timeoutMs; ; ) {
+  for (const deadline = performance.now() + timeoutMs; ;) {
     // The last attempt begins after the deadline, so that a pause of this process cannot cause a timeout.
     const isLast = performance.now() > deadline;
     let cause: unknown;

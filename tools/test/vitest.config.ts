@@ -1,11 +1,12 @@
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { defineConfig, type ViteUserConfig } from "vitest/config";
+import { parseCLI } from "vitest/node";
 import { POLL } from "../../test/support/wait.ts";
+import { LEFT_OUT } from "./groups.ts";
 
 /** These run last. One checks the requests that other tests recorded, and the other needs the cores for its faults. */
 const LAST = ["test/operator/rbac.test.ts", "test/hub/chaos/chaos.test.ts"];
-const MANUAL = ["test/repository/docs-examples.test.ts"];
 const ELSEWHERE = ["**/node_modules/**", "dist/**", "test/e2e/**", "test/compat/**", "test/console/journeys/**"];
 const tool = (name: string): string => new URL(name, import.meta.url).pathname;
 
@@ -58,19 +59,18 @@ export const SHARED = {
 /** The hub's tests are a project of their own, so that `npm test -- --project=hub` runs only them. */
 export const HUB_TESTS = ["hub/**/*.test.ts", "test/hub/**/*.test.ts"];
 
-const exclude = [...ELSEWHERE, ...MANUAL, ...LAST];
-// With order 0 and a single worker, vitest would run a group after all others.
-const sequence = { groupOrder: 1 };
-const include = ["{common,node,operator,test}/**/*.test.ts"];
-
-export default defineConfig({
-  test: {
-    ...SHARED,
-    projects: [
-      { extends: true, test: { name: "main", include, exclude: [...exclude, ...HUB_TESTS], sequence } },
-      { extends: true, test: { name: "hub", include: HUB_TESTS, exclude, sequence } },
-      { extends: true, test: { name: "manual", include: MANUAL, sequence } },
-      { extends: true, test: { name: "last", include: LAST, sequence: { groupOrder: 2 } } },
-    ],
-  },
+export default defineConfig(({ mode }) => {
+  const namesFiles = parseCLI(["vitest", ...process.argv.slice(2)]).filter.length > 0;
+  const exclude = [...ELSEWHERE, ...(mode === "all" || namesFiles ? [] : LEFT_OUT)];
+  // With order 0 and a single worker, vitest would run a group after all others.
+  const project = (name: string, include: string[], others: string[], groupOrder = 1) => ({
+    extends: true as const,
+    test: { name, include, exclude: [...exclude, ...others], sequence: { groupOrder } },
+  });
+  const projects = [
+    project("main", ["{common,node,operator,test}/**/*.test.ts"], [...HUB_TESTS, ...LAST]),
+    project("hub", HUB_TESTS, LAST),
+    project("last", LAST, [], 2),
+  ];
+  return { test: { ...SHARED, projects } };
 });
