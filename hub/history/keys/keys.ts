@@ -14,7 +14,7 @@ const KEY_BYTES = 32;
 const HASH_CHARACTERS = 20;
 const PAGE_ROWS = 250;
 
-/** What a person's key entry records about their history. See `FileStates`. */
+/** The state of a person's history, as their key entry records it. See `FileStates`. */
 export interface FileState {
   /** The names of files whose loss would leave no gap between the others. */
   readonly files: readonly string[];

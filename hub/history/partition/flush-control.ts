@@ -1,7 +1,7 @@
 import type { Partition } from "./partition.ts";
 import type { Person } from "./person.ts";
 
-/** What writes need from the `Flusher`, which moves their changes into files. */
+/** The part of the `Flusher` that writes use. It moves their changes into files. */
 export interface FlushControl {
   /** Returns whether a partition has so many unflushed changes that writes must call `admit`. */
   isBehind(partition: Partition): boolean;
