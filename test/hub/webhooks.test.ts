@@ -160,6 +160,18 @@ describe("an endpoint", () => {
     await expect.poll(app.info).toMatchObject({ waiting: 0, failed: 0 });
   });
 
+  it("drops an event whose call fails after the endpoint has been removed and added again", async () => {
+    const app = await startApp();
+    const response = Promise.withResolvers<number>();
+    app.respond = () => response.promise;
+    await append("guy", "in flight");
+    await expect.poll(() => app.attempts).toHaveLength(1);
+    await call(shared, "DELETE", app.path);
+    await call(shared, "PUT", app.path, { url: `${shared.url}/livez` });
+    response.resolve(500);
+    await expect.poll(app.info).toMatchObject({ waiting: 0, failed: 0 });
+  });
+
   it("retries after a timeout, and is disabled if too much waits", async () => {
     const testing = { ...TIMES, webhookMs: 30, setAsideMs: 3_600_000, waitingBytesForEndpoint: 20_000 };
     await using hub = await startTestHub({ delivery: { testing } });

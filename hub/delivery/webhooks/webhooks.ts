@@ -301,6 +301,8 @@ export class Webhooks {
       result: failure === undefined ? "ok" : isSetAside ? "failed" : "retry",
     });
     if (failure === undefined) return DONE;
+    // A removal discards only the events that wait, so a new endpoint of the same name would inherit this one.
+    if (this.#endpoints.find(name)?.createdMs !== endpoint.createdMs) return SKIPPED;
     if (isGone) {
       await this.#endpoints.suspend(endpoint);
       if (this.#endpoints.find(name)?.isGone === true) return SUSPENDED;
