@@ -5,7 +5,8 @@ import { type Browser, chromium } from "playwright-core";
 /** A third-party host name, which the test browser resolves to loopback. */
 export const OTHER_SITE = "other-site.example";
 
-const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
+/** The headless shell comes first. It renders like Chromium, and uses less processor time without the browser's UI. */
+const NAMES = ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 const ON_MACOS = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";
 
 /** Launches `CONCORD_TEST_BROWSER`, or Chromium or Chrome from the PATH. It never downloads a browser. */
@@ -15,7 +16,7 @@ export async function launchBrowser(): Promise<Browser> {
   const executablePath = process.env["CONCORD_TEST_BROWSER"] ?? candidates.find((path) => existsSync(path));
   if (executablePath === undefined)
     throw new Error(
-      "This needs Chromium or Chrome. Install one (apt-get install chromium), or set CONCORD_TEST_BROWSER",
+      "This needs Chromium or Chrome. Install one (apt-get install chromium-headless-shell), or set CONCORD_TEST_BROWSER",
     );
   return chromium.launch({
     executablePath,
