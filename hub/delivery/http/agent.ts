@@ -2,7 +2,7 @@ import { maxHeaderSize } from "node:http";
 import type { Agent } from "undici";
 import { UnreachableError } from "./addresses.ts";
 import { codeOf, type Connections } from "./connections.ts";
-import { normalizeHeads, ProtocolError } from "./response-head.ts";
+import { normalizeHeads, ProtocolError } from "./response-normalizer.ts";
 
 /** The size limit for the head of a response. */
 export const HEAD_BYTES = 4 * maxHeaderSize;

@@ -2,7 +2,7 @@ import { pipeline, type Transform } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import * as zlib from "node:zlib";
 import { ignore } from "../../../common/concurrency.ts";
-import { ProtocolError } from "./response-head.ts";
+import { ProtocolError } from "./response-normalizer.ts";
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
