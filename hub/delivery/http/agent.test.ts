@@ -6,6 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
 import * as zlib from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { Prng } from "../../../test/support/prng.ts";
 import type { HttpRequest } from "../../connectors/connector.ts";
 import { HEAD_BYTES } from "./agent.ts";
 import { type CallContext, HttpClient, RESPONSE_BYTES } from "./http-client.ts";
@@ -41,6 +42,15 @@ async function serve(respond: (socket: Socket) => unknown = (socket) => socket.w
   const download = async (context: CallContext = {}) =>
     buffer((await client.open({ method: "POST", url }, context)).body);
   return { client, url, download, post, upload, sockets, requests };
+}
+
+/** Returns a list that gets the client's socket of each request. */
+function recordWrites(): Socket[] {
+  const sockets: Socket[] = [];
+  const onWritten = (message: unknown) => void sockets.push((message as { socket: Socket }).socket);
+  subscribe("undici:client:sendHeaders", onWritten);
+  onTestFinished(() => void unsubscribe("undici:client:sendHeaders", onWritten));
+  return sockets;
 }
 
 function advanceClock(ms: number): void {
@@ -142,12 +152,9 @@ test("closing the client fails running and later requests", async () => {
 test.each(["UND_ERR_INFO", "UND_ERR_SOCKET", "ECONNRESET"])(
   "a written request is not repeated after its connection fails with %s",
   async (code) => {
-    let written: Socket | undefined;
-    const onWritten = (message: unknown) => void (written = (message as { socket: Socket }).socket);
-    subscribe("undici:client:sendHeaders", onWritten);
-    onTestFinished(() => void unsubscribe("undici:client:sendHeaders", onWritten));
+    const written = recordWrites();
     const { post, requests } = await serve((socket) =>
-      requests.length === 2 ? written?.destroy(Object.assign(new Error(), { code })) : socket.write(ok("right")),
+      requests.length === 2 ? written[1]?.destroy(Object.assign(new Error(), { code })) : socket.write(ok("right")),
     );
     const onWrite = vi.fn();
     await post();
@@ -160,7 +167,7 @@ const OK = "HTTP/1.1 200 OK\r\n";
 const LENGTH = "Content-Length: 2\r\n";
 const CHUNKED = `${OK}Transfer-Encoding: chunked\r\n\r\n`;
 
-test.each([
+const UNUSUAL = [
   `${OK}${LENGTH}${LENGTH}\r\nab`,
   `${OK}Content-Length: 2, 2\r\n\r\nab`,
   `${OK}Content-Length: 02 \r\n\r\nab`,
@@ -169,12 +176,56 @@ test.each([
   `${OK}${LENGTH}Transfer-Encoding:\r\n\r\nab`,
   ok("ab", "A: 1\r\n  2\r\nB: \x01\xc3\xa0\r\n__proto__: x\r\nConstructor: c\r\n"),
   `${OK}Transfer-Encoding: chunked\t\r\n\r\n1;x=y\r\na\r\n1\r\nb\r\n0\r\nX: 1\r\n\r\n`,
-])("the response %j is accepted whole and in pieces, and its connection is kept", async (response) => {
+  `${CHUNKED}1   \r\na\r\n01\t\r\nb\r\n000 \r\n\r\n`,
+  `${CHUNKED}1 ; x = "\xff\r\na\r\n1;\r\nb\r\n0;;\r\n\r\n`,
+  `${CHUNKED}2\r\nab\r\n0\r\ndone\r\n folded\r\n${LENGTH}\r\n`,
+  `${OK}Transfer-Encoding: chunked\r\ntransfer-encoding: identity, Chunked\r\n\r\n2 \r\nab\r\n0\r\n\r\n`,
+];
+
+test.each(UNUSUAL)("the response %j is accepted whole and in pieces, and its connection is kept", async (response) => {
   const { post, sockets, requests } = await serve(async (socket) => {
     for (const piece of requests.length === 1 ? [response] : response)
       await setImmediate(socket.setNoDelay().write(piece, "latin1"));
   });
   expect([await post(), await post(), sockets.length]).toEqual(["ab", "ab", 1]);
+});
+
+test.each([
+  [`HTTP/3.0 200 OK\r\n${LENGTH}\r\nab`, "ab"],
+  [`${CHUNKED}A\r\n1 \r\na\r\n0\r\n\r\n0\r\n\r\nsurplus`, "1 \r\na\r\n0\r\n"],
+  [`${OK}Transfer-Encoding: chunked\r\nTransfer-Encoding: identity\r\n\r\n1 \r\na`, "1 \r\na"],
+  ["HTTP/1.1 204 No Content\r\nTransfer-Encoding: chunked\r\n\r\nsurplus\r\n", ""],
+])("the response %j has the body %j", async (response, body) => {
+  const { post } = await serve((socket) => socket.end(response));
+  expect(await post()).toBe(body);
+});
+
+test("the limit for lines does not add up over many chunks", async () => {
+  const { post } = await serve((socket) =>
+    socket.write(`${CHUNKED}${`1;${"x".repeat(HEAD_BYTES / 2)}\r\na\r\n`.repeat(3)}0\r\n\r\n`),
+  );
+  expect(await post()).toBe("aaa");
+});
+
+test("a damaged response neither hangs its call nor becomes the response to the next request", async () => {
+  const random = new Prng(1);
+  const responses: string[] = [];
+  let sender: Socket | undefined;
+  const { post } = await serve((socket) => (sender = socket).write(responses.shift() ?? ok("right"), "latin1"));
+  for (let round = 0; round < 200; round++) {
+    const valid = random.pick(UNUSUAL);
+    const at = random.below(valid.length);
+    const damage = random.pick(["", "\r", "\n", "\r\n", " ", ":", ";", "0", "\xff"]);
+    const damaged = valid.slice(0, at) + damage + valid.slice(at + random.below(3)) + random.pick(["", ok("wrong")]);
+    responses.push(damaged);
+    const call = Promise.allSettled([post({ timeoutMs: 3_600_000 })]);
+    while (responses.length > 0) await setImmediate();
+    // A response that has been cut short can end only with its connection.
+    for (let polls = 0; polls < 10; polls++) await setImmediate();
+    if ((await Promise.race([call, setImmediate()])) === undefined) sender?.end();
+    await call;
+    expect(await post(), JSON.stringify(damaged)).toBe("right");
+  }
 });
 
 test.each([
@@ -184,6 +235,9 @@ test.each([
   ["headers are invalid", `${OK}${LENGTH}Transfer-Encoding: chunked\r\n\r\n`],
   ["ambiguous", `${OK}Content-Length: 1\r\n${LENGTH}\r\n`],
   ["a chunk is invalid", `${CHUNKED}1\r\nab\r\n`],
+  ["a chunk is invalid", `${CHUNKED}0x1\r\n`],
+  ["a chunk is invalid", `${CHUNKED}1 1\r\n`],
+  ["too long", `${CHUNKED}1;${"a".repeat(HEAD_BYTES)}`],
   ["too long", OK + "a".repeat(HEAD_BYTES)],
   ["too long", "HTTP/1.1 100 Continue\r\n\r\n".repeat(HEAD_BYTES / 16)],
   ["too long", `${CHUNKED}0\r\n${"a: 1\r\n".repeat(HEAD_BYTES)}`],
@@ -199,6 +253,18 @@ test("a slow reader gets a complete body after the server has closed the connect
   const response = await client.open({ method: "POST", url }, {});
   await expect.poll(() => sockets[0]?.destroyed).toBe(true);
   expect(await buffer(response.body)).toHaveLength(body.length);
+});
+
+test("a slow reader of padded chunks stops the server, and then gets all of them", async () => {
+  const [chunk, count] = [`10000 \r\n${"a".repeat(0x10000)}\r\n`, 32];
+  const written = recordWrites();
+  const { client, url } = await serve((socket) => socket.end(`${CHUNKED}${chunk.repeat(count)}0\r\n\r\n`));
+  const response = await client.open({ method: "POST", url }, {});
+  const socket = written[0]!;
+  await expect.poll(() => socket.readableLength).toBeGreaterThanOrEqual(socket.readableHighWaterMark);
+  await setImmediate();
+  expect(socket.bytesRead).toBeLessThan((count / 2) * chunk.length);
+  expect(await buffer(response.body)).toHaveLength(count * 0x10000);
 });
 
 const serveEncoded = (coding: string, body: Buffer) =>

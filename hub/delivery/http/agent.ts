@@ -2,7 +2,7 @@ import { maxHeaderSize } from "node:http";
 import type { Agent } from "undici";
 import { UnreachableError } from "./addresses.ts";
 import { codeOf, type Connections } from "./connections.ts";
-import { normalizeHeads, ProtocolError } from "./response-normalizer.ts";
+import { normalizeResponses, ProtocolError } from "./response-normalizer.ts";
 
 /** The size limit for the head of a response. */
 export const HEAD_BYTES = 4 * maxHeaderSize;
@@ -25,7 +25,7 @@ export async function openAgent(connections: Connections): Promise<Agent> {
     bodyTimeout: 0,
     connect({ protocol, host }, done) {
       connections.open(new URL(`${protocol}//${host}`)).then(
-        (socket) => done(null, normalizeHeads(socket, HEAD_BYTES)),
+        (socket) => done(null, normalizeResponses(socket, HEAD_BYTES)),
         (error: unknown) => done(error as Error, null),
       );
     },
