@@ -94,6 +94,8 @@ export class Delivery {
   readonly #keepers = new DisposableStack();
   readonly #stopping = new AbortController();
   readonly #aborting = new AbortController();
+  /** Resolves when the events of removed endpoints are gone. A new endpoint waits for that, so it inherits none. */
+  #endpointCleanup: Promise<unknown> = Promise.resolve();
   #background: Promise<unknown> | undefined;
   #closed: Promise<void> | undefined;
 
@@ -156,7 +158,7 @@ export class Delivery {
       ...shared,
       hooks: {
         adding: () => delivery.#context.checkpointAll().catch(ignore),
-        changed: (name) => void delivery.#logged("cleanup of an endpoint", () => delivery.webhooks.changed(name)),
+        changed: (name) => delivery.#endpointChanged(name),
         health: (name, scope) => delivery.#endpointHealth(name, scope),
       },
     });
@@ -184,7 +186,10 @@ export class Delivery {
     });
     const queues: Queues = new Queues(backlogs, times, logger);
     const resolver = new AddressResolver(engine, store, `${prefix}aliases/`);
-    const checkpointEach = hubs.atEach("checkpoint", () => backlogs.caughtUp().then(() => backlogs.checkpoint()));
+    const checkpointEach = hubs.atEach("checkpoint", async () => {
+      await Promise.all([backlogs.caughtUp(), delivery.#endpointCleanup]);
+      await backlogs.checkpoint();
+    });
     const parts = {
       engine,
       store,
@@ -330,7 +335,14 @@ export class Delivery {
   #accountChanged(name: string): void {
     this.#paces.forget(name);
     for (const kind of ["send", "download"]) this.#context.queues.find(`${kind}/${name}`)?.reset();
-    if (this.accounts.find(name) === undefined) void this.#prune(name);
+    if (this.accounts.find(name) !== undefined) return;
+    this.#sender.accountRemoved(name);
+    void this.#prune(name);
+  }
+
+  #endpointChanged(name: string): void {
+    const cleanup = this.#logged("cleanup of an endpoint", () => this.webhooks.changed(name));
+    this.#endpointCleanup = this.#endpointCleanup.then(() => cleanup);
   }
 
   async #health(queue: string): Promise<Health> {

@@ -60,6 +60,8 @@ export class Sender {
   readonly #context: Context;
   readonly #streams: Streams;
   readonly #calls = new Map<string, InFlight<Call, true>>();
+  /** The tasks that were queued when their account was removed. A new account of that name must not send them. */
+  readonly #orphans = new WeakSet<Task>();
   /** A result reaches the history even if its partition has moved during the call. */
   readonly #progress: ForPerson<News, Message | undefined>;
   readonly #addStranded: (pseudonym: string) => Promise<boolean>;
@@ -129,6 +131,12 @@ export class Sender {
     await Promise.all([this.scheduler.run(), Promise.allSettled(own.map(({ recorded }) => recorded))]);
   }
 
+  accountRemoved(name: string): void {
+    const queue = this.#context.queues.find(`send/${name}`);
+    if (queue === undefined) return;
+    for (const lane of queue.lanes) for (const task of queue.tasksOf(lane)) this.#orphans.add(task);
+  }
+
   running(account: string): Call[] {
     return this.#calls.get(account)?.keys() ?? [];
   }
@@ -144,7 +152,10 @@ export class Sender {
     if (!this.scheduler.keeps(task, run.mayHaveArrived)) return SKIPPED;
     backlog.attempts.setRunning(task, true);
     try {
-      return await this.#attempt(name, task, run);
+      const outcome = await this.#attempt(name, task, run);
+      const isFailure = outcome.result === "retry" || outcome.result === "unknown";
+      // The failure of a removed account must not pause the queue, which a new account may have by now.
+      return isFailure && this.#orphans.has(task) ? { result: "skipped", more: true } : outcome;
     } finally {
       backlog.attempts.setRunning(task, false);
       if (!run.mayHaveArrived) backlog.attempts.clear(task);
@@ -156,7 +167,8 @@ export class Sender {
     if (due === undefined) return SKIPPED;
     const { message, changedMs, person } = due;
     const account = this.#context.accounts.find(name);
-    if (account === undefined) return this.#giveUp(name, task, { reason: "account_removed" });
+    if (account === undefined || this.#orphans.has(task))
+      return this.#giveUp(name, task, { reason: "account_removed" });
     if (message.status === "open")
       return this.#streams.show(account, task, message, Math.abs(Date.now() - changedMs), async () => {
         await run.backlog.noteAttempt(task);

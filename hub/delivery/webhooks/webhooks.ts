@@ -140,16 +140,20 @@ export class Webhooks {
     return this.#endpoints.find(name)?.isDisabled === false && !this.#givenUp.has(name);
   }
 
-  /** Removes the waiting events of an endpoint that is disabled or removed. */
+  /** Removes the events of an endpoint that is disabled or removed, including those that are being sent. */
   async #discard(name: string): Promise<void> {
     if (this.#isActive(name)) return;
-    const { queues } = this.#context;
+    const { queues, backlogs } = this.#context;
+    const queue = queues.get(`webhook/${name}`);
+    const drop = (task: Task): void => backlogs.find(task.pseudonym)?.drop(task);
     this.#pulled().withdraw(() => true, name);
-    for (const tasks of queues.get(`webhook/${name}`).takeExpired(Infinity)) {
-      for (const task of tasks) queues.finish(task);
+    for (const tasks of queue.takeExpired(Infinity)) {
+      for (const task of tasks) drop(task);
       await personSlice(`webhook/${name}`);
       if (this.#isActive(name)) return;
     }
+    // Only running tasks are left. If they failed, a new endpoint of the same name would inherit them.
+    for (const task of [...queue.lanes].flatMap((lane) => queue.tasksOf(lane))) if (queue.drop(task)) drop(task);
   }
 
   /** Reacts to an endpoint that was saved, disabled or removed. */
@@ -301,13 +305,12 @@ export class Webhooks {
       result: failure === undefined ? "ok" : isSetAside ? "failed" : "retry",
     });
     if (failure === undefined) return DONE;
-    // A removal discards only the events that wait, so a new endpoint of the same name would inherit this one.
-    if (this.#endpoints.find(name)?.createdMs !== endpoint.createdMs) return SKIPPED;
+    if (backlog.isDropped(task)) return SKIPPED;
     if (isGone) {
       await this.#endpoints.suspend(endpoint);
       if (this.#endpoints.find(name)?.isGone === true) return SUSPENDED;
     }
-    if (!isSetAside || backlog.isDropped(task)) return failure;
+    if (!isSetAside) return failure;
     await this.setAside(name, [task], { problem: failure.detail });
     return SKIPPED;
   }

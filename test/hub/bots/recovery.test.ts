@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { connect } from "../../../hub/client/index.ts";
 import type { LeasedTurn } from "../../../hub/delivery/turn-schema.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
@@ -129,6 +129,40 @@ test("waiting and leased turns go to the URL when the endpoint gets one, and go 
   await rig.delivery.endpoints.remove("bot");
   expect(await waiting).toBeUndefined();
   await expect(next()).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
+});
+
+test("an endpoint that is added again inherits no leased turn, even while its stream is being closed", async () => {
+  const { rig, say, next } = await open();
+  await say("old");
+  const { lease } = (await next())!;
+  await rig.delivery.turns.reply("bot", { lease, status: "open" });
+  const unlocked = gate();
+  const locked = rig.engine.runner.write(rig.engine.pseudonymOf("shop:ann"), () => unlocked.promise);
+  await rig.delivery.endpoints.remove("bot");
+  await rig.delivery.endpoints.put("bot", { pull: true });
+  unlocked.resolve(undefined);
+  await locked;
+  await say("new");
+  expect(await next()).toMatchObject({ text: "new" });
+});
+
+test("an endpoint that is added again inherits nothing of a queue that takes a while to discard", async () => {
+  const { rig, say, next } = await open();
+  const { endpoints, webhooks } = rig.delivery;
+  await say("old");
+  await expect.poll(async () => (await endpoints.get("bot")).waiting).toBe(1);
+  const slowCleanup = gate();
+  vi.spyOn(webhooks, "changed").mockImplementationOnce((name) =>
+    slowCleanup.promise.then(() => webhooks.changed(name)),
+  );
+  await endpoints.remove("bot");
+  const added = endpoints.put("bot", { pull: true });
+  // These writes take longer than saving an endpoint would.
+  for (let write = 0; write < 5; write++) await rig.delivery.accounts.put("shop", rig.channel.account);
+  slowCleanup.resolve(undefined);
+  await added;
+  await say("new");
+  expect(await next()).toMatchObject({ text: "new" });
 });
 
 test.each(["", "x", "1.", "99999.a", "-1.a", "0.unknown"])("the lease %j is lost", async (lease) => {

@@ -130,6 +130,21 @@ test("removing an account fails its waiting messages, and a running call is stil
   await expect(rig.send("ann", "more")).rejects.toMatchObject(code("NOT_FOUND"));
 });
 
+test("an account that is added again inherits neither the messages nor the rate limit of the old one", async () => {
+  const rig = await TestDelivery.open();
+  const held = Promise.withResolvers<undefined>();
+  rig.channel.fault({ hold: held.promise, retryAfterSeconds: 3600 });
+  const old = await rig.sendMany(2, () => ({ to: "ann" }));
+  await expect.poll(() => rig.channel.requests).toHaveLength(1);
+  await rig.delivery.accounts.remove("shop");
+  const channel = await rig.addAccount("shop", new MockService());
+  held.resolve(undefined);
+  for (const message of old)
+    expect(await rig.reached("failed", message)).toMatchObject({ error: { reason: "account_removed" } });
+  await rig.reached("sent", await rig.send("ann", "new"));
+  expect(channel.texts("ann")).toEqual(["new"]);
+});
+
 test.each([
   ["deleting a message", (rig: TestDelivery) => rig.engine.delete("shop:ann", "secret")],
   ["deleting a conversation", (rig: TestDelivery) => rig.engine.deleteConversation("shop:ann", "shop")],
