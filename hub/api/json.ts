@@ -1,5 +1,6 @@
 import { printable } from "../../node/api/http/exchange.ts";
 import { invalidArgument } from "../../common/errors.ts";
+import { closingQuote, wellFormed } from "../../common/text/json-scanner.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import type { Steps } from "../load/time-slices.ts";
 import { checkFields, checkParts, isBatch, STEP_TOKENS, tooDeep } from "./decoding.ts";
@@ -58,7 +59,7 @@ function* scan(text: string): Steps<{ readonly levels: number; readonly cuts: re
       checkParts(++parts);
       continue;
     } else if (first === '"') {
-      COLON.lastIndex = at = stringEnd(text, at);
+      COLON.lastIndex = at = Math.min(closingQuote(text, at) + 1, text.length);
       const isName = COLON.test(text) && open.length > 0;
       const string = isName || hasEscapes ? stringAt(text, from, at, isName) : "";
       if (isName) {
@@ -85,23 +86,11 @@ function addName(names: Set<string>, name: string): void {
   checkFields(names.add(name).size);
 }
 
-/** Returns the position after the closing quote, or the end of the text. */
-function stringEnd(text: string, from: number): number {
-  for (let quote = text.indexOf('"', from); quote >= 0; quote = text.indexOf('"', quote + 1)) {
-    let before = quote;
-    while (text[before - 1] === "\\") before--;
-    if ((quote - before) % 2 === 0) return quote + 1;
-  }
-  return text.length;
-}
-
 /** Checks a string's escapes. The result is exact only for a name. */
 function stringAt(text: string, from: number, to: number, isName: boolean): string {
   const content = text.slice(from + 1, to - 1);
   if (!(isName ? content.includes("\\") : /\\ud/i.test(content))) return content;
-  const string = parse(text.slice(from, to)) as string;
-  if (!/\p{Cs}/u.test(string)) return string;
-  throw invalidArgument(`The body contains an unpaired surrogate in the string at position ${from}`);
+  return wellFormed(parse(text.slice(from, to)) as string, from);
 }
 
 function checkExact(text: string): void {
@@ -130,7 +119,7 @@ export function* splitRows(text: string): Steps<{ columns: unknown; rows: string
     const token = text[(at = STRUCTURE.lastIndex) - 1];
     // The columns are a list in the result, and each row is an object in a second list.
     const wanted = columns === undefined ? 1 : 2;
-    if (token === '"') at = stringEnd(text, at);
+    if (token === '"') at = closingQuote(text, at) + 1;
     else if (token === "{" || token === "[") {
       if (depth++ === wanted) [start, parts] = [at - 1, 0];
       checkParts(++parts);

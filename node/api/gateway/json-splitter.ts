@@ -1,10 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { invalidArgument, ConcordError } from "../../../common/errors.ts";
+import { closingQuoteInBytes, JSON_BYTE } from "../../../common/text/json-scanner.ts";
 
-const QUOTE = 0x22;
-const BACKSLASH = 0x5c;
-const OPENING: ReadonlySet<number> = new Set([0x7b, 0x5b]);
-const CLOSING: ReadonlySet<number> = new Set([0x7d, 0x5d]);
 const WHITE_SPACE: ReadonlySet<number> = new Set([0x20, 0x09, 0x0a, 0x0d]);
 
 /**
@@ -18,6 +15,7 @@ export class JsonSplitter {
   #bytes = 0;
   #depth = 0;
   #inString = false;
+  /** The last chunk has ended with the backslash of an escape. */
   #escaped = false;
 
   /** @param bytesMax - maximum size of one object */
@@ -37,28 +35,26 @@ export class JsonSplitter {
   *push(chunk: Buffer): Generator<string> {
     let from = 0;
     for (let at = 0; at < chunk.length; at += 1) {
+      if (this.#inString) {
+        at = closingQuoteInBytes(chunk, this.#escaped ? at + 1 : at);
+        this.#inString = at >= chunk.length;
+        this.#escaped = at > chunk.length;
+        continue;
+      }
       const byte = chunk[at] ?? 0;
       if (this.#depth === 0) {
         if (WHITE_SPACE.has(byte)) continue;
-        if (byte !== 0x7b) throw invalidArgument("The body must be a sequence of JSON objects");
+        if (byte !== JSON_BYTE.openBrace) throw invalidArgument("The body must be a sequence of JSON objects");
         from = at;
       }
-      this.#step(byte);
+      if (byte === JSON_BYTE.quote) this.#inString = true;
+      else if (byte === JSON_BYTE.openBrace || byte === JSON_BYTE.openBracket) this.#depth += 1;
+      else if (byte === JSON_BYTE.closeBrace || byte === JSON_BYTE.closeBracket) this.#depth -= 1;
       if (this.#depth > 0) continue;
       this.#keep(chunk.subarray(from, at + 1));
       yield this.#take();
     }
     if (this.#depth > 0) this.#keep(chunk.subarray(from));
-  }
-
-  #step(byte: number): void {
-    if (this.#escaped) this.#escaped = false;
-    else if (this.#inString) {
-      if (byte === BACKSLASH) this.#escaped = true;
-      else if (byte === QUOTE) this.#inString = false;
-    } else if (byte === QUOTE) this.#inString = true;
-    else if (OPENING.has(byte)) this.#depth += 1;
-    else if (CLOSING.has(byte)) this.#depth -= 1;
   }
 
   #keep(piece: Buffer): void {

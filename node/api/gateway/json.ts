@@ -1,4 +1,5 @@
 import { invalidArgument } from "../../../common/errors.ts";
+import { closingQuote, wellFormed } from "../../../common/text/json-scanner.ts";
 import { FIELDS_LEAST, tooManyFields } from "../../contract/load-limits.ts";
 import { printable } from "../http/exchange.ts";
 
@@ -63,8 +64,6 @@ export const STEP_VALUES = 8192;
 const SPACE = 0x20;
 const WHITE_SPACE = /[ \t\n\r]*/y;
 const NUMBER = /-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?/y;
-/** With the `u` flag a surrogate pair is one character, so only lone surrogates match. */
-const LONE_SURROGATE = /\p{Surrogate}/u;
 const LITERAL = /true|false|null/y;
 
 /** A short string of printable ASCII characters without escapes needs no decoding. */
@@ -154,11 +153,8 @@ class Reader {
       this.#at = PLAIN_STRING.lastIndex;
       return this.#text.slice(from + 1, this.#at - 1);
     }
-    let to = from;
-    do {
-      to = this.#text.indexOf('"', to + 1);
-      if (to < 0) throw invalidArgument("The body is not valid JSON: unterminated string");
-    } while (this.#isEscaped(to, from));
+    const to = closingQuote(this.#text, from + 1);
+    if (to === this.#text.length) throw invalidArgument("The body is not valid JSON: unterminated string");
     this.#at = to + 1;
     const literal = this.#text.slice(from, this.#at);
     let text: string;
@@ -169,15 +165,7 @@ class Reader {
         `The body is not valid JSON: the string at position ${from} contains an invalid character or escape`,
       );
     }
-    if (LONE_SURROGATE.test(text))
-      throw invalidArgument(`The body contains an unpaired surrogate in the string at position ${from}`);
-    return text;
-  }
-
-  #isEscaped(at: number, from: number): boolean {
-    let backslashes = 0;
-    while (at - backslashes - 1 > from && this.#text[at - backslashes - 1] === "\\") backslashes += 1;
-    return backslashes % 2 === 1;
+    return wellFormed(text, from);
   }
 
   #scalar(): JsonValue {
