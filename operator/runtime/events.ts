@@ -4,7 +4,7 @@ import { isForbidden, isNotFound } from "./api-error.ts";
 import { type KubernetesObject, type ObjectMeta, RESOURCES } from "./kubernetes-object.ts";
 import type { Logger } from "./logger.ts";
 import { microTime } from "./micro-time.ts";
-import { TokenBucket } from "./rate-limiter.ts";
+import { TokenBucket } from "../../common/token-bucket.ts";
 import type { RestClient } from "./rest-client.ts";
 
 /** The content of an Event. */
@@ -80,7 +80,9 @@ export class EventRecorder {
       if (known.writtenCount === 1 || nowMs - known.writtenMs >= SERIES_WRITE_MS) this.#spawn(this.#writeSeries(known));
       return;
     }
-    if (!this.#bucket(object).tryAcquire()) return;
+    const bucket = this.#bucket(object);
+    if (bucket.waitMs() > 0) return;
+    bucket.reserve();
     this.#evict(nowMs);
     const namespace = object.metadata.namespace ?? "default";
     const name = `${object.metadata.name}.${randomBytes(8).toString("hex")}`;

@@ -10,7 +10,7 @@ import {
   resourceTypeOf,
 } from "./kubernetes-object.ts";
 import { FIELD_MANAGER, STATUS_FIELD_MANAGER } from "../resources/labels.ts";
-import { TokenBucket } from "./rate-limiter.ts";
+import { TokenBucket } from "../../common/token-bucket.ts";
 import { readWatchEvents, type WatchEvent, type WatchTimeouts } from "./watch-stream.ts";
 
 export interface RestClientOptions {

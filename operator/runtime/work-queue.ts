@@ -1,5 +1,5 @@
 import { backoffMs } from "../../common/timing.ts";
-import { TokenBucket } from "./rate-limiter.ts";
+import { TokenBucket } from "../../common/token-bucket.ts";
 
 /** Observer of a queue, in the terms of client-go's workqueue metrics. Times in milliseconds. */
 export interface WorkQueueMetrics {
@@ -45,11 +45,7 @@ export class WorkQueue {
   constructor(options: WorkQueueOptions = {}) {
     this.#options = options;
     this.#now = options.now ?? (() => performance.now());
-    this.#bucket = new TokenBucket({
-      perSecond: options.perSecond ?? 10,
-      burst: options.burst ?? 100,
-      now: this.#now,
-    });
+    this.#bucket = new TokenBucket({ perSecond: options.perSecond ?? 10, burst: options.burst ?? 100 });
   }
 
   get depth(): number {
@@ -106,7 +102,7 @@ export class WorkQueue {
     this.#failures.set(key, failures + 1);
     this.#options.metrics?.retried();
     const itemMs = backoffMs(failures, this.#options.itemBaseMs ?? 5, this.#options.itemMaxMs ?? 300_000);
-    const waitMs = Math.max(itemMs, this.#bucket.reserve());
+    const waitMs = Math.max(itemMs, this.#bucket.reserve(this.#now()));
     this.addAfter(key, waitMs);
     return waitMs;
   }

@@ -3,16 +3,15 @@
  * traffic of the same user or tenant cannot starve them. Beyond its allowance, such a request counts like any other.
  */
 import { hash } from "node:crypto";
+import type { Rate } from "../../../common/token-bucket.ts";
 import type { KeyRange, Operation } from "../../contract/operations.ts";
 import type { Command } from "../../machine/commands.ts";
 import { compareBytes, isSingleKey } from "../../machine/key-range.ts";
 import type { AccessState } from "../../runtime/node-api.ts";
 
 /** A token bucket that each user has under this name. */
-export interface Allowance {
+export interface Allowance extends Rate {
   readonly name: string;
-  readonly perSecond: number;
-  readonly burst: number;
 }
 
 /** Clients renew three times per TTL, and the shortest TTL is 2 s. */

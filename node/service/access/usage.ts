@@ -1,4 +1,5 @@
 import { ConcordError } from "../../../common/errors.ts";
+import { TokenBucket } from "../../../common/token-bucket.ts";
 import { dayOf } from "../../machine/access/apply.ts";
 import { MEMBER, type Tenant, type Token, type User } from "../../machine/access/objects.ts";
 import { ACCESS_LIMITS } from "../../machine/access/shape.ts";
@@ -10,15 +11,10 @@ import { BoundedMap } from "./bounded-map.ts";
 
 const ALLOWANCES_MAX = 100_000;
 
-interface Bucket {
-  readonly left: number;
-  readonly atMs: number;
-}
-
 /** Limits the requests of users and tenants that have a limit: a token bucket that holds one second's worth. */
 export class RequestRates {
-  readonly #buckets = new WeakMap<User | Tenant, Bucket>();
-  readonly #allowances = new BoundedMap<string, Bucket>(ALLOWANCES_MAX);
+  readonly #buckets = new WeakMap<User | Tenant, TokenBucket>();
+  readonly #allowances = new BoundedMap<string, TokenBucket>(ALLOWANCES_MAX);
 
   /**
    * Counts a request against several limits. If one of them rejects it, it counts against none.
@@ -30,26 +26,35 @@ export class RequestRates {
    */
   count(owners: readonly (User | Tenant)[], nowMs: number, delayMsMax = 0): number {
     let delayMs = 0;
-    const buckets = owners.map((owner) => {
-      const rate = rateOf(owner);
-      const bucket = refilled(this.#buckets.get(owner), rate, rate, nowMs);
-      delayMs = Math.max(delayMs, ((1 - bucket.left) * 1000) / rate);
+    for (const owner of owners) {
+      delayMs = Math.max(delayMs, this.#bucketOf(owner).waitMs(nowMs));
       if (delayMs > delayMsMax) throw overLimit(owner);
-      return [owner, bucket] as const;
-    });
-    for (const [owner, { left }] of buckets) this.#buckets.set(owner, { left: left - 1, atMs: nowMs });
+    }
+    for (const owner of owners) this.#bucketOf(owner).reserve(nowMs);
     return delayMs;
   }
 
   /** Takes one request from each of a user's allowances, if there are any and all have capacity. */
   exempts(user: User, allowances: readonly Allowance[], nowMs: number): boolean {
-    const buckets = allowances.map(({ name, perSecond, burst }) => {
-      const key = `${name} ${user.name}`;
-      return [key, refilled(this.#allowances.get(key), perSecond, burst, nowMs)] as const;
-    });
-    if (buckets.length === 0 || buckets.some(([, { left }]) => left < 1)) return false;
-    for (const [key, { left }] of buckets) this.#allowances.set(key, { left: left - 1, atMs: nowMs });
-    return true;
+    // A request that names one allowance several times takes from it once.
+    const buckets = new Map<string, TokenBucket>();
+    for (const allowance of allowances) {
+      const key = `${allowance.name} ${user.name}`;
+      const bucket = this.#allowances.get(key) ?? new TokenBucket(allowance);
+      if (bucket.waitMs(nowMs) > 0) return false;
+      buckets.set(key, bucket);
+    }
+    for (const [key, bucket] of buckets) {
+      bucket.reserve(nowMs);
+      this.#allowances.set(key, bucket);
+    }
+    return buckets.size > 0;
+  }
+
+  #bucketOf(owner: User | Tenant): TokenBucket {
+    const bucket = this.#buckets.get(owner) ?? new TokenBucket({ perSecond: rateOf(owner), burst: rateOf(owner) });
+    this.#buckets.set(owner, bucket);
+    return bucket;
   }
 }
 
@@ -61,11 +66,6 @@ export function limitedOwners(access: AccessView, users: readonly User[]): (User
 
 function rateOf(owner: User | Tenant): number {
   return (owner.kind === "user" ? owner : owner.limits).requestsPerSecond;
-}
-
-function refilled(bucket: Bucket | undefined, perSecond: number, burst: number, nowMs: number): Bucket {
-  const left = bucket === undefined ? burst : bucket.left + ((nowMs - bucket.atMs) * perSecond) / 1000;
-  return { left: Math.min(burst, left), atMs: nowMs };
 }
 
 function overLimit(owner: User | Tenant): ConcordError {
