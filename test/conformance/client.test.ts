@@ -22,6 +22,8 @@ const APIS: readonly (readonly [name: string, open: () => Promise<Api>])[] = [
   ["etcd", etcdApi],
 ];
 const RULES: readonly Rule[] = [...CLIENT, ...ACQUIRE];
+/** This rule waits for the shortest lease, of two seconds, so all APIs run it at the same time. */
+const SLOW_RULE = RULES.find(({ id }) => id === "LEA11")!;
 const RULE_TIMEOUT_MS = 60_000;
 
 /** Each result is `passed`, `failed`, or the missing feature. */
@@ -149,6 +151,20 @@ async function withinOneSecond(work: Promise<void>): Promise<void> {
   await Promise.race([work, pause(1000).then(() => Promise.reject(new Error("The rule timed out")))]);
 }
 
+async function check(name: string, api: Api, rule: Rule): Promise<void> {
+  const missing = (rule.needs ?? []).find((feature) => api.lacks[feature] !== undefined);
+  if (missing !== undefined) {
+    results.set(at(name, rule), missing);
+    reasons.add(`– ${name} has no ${missing}: ${api.lacks[missing] ?? ""}`);
+    return;
+  }
+  results.set(at(name, rule), "failed");
+  await rule.run(new Trial(api, rule.id));
+  results.set(at(name, rule), "passed");
+}
+
+const titleOf = ({ id, rule }: Rule): string => `[${id}] ${rule}`;
+
 describe.each(APIS)("%s", (name, open) => {
   let api: Api;
   beforeAll(async () => {
@@ -156,19 +172,11 @@ describe.each(APIS)("%s", (name, open) => {
   }, RULE_TIMEOUT_MS);
   afterAll(async () => api.close());
 
-  test.each(RULES.map((rule) => [`[${rule.id}] ${rule.rule}`, rule] as const))(
-    "%s",
-    async (_title, rule) => {
-      const missing = (rule.needs ?? []).find((feature) => api.lacks[feature] !== undefined);
-      if (missing !== undefined) {
-        results.set(at(name, rule), missing);
-        reasons.add(`– ${name} has no ${missing}: ${api.lacks[missing] ?? ""}`);
-        return;
-      }
-      results.set(at(name, rule), "failed");
-      await rule.run(new Trial(api, rule.id));
-      results.set(at(name, rule), "passed");
-    },
-    RULE_TIMEOUT_MS,
-  );
+  const rules = RULES.filter((rule) => rule !== SLOW_RULE).map((rule) => [titleOf(rule), rule] as const);
+  test.each(rules)("%s", (_title, rule) => check(name, api, rule), RULE_TIMEOUT_MS);
+});
+
+test.concurrent.each(APIS)(`%s: ${titleOf(SLOW_RULE)}`, async (name, open) => {
+  const api = await open();
+  await check(name, api, SLOW_RULE).finally(() => api.close());
 });

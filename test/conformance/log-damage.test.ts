@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { crc32 } from "../../node/codec/crc.ts";
 import { ConcordError } from "../../common/errors.ts";
+import type { Disk } from "../../node/storage/disk.ts";
 import { decodeSegmentHeader, encodeSegmentHeader, GROUPS_OFFSET, segmentName } from "../../node/storage/wal/format.ts";
 import type { WalOptions } from "../../node/storage/wal/options.ts";
 import { recoverLog, type RecoverResult } from "../../node/storage/wal/recover.ts";
@@ -65,13 +66,13 @@ function withoutCheckpoint(fill = 1): Image {
   return { disk, history, past: [], least: history.acknowledged - 1 };
 }
 
-function recover(from: Image): RecoverResult {
-  return recoverLog(from.disk.mount(), LOG_DIRECTORY, 0);
+function recover(from: Image, disk = from.disk.mount()): RecoverResult {
+  return recoverLog(disk, LOG_DIRECTORY, 0);
 }
 
 /** Returns whether the damage was detected. Throws if the recovery succeeds with less than `least`. */
-function isFound(from: Image, what: () => string): boolean {
-  const result = recover(from);
+function isFound(from: Image, what: () => string, disk?: Disk): boolean {
+  const result = recover(from, disk);
   if (result.type === "damaged") {
     expect(result.damage.reason, what()).not.toBe("");
     expect(result.damage.segment, what()).toMatch(/^\d{16}\.wal$/);
@@ -83,15 +84,17 @@ function isFound(from: Image, what: () => string): boolean {
   return false;
 }
 
-/** Damages one file, runs a recovery, and restores the file. */
+/** Runs a recovery that reads one file with the damage. */
 function withDamage(from: Image, path: string, what: string, change: (bytes: Uint8Array) => Uint8Array): boolean {
-  const before = from.disk.read(path);
-  from.disk.corrupt(path, change);
-  try {
-    return isFound(from, () => `${what} in ${path}`);
-  } finally {
-    from.disk.corrupt(path, () => before);
-  }
+  const disk = from.disk.mount();
+  const intact = disk.readFile(path);
+  const damaged = change(intact.slice());
+  // Many changes, such as zeros over zeros, leave the file as it was.
+  if (Buffer.compare(damaged, intact) === 0) return false;
+  // Changing the simulated disk and restoring it would copy the file eight times.
+  const readFile = disk.readFile.bind(disk);
+  disk.readFile = (each) => (each === path ? damaged : readFile(each));
+  return isFound(from, () => `${what} in ${path}`, disk);
 }
 
 function flip(from: Image, path: string, offset: number, bit: number): boolean {

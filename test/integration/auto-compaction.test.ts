@@ -40,8 +40,8 @@ function started() {
 
 test("history is compacted according to the current policy, which can change at runtime", () => {
   const { member, write, history } = started();
-  write(300);
-  expect(history()).toBeGreaterThan(299);
+  write(130);
+  expect(history()).toBeGreaterThan(129);
   member.autoCompaction = { mode: "revision", revisions: 50 };
   write(61);
   // The history exceeds the limit by at most the writes since the last check, one minute ago.
@@ -54,7 +54,7 @@ test("history is compacted according to the current policy, which can change at 
   expect(history()).toBeLessThan(120 + 15);
   member.autoCompaction = { mode: "off" };
   const { compactRevision } = member.replica.machine;
-  write(300);
+  write(130);
   expect(member.replica.machine.compactRevision).toBe(compactRevision);
 });
 

@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { sized } from "../support/depth.ts";
 import { etcdClient, startTestServer, type TestServer, rawExchange } from "../support/test-server.ts";
@@ -52,21 +52,15 @@ test("connections beyond the limit do not fill the log [C96]", async () => {
   expect(warnings).toHaveLength(1);
 });
 
-// These wait for the real time limit of 10 seconds.
-describe("a slow client", () => {
-  test("that never finishes its headers cannot keep its connection [C87]", async () => {
-    const server = await open({ maxConnections: 1 });
-    // After one complete request the connection is not evicted, so only the timeout frees its slot.
-    await once(stubborn(server, `${LIVE}\r\n${LIVE}`), "end");
-    await expectSpace(server);
-  });
-
-  test("is disconnected along with hundreds of others, while other clients are served [C87]", async () => {
-    const server = await open();
-    const ends = Array.from({ length: 400 }, (_, at) => once(stubborn(server, at % 2 === 0 ? LIVE : ""), "end"));
-    expect(await requestLive(server)).toContain("200 OK");
-    await Promise.all(ends);
-  });
+// This test waits for the real time limit of 10 seconds.
+test("slow clients are disconnected, also hundreds at once, while other clients are served [C87]", async () => {
+  const [full, crowded] = [await open({ maxConnections: 1 }), await open()];
+  // After one complete request the connection is not evicted, so only the timeout frees its slot.
+  const unfinished = once(stubborn(full, `${LIVE}\r\n${LIVE}`), "end");
+  const ends = Array.from({ length: 400 }, (_, at) => once(stubborn(crowded, at % 2 === 0 ? LIVE : ""), "end"));
+  expect(await requestLive(crowded)).toContain("200 OK");
+  await Promise.all([unfinished, ...ends]);
+  await expectSpace(full);
 });
 
 test("a session does not negotiate compression [C90]", async () => {

@@ -72,7 +72,7 @@ async function runAsEach(
     let code = await once(caller);
     // If the machine pauses, a member closes connections that have been idle for too long.
     for (let tries = 0; LOST.includes(code) && tries < TRIES_MAX; tries++) code = await once(caller);
-    if (code !== rejectedAs)
+    if (code !== rejectedAs && INVALID.includes(code))
       expect.soft(INVALID, `${operation} as ${caller.role}: the sample is wrong`).not.toContain(code);
     results.push(DENIED.includes(code) ? "denied" : "allowed");
   }

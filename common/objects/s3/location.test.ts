@@ -1,4 +1,3 @@
-import { buffer } from "node:stream/consumers";
 import { Value } from "typebox/value";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { BackupDestination } from "../../../operator/api/v1alpha1/backup.ts";
@@ -23,6 +22,8 @@ async function* bytes(length: number): AsyncGenerator<Uint8Array> {
   }
 }
 
+/** The function of `node:stream/consumers` goes through a Blob, which is much slower. */
+const buffer = async (chunks: AsyncIterable<Uint8Array>): Promise<Buffer> => Buffer.concat(await Array.fromAsync(chunks));
 const whole = async (length: number): Promise<Buffer> => buffer(bytes(length));
 
 describe("an S3 object", () => {

@@ -11,6 +11,7 @@ import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { startMember } from "../../support/member.ts";
+import { startShipper, type StopShipper } from "./shipper.ts";
 
 const [FIRST, SECOND] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
 const SUCCESS = { status: 0, err: "" };
@@ -162,19 +163,10 @@ test.each(["whole.snap", "whole.snap.zst", "shipped"])(
 
 describe("an encrypted continuous backup", () => {
   /** Starts a shipper, and returns a function that stops it. */
-  function ship(...argv: readonly string[]): () => Promise<CommandResult> {
-    const stop = new AbortController();
-    const ended = runCommand(["snapshot", "ship", ...argv], {
-      endpoints: url,
-      env: bucket.env,
-      interrupted: stop.signal,
-    });
-    const end = (): Promise<CommandResult> => {
-      stop.abort();
-      return ended;
-    };
-    ends.push(end);
-    return end;
+  function ship(...argv: readonly string[]): StopShipper {
+    const stop = startShipper(argv, { endpoints: url, env: bucket.env });
+    ends.push(stop);
+    return stop;
   }
 
   async function verifies(...argv: readonly string[]): Promise<void> {

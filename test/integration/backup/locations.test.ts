@@ -7,9 +7,9 @@ import { continuousLocation } from "../../../operator/resources/shipper.ts";
 import { type CommandResult, runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { NOW } from "../../support/operator/observed.ts";
-import { ShipperProcess } from "../../support/shipper-process.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { startMember } from "../../support/member.ts";
+import { startShipper, type StopShipper } from "./shipper.ts";
 
 /** Two Kubernetes clusters use the same names and share one bucket. */
 const NAMES = { namespace: "default", name: "demo" } as const;
@@ -161,18 +161,18 @@ test("each cluster deletes and restores only its own continuous backup when the 
     const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env });
     return status === 0 ? (JSON.parse(out) as { readonly clusterId: string }).clusterId : undefined;
   };
-  const ship = (cluster: Cluster, ...flags: string[]): ShipperProcess => {
-    const shipper = new ShipperProcess(location, [cluster.url], flags, bucket.env);
-    ends.push(() => shipper.end("SIGKILL"));
-    return shipper;
+  const ship = (cluster: Cluster, ...flags: string[]): StopShipper => {
+    const stop = startShipper([location, ...flags], { endpoints: cluster.url, env: bucket.env });
+    ends.push(stop);
+    return stop;
   };
   const long = { interval: 300 };
-  const shipper = ship(east!);
+  const stopEast = ship(east!);
   await expect.poll(() => shippedBy("east"), long).toBe(east!.clusterId);
-  await shipper.end("SIGTERM");
+  await stopEast();
   const before = [...bucket.objects.keys()];
 
-  const removing = ship(west!, "--whole-every=1s", "--keep=1s");
+  const stopWest = ship(west!, "--whole-every=1s", "--keep=1s");
   await using store = await connect({ endpoints: [west!.url] });
   const removed = async (): Promise<number> => {
     await store.put("k", "something new for another whole backup");
@@ -180,7 +180,7 @@ test("each cluster deletes and restores only its own continuous backup when the 
   };
   await expect.poll(removed, long).toBeGreaterThan(0);
   // A running shipper could delete files while they are being read.
-  await removing.end("SIGTERM");
+  await stopWest();
   expect([...bucket.objects.keys()]).toEqual(expect.arrayContaining(before));
   // Without the shipper's name, the newest backup would be used, which belongs to the other cluster.
   expect([await shippedBy("east"), await shippedBy("west")]).toEqual([east!.clusterId, west!.clusterId]);

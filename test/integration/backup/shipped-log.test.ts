@@ -3,7 +3,9 @@ import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { folderOf } from "../../../common/objects/locations.ts";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
+import { archivesIn } from "../../../node/backup/archive.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { CHANNELS } from "../../../node/observability/channels.ts";
@@ -17,6 +19,7 @@ import { ShipperProcess } from "../../support/shipper-process.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
 import { startMember } from "../../support/member.ts";
+import { startShipper, type StopShipper } from "./shipper.ts";
 
 let directory: string;
 /** Destination of the shipper. */
@@ -45,7 +48,14 @@ async function startAlone(dataDir: string, ...flags: string[]) {
   return { url: client, server };
 }
 
-function ship(endpoints: readonly string[], location = prefix, env: Record<string, string> = {}): ShipperProcess {
+function ship(endpoints: readonly string[], argv = [prefix], env: Record<string, string> = {}): StopShipper {
+  const stop = startShipper(argv, { endpoints: endpoints.join(","), env });
+  ends.push(stop);
+  return stop;
+}
+
+/** Starts a shipper that a test can send a signal to. */
+function spawnShipper(endpoints: readonly string[], location = prefix, env: Record<string, string> = {}): ShipperProcess {
   const shipper = new ShipperProcess(location, endpoints, [], env);
   ends.push(() => shipper.end("SIGKILL"));
   return shipper;
@@ -69,10 +79,12 @@ async function verified(location = prefix, env: Record<string, string> = {}): Pr
   return status === 0 ? (JSON.parse(out) as Verified) : undefined;
 }
 
-const shippedUpTo = async (revision: number, location = prefix, env: Record<string, string> = {}): Promise<void> => {
-  const last = async (): Promise<number> => (await verified(location, env))?.ranges.at(-1)?.to.revision ?? 0;
-  await until(async () => (await last()) >= revision, { intervalMs: 300 });
-};
+/** Waits for a revision by the names of the files, because a verification would replay the whole log each time. */
+async function shippedUpTo(revision: number, location = prefix, env: Record<string, string> = {}): Promise<void> {
+  const folder = await folderOf(`${location}/`, env);
+  const last = async (): Promise<number> => (await archivesIn(folder))[0]?.ranges().at(-1)?.to.revision ?? 0;
+  await until(async () => (await last()) >= revision, { intervalMs: 100 });
+}
 
 const contentsOf = async (store: Client): Promise<Record<string, string>> =>
   Object.fromEntries((await store.list({ prefix: "" })).map((row) => [row.key, `${row.text()} ${row.lease ?? ""}`]));
@@ -95,7 +107,7 @@ describe("a cluster whose log is shipped", () => {
       history.set(revision, { contents: { ...contents }, timeMs: Date.now() });
       await sleep(5);
     };
-    const first = ship(cluster.urls);
+    const first = spawnShipper(cluster.urls);
     const step = sized(15, 50);
     for (let at = 0; at < step; at += 1) await write(at);
     await shippedUpTo([...history.keys()].at(-1)!);
@@ -144,7 +156,7 @@ describe("a cluster whose log is shipped", () => {
     const before = await startAlone(dataDir);
     const store = await connect({ endpoints: [before.url] });
     const { revision } = await store.put("k", "before");
-    const shipper = ship([before.url]);
+    const shipper = spawnShipper([before.url]);
     await shippedUpTo(revision);
     expect(await shipper.end("SIGTERM")).toBe(0);
     const lost = (await store.put("k", "in between")).revision;
@@ -178,19 +190,21 @@ describe("a bucket", () => {
     const location = "s3://bucket/pre/fix";
     const { url } = await startAlone(join(directory, "a"));
     await using store = await connect({ endpoints: [url] });
-    const shippers = [ship([url], location, bucket.env), ship([url], location, bucket.env)];
+    const killed = spawnShipper([url], location, bucket.env);
+    ship([url], [location], bucket.env);
     const write = async (count: number): Promise<number> => {
       let revision = 0;
       for (let at = 0; at < count; at += 1) ({ revision } = await store.put(`k${at % 10}`, Buffer.alloc(20_000, at)));
       return revision;
     };
     await shippedUpTo(await write(50), location, bucket.env);
+    await expect.poll(() => killed.messages).toContain("Shipping the log");
     let rejected = 0;
     bucket.breaks = () => (rejected += 1) > 0;
     await write(100);
     await expect.poll(() => rejected).toBeGreaterThan(4);
     bucket.breaks = () => false;
-    await shippers[0]!.end("SIGKILL");
+    await killed.end("SIGKILL");
     await shippedUpTo(await write(50), location, bucket.env);
     expect(await verified(location, bucket.env)).toMatchObject({ keys: 10, gaps: [], ranges: [{}] });
   });
@@ -211,13 +225,12 @@ describe("a shipper", () => {
     await using store = await connect({ endpoints: [url] });
     const start = async (env: Record<string, string>) => {
       const address = `127.0.0.1:${await freePort()}`;
-      const shipper = new ShipperProcess(location, [url], [`--metrics-address=${address}`], env);
-      ends.push(() => shipper.end("SIGKILL"));
+      const stop = ship([url], [location, `--metrics-address=${address}`], env);
       const state = async (): Promise<State | undefined> => {
         const response = await fetch(`http://${address}/status`).catch(() => undefined);
         return response?.json() as Promise<State | undefined>;
       };
-      return { shipper, state };
+      return { stop, state };
     };
     const long = { interval: 300 };
     const first = await start(bucket.env);
@@ -226,11 +239,11 @@ describe("a shipper", () => {
     const [range] = (await verified(location, bucket.env))!.ranges;
     const from = { revision: range!.from.revision, timeMs: range!.from.timeMs };
     expect(await first.state()).toMatchObject({ from, fault: "" });
-    await first.shipper.end("SIGTERM");
+    await first.stop();
 
     const rejected = await start({ ...bucket.env, AWS_SECRET_ACCESS_KEY: "wrong" });
     await expect.poll(async () => (await rejected.state())?.fault, long).toContain("SignatureDoesNotMatch");
-    await rejected.shipper.end("SIGTERM");
+    await rejected.stop();
     // The new shipper reads the restorable range from the bucket before it ships anything.
     const second = await start(bucket.env);
     await expect.poll(async () => (await second.state())?.from, long).toEqual(from);
@@ -253,14 +266,14 @@ describe("a state that cannot be restored", () => {
     once = temporaryFolder();
     const { url, server } = await startAlone(join(once, "a"));
     const store = await connect({ endpoints: [url] });
-    const shipper = ship([url], original());
+    const stopShipper = ship([url], [original()]);
     await shippedUpTo(1, original());
     for (let at = 0; at < 3; at += 1) {
       await store.put("k", randomBytes(700_000));
       await shippedUpTo((await store.put("k", randomBytes(700_000))).revision, original());
     }
     await shippedUpTo((await store.put("k", "end")).revision, original());
-    await shipper.end("SIGTERM");
+    await stopShipper();
     await store.close();
     await server.stop();
     ({ ranges } = (await verified(original()))!);

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Client, connect, op, when } from "../../../node/client/index.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
@@ -8,18 +9,17 @@ import { until } from "../../support/wait.ts";
 
 const KILLS = sized(1, 4);
 const WRITERS = 4;
-const TIMEOUT_MS = 180_000;
 
 let cluster: ProcessCluster;
 
 beforeAll(async () => {
   cluster = await ProcessCluster.start();
   await cluster.healthy();
-}, TIMEOUT_MS);
+});
 
 afterAll(async () => {
   await cluster.stop();
-}, TIMEOUT_MS);
+});
 
 describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %s", (transport) => {
   const open = (): Promise<Client> => connect({ endpoints: cluster.endpoints, timeoutMs: 60_000, transport });
@@ -29,12 +29,11 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
   });
   afterAll(async () => client.close());
 
-  test(
-    "every write is applied once and reported by a watch while leaders are killed",
-    async () => {
+  test("every write is applied once and reported by a watch while leaders are killed", async () => {
       const watch = client.watch({ prefix: `${transport}/` });
       await watch.started;
       let running = true;
+      let isStarting = false;
       const written = new Map<number, string>();
       const write = async (name: string): Promise<number> => {
         let count = 0;
@@ -42,6 +41,8 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
           const { revision } = await client.put(`${transport}/${name}`, String(count));
           expect(written.has(revision)).toBe(false);
           written.set(revision, `${name} ${count}`);
+          // Writers at full speed would take the processor from the member that starts.
+          if (isStarting) await delay(100);
         }
         return count;
       };
@@ -53,8 +54,10 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
         await cluster.end(leader, "SIGKILL");
         const after = written.size;
         await until(() => written.size >= after + 50);
+        isStarting = true;
         cluster.run(leader);
         await cluster.healthy();
+        isStarting = false;
       }
       running = false;
       const counts = await writers;
@@ -71,13 +74,9 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
       // A write that was applied twice would show as an extra version.
       const rows = await client.list({ prefix: `${transport}/` });
       expect(rows.map(({ version }) => version)).toEqual(counts);
-    },
-    TIMEOUT_MS,
-  );
+  });
 
-  test(
-    "a counter guarded by a txn neither loses nor duplicates an increment",
-    async () => {
+  test("a counter guarded by a txn neither loses nor duplicates an increment", async () => {
       await client.put("n", "0");
       const add = async (): Promise<void> => {
         for (;;) {
@@ -95,13 +94,9 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
       expect((await client.read("n"))?.text()).toBe("60");
       cluster.run(leader);
       await cluster.healthy();
-    },
-    TIMEOUT_MS,
-  );
+  });
 
-  test(
-    "an election has one leader at a time, each with a greater token",
-    async () => {
+  test("an election has one leader at a time, each with a greater token", async () => {
       const tokens: number[] = [];
       let leading = 0;
       const lead = async (candidate: Client, name: string): Promise<void> => {
@@ -124,7 +119,5 @@ describe.each(sized(["session"] as const, ["session", "rest"] as const))("over %
       expect(await client.leader("e")).toBeUndefined();
       cluster.run(leader);
       await cluster.healthy();
-    },
-    TIMEOUT_MS,
-  );
+  });
 });

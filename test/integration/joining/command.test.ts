@@ -37,16 +37,16 @@ test("concord node joins embedded replicas, hands its vote over at SIGTERM, and 
   const load = new Load();
   load.start(a);
   await a.admin.transfer(name);
-  expect(await first.stop("SIGTERM")).toMatchObject({ status: 0 });
+  expect(await load.during(() => first.stop("SIGTERM"))).toMatchObject({ status: 0 });
   await expectVoters(a, [a, b, spare]);
   expect(a.status().departures).toMatchObject([{ name, reason: "closed" }]);
   expect(JSON.stringify([first.err, settings, checked])).not.toContain(SECRET);
 
   const second = startNode(replicas, url, "--leave-on-shutdown");
   await second.printed(READY);
-  await spare.close();
+  await load.close(spare);
   await expect.poll(() => votersOf(a)).toContain(name);
-  expect(await second.stop("SIGTERM")).toMatchObject({ status: 0 });
+  expect(await load.during(() => second.stop("SIGTERM"))).toMatchObject({ status: 0 });
   await expectVoters(a, [a, b]);
   expect(second.err).not.toContain("member.leave_failed");
   await load.expectIntact(b);

@@ -121,12 +121,16 @@ export async function withTimeouts(attempt: (options: { readyTimeoutMs: number }
   }
 }
 
+/** The pauses between a store's writes. Most of a test's time is spent waiting, when fast writers would use a core. */
+const PAUSE_MS = { usual: 60, busy: 5 };
+
 /** Writes new keys through a store, one at a time, until it is stopped. */
 export class Load {
   readonly acknowledged: string[] = [];
   readonly failures: unknown[] = [];
   readonly #writers = new Map<Concord, () => Promise<void>>();
   #next = 0;
+  #pauseMs = PAUSE_MS.usual;
 
   start(store: Concord): void {
     const end = new AbortController();
@@ -136,19 +140,25 @@ export class Load {
 
   /** Stops the writer of a store and closes it, as an application does once it has drained its requests. */
   async close(store: Concord): Promise<void> {
-    await this.#writers.get(store)?.();
-    await store.close();
+    await this.during(async () => {
+      await this.#writers.get(store)?.();
+      await store.close();
+    });
   }
 
-  async progress(): Promise<void> {
+  /** Writes at the full rate for ten writes, and then for as long as `work` takes. */
+  async during<T>(work: () => Promise<T>): Promise<T> {
+    this.#pauseMs = PAUSE_MS.busy;
     const goal = this.acknowledged.length + 10;
     await expect.poll(() => this.acknowledged.length >= goal || this.failures.length > 0).toBe(true);
+    const result = await work();
+    this.#pauseMs = PAUSE_MS.usual;
+    return result;
   }
 
   /** Stops all writers, and expects that no write has failed, is missing from the store, or was applied twice. */
   async expectIntact(store: Concord): Promise<void> {
-    await this.progress();
-    await Promise.all([...this.#writers.values()].map((stop) => stop()));
+    await this.during(() => Promise.all([...this.#writers.values()].map((stop) => stop())));
     expect(this.failures).toEqual([]);
     const rows = await store.list({ prefix: "load/" }, PATIENT);
     expect(rows.filter(({ version }) => version === 1).map(({ key }) => key)).toEqual(this.acknowledged.toSorted());
@@ -161,8 +171,7 @@ export class Load {
         () => this.acknowledged.push(key),
         (error: unknown) => this.failures.push(error),
       );
-      // Without a pause, the writers would use a whole core while a test waits for timers.
-      await delay(5);
+      await delay(this.#pauseMs);
     }
   }
 }

@@ -168,7 +168,6 @@ describe("leaving", () => {
         fresh.push(await replicas.open(3 + slot));
         load.start(fresh[slot]!);
         if (order === "before") await load.close(store);
-        await load.progress();
       }
       await load.expectIntact(fresh[0]!);
       await expectVoters(fresh[0]!, fresh);
@@ -181,8 +180,7 @@ describe("leaving", () => {
     const spares = await Promise.all([3, 4, 5].map((slot) => replicas.open(slot)));
     const load = new Load();
     for (const store of spares) load.start(store);
-    await load.progress();
-    await closeAll(voters);
+    await load.during(() => closeAll(voters));
     await load.expectIntact(spares[0]!);
     await expectVoters(spares[0]!, spares);
   });
