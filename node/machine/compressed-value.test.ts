@@ -12,7 +12,7 @@ import {
   txn,
 } from "../../test/model/machine-fixture.ts";
 import { compressedValue, COMPRESSION } from "../codec/value.ts";
-import type { Compare, CompareResult, PutOperation } from "../contract/operations.ts";
+import type { Compare, PutOperation } from "../contract/operations.ts";
 import { Machine } from "./machine.ts";
 
 const long = (end: string): string => `${"value ".repeat(300)}${end}`;
@@ -48,25 +48,6 @@ describe("a state machine with compressed values", () => {
     expect(at.machine.stats()).toMatchObject({ compressed: 0, savedBytes: 0 });
   });
 
-  it("compares their decompressed content", () => {
-    const at = new Fixture();
-    at.apply(packed("a", "5"));
-    const held = (result: CompareResult): boolean[] =>
-      [long("4"), long("5"), long("6"), long(""), "z"].map((operand) => {
-        const compare: Compare = {
-          key: bytes("a"),
-          rangeEnd: bytes(""),
-          target: "value",
-          result,
-          operand: bytes(operand),
-        };
-        return (at.say(txn([compare], [])) as { succeeded: boolean }).succeeded;
-      });
-    expect(held("equal")).toEqual([false, true, false, false, false]);
-    expect(held("notEqual")).toEqual([true, false, true, true, true]);
-    expect(held("greater")).toEqual([true, false, false, true, false]);
-    expect(held("less")).toEqual([false, false, true, false, true]);
-  });
 
   it("sorts any number of them by decompressed content, in slices", () => {
     const at = new Fixture();

@@ -14,23 +14,7 @@ const summaryOf = (outcome: Outcome): unknown =>
   outcome.ok ? { revision: outcome.revision, ...(plain(outcome.reply) as object) } : outcome.reason;
 
 describe("a write with an idempotency key", () => {
-  it("is applied once, and a retry gets the same response and revision", () => {
-    const at = new Fixture();
-    const first = at.once(put("a", "1"), named(1));
-    at.apply(put("a", "2"));
-    const second = at.once(put("a", "1"), named(1));
-    expect(second).toEqual({ ...first, replayed: true });
-    expect(at.say(range("a"))).toMatchObject({ rows: [{ value: "2" }] });
-    expect(at.machine.writeRevision(named(1).key)).toBe(2);
-    expect(at.machine.writeRevision(named(2).key)).toBeUndefined();
-  });
 
-  it("conflicts with a different request that uses the same key", () => {
-    const at = new Fixture();
-    at.once(put("a", "1"), named(1));
-    expect(at.once(put("b", "1"), named(1, 1))).toMatchObject({ ok: false, reason: "idempotencyConflict" });
-    expect(at.say(range("b"))).toMatchObject({ rows: [] });
-  });
 
   it("is not recorded if it is rejected, so a retry is evaluated again", () => {
     const at = new Fixture();

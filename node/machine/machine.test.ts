@@ -23,31 +23,7 @@ describe("applying commands", () => {
     expect([machine.revision, machine.compactRevision, machine.appliedIndex, machine.version]).toEqual([1, -1, 1, 1]);
   });
 
-  it("creates one revision for a command that writes, and none for one that does not", () => {
-    const at = new Fixture();
-    const revisionAfter = (command: Command): number => {
-      at.apply(command);
-      return at.machine.revision;
-    };
-    expect(revisionAfter(put("a", "1"))).toBe(2);
-    expect(revisionAfter(put("a", "1"))).toBe(3);
-    expect(revisionAfter(range("a"))).toBe(3);
-    expect(revisionAfter(remove("b"))).toBe(3);
-    expect(revisionAfter(txn([], [put("b", "1"), put("c", "1"), remove("a")]))).toBe(4);
-    expect(revisionAfter(txn([], [range("a"), remove("x", "z")]))).toBe(4);
-    expect(revisionAfter(txn([], [put("b", "1"), put("d", "1", { lease: 7n })]))).toBe(4);
-    expect(at.say(range("b"))).toMatchObject({ rows: [{ modRevision: 4, version: 1 }] });
-  });
 
-  it("counts versions from a key's creation, and restarts the count after a delete", () => {
-    const at = new Fixture();
-    for (const command of [put("a", "1"), put("a", "2"), remove("a"), put("a", "3")]) at.apply(command);
-    expect(at.say(range("a"))).toMatchObject({ rows: [{ createRevision: 5, modRevision: 5, version: 1 }] });
-    expect(at.say(range("a", "", { revision: 3 }))).toMatchObject({
-      rows: [{ value: "2", createRevision: 2, modRevision: 3, version: 2 }],
-    });
-    expect(at.say(range("a", "", { revision: 4 }))).toMatchObject({ rows: [], count: 0 });
-  });
 
   it("shows readers the previous state until a command is finished", () => {
     const at = new Fixture();

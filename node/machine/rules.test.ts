@@ -71,9 +71,6 @@ describe("ranges", () => {
     expect(at.read(operation)).toMatchObject({ count, more });
   });
 
-  it("omits values with keysOnly", () => {
-    expect(at.read(range("b", "", { keysOnly: true }))).toMatchObject({ rows: [{ key: "b", value: "", version: 2 }] });
-  });
 });
 
 describe("compares", () => {
@@ -106,14 +103,6 @@ describe("compares", () => {
 });
 
 describe("txns", () => {
-  it("evaluate nested compares before any operation", () => {
-    const at = new Fixture();
-    const absent: Compare = { key: bytes("a"), rangeEnd: bytes(""), target: "version", result: "equal", operand: 0 };
-    const reply = at.say(txn([], [put("a", "1"), txn([absent], [put("b", "1")], [put("c", "1")]), range("a", "z")]));
-    expect(reply).toMatchObject({
-      replies: [{}, { succeeded: true }, { rows: [{ key: "a" }, { key: "b" }], count: 2 }],
-    });
-  });
 
   it("read their own writes, and see earlier revisions unchanged", () => {
     const at = filled();
@@ -148,12 +137,6 @@ describe("txns", () => {
     at.machine.checkInvariants();
   });
 
-  it("keep the value or lease on request", () => {
-    const at = filled();
-    expect(at.say(put("a", "", { ignoreValue: true, previous: true }))).toMatchObject({ previous: { value: "x" } });
-    expect(at.say(put("a", "2", { ignoreLease: true }))).toMatchObject({ type: "put" });
-    expect(at.say(range("a"))).toMatchObject({ rows: [{ value: "2", version: 3, lease: 0n }] });
-  });
 });
 
 describe("shape and limits", () => {

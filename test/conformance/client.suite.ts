@@ -82,13 +82,17 @@ const PUT = rules([
   ],
   [
     "PUT7",
-    "keys are bytes too, and JavaScript's special names are ordinary keys",
+    "keys are bytes too, and JavaScript's special names are ordinary keys [C58]",
     async (t) => {
-      for (const name of ["__proto__", "constructor", "toString", "a\0b", "\n", "é", "e\u0301", "%2e/../x", " "]) {
+      const special = ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty"];
+      for (const name of [...special, "a\0b", "\n", "é", "e\u0301", "%2e/../x", " "]) {
         await t.put(name, name);
         expect(text((await t.get(name))?.value)).toBe(name);
       }
-      expect((await t.range(t.all)).reply.count).toBe(9);
+      const key = Uint8Array.of(...t.key(""), 0xff, 0xc0, 0x80, 0);
+      await t.request("put", { ...t.putOf("", "v"), key });
+      expect((await t.range({ ...t.one(""), key })).reply.rows.map((row) => [...row.key])).toEqual([[...key]]);
+      expect((await t.range(t.all)).reply.count).toBe(12);
     },
   ],
   [
@@ -170,7 +174,8 @@ const PUT = rules([
       expect((await t.get("k"))?.contentType).toBe("application/json");
       await t.txn([], [t.putOf("k", "1")]);
       expect((await t.get("k"))?.contentType).toBeUndefined();
-      await t.rejects("CONCORD_INVALID_ARGUMENT", t.txn([], [t.putOf("k", "1", { contentType: "é" })]));
+      for (const contentType of ["é", ""])
+        await t.rejects("CONCORD_INVALID_ARGUMENT", t.txn([], [t.putOf("k", "1", { contentType })]));
     },
     ["content type"],
   ],
@@ -229,12 +234,12 @@ const COMPRESSION = rules([
     "comparisons use the original value, whether or not the operand is compressed",
     async (t) => {
       await t.put("k", `${LONG}2`, {}, COMPRESS);
-      const held: boolean[] = [];
-      for (const result of ["equal", "notEqual", "greater", "less"] as const)
-        for (const end of ["1", "2", "3", "22"])
-          held.push(await t.holds({ ...t.one("k"), target: "value", result, operand: utf8(LONG + end) }));
-      const [no, yes] = [false, true];
-      expect(held).toEqual([no, yes, no, no, yes, no, yes, yes, yes, no, no, no, no, no, yes, yes]);
+      const operands = [`${LONG}1`, `${LONG}2`, `${LONG}3`, `${LONG}22`, LONG, "z"];
+      const outcomes = { equal: "010000", notEqual: "101111", greater: "100010", less: "001101" };
+      for (const [result, expected] of Object.entries(outcomes) as [CompareResult, string][]) {
+        const held = operands.map((each) => t.holds({ ...t.one("k"), target: "value", result, operand: utf8(each) }));
+        expect((await Promise.all(held)).map(Number).join(""), result).toBe(expected);
+      }
     },
   ],
   [
@@ -437,6 +442,8 @@ const RANGE = rules([
       expect(await first({ sortTarget: "mod", sortOrder: "descend" })).toBe("a");
       expect(await first({ sortTarget: "version", sortOrder: "descend" })).toBe("a");
       expect(await first({ sortTarget: "key", sortOrder: "descend" })).toBe("c");
+      const { rows, count, more } = (await t.range(t.all, { limit: 2, sortTarget: "value" })).reply;
+      expect([t.names(rows), count, more]).toEqual([["c", "a"], 3, true]);
     },
     ["sort"],
   ],
@@ -503,6 +510,10 @@ const HISTORY = rules([
       const { rows, count } = (await t.range(t.all, { revision: then })).reply;
       expect([t.names(rows), text(rows[0]?.value), count]).toEqual([["a"], "1", 1]);
       expect((await t.range(t.all, { revision: then + 2 })).reply.count).toBe(2);
+      await t.put("a", "3");
+      const row = await t.get("a", { revision: then + 1 });
+      expect(row).toMatchObject({ createRevision: then, modRevision: then + 1, version: 2 });
+      expect(await t.get("a", { revision: then + 3 })).toBeUndefined();
     },
   ],
   [
@@ -554,18 +565,19 @@ const HISTORY = rules([
     "HIS6",
     "the history of a key lists its changes, including deletes, newest first",
     async (t) => {
-      await t.put("k", "1");
+      const { revision: first } = await t.put("k", "1");
+      await t.put("other", "x");
       await t.put("k", "2");
-      await t.delete(t.one("k"));
+      const { revision } = await t.delete(t.one("k"));
       const history = { type: "history", key: t.key("k"), fromRevision: 0, toRevision: 0, limit: 0 } as const;
-      const { rows } = (await t.request("history", history)).reply;
-      expect(rows.map(({ version, value }) => [version, text(value)])).toEqual([
-        [0, ""],
-        [2, "2"],
-        [1, "1"],
-      ]);
-      const { reply } = await t.request("history", { ...history, limit: 1 });
-      expect([reply.rows.length, reply.more]).toEqual([1, true]);
+      const page = async (bounds: object): Promise<unknown> => {
+        const { rows, more } = (await t.request("history", { ...history, ...bounds })).reply;
+        return [rows.map((row) => `${row.modRevision - first} v${row.version} ${text(row.value)}`), more];
+      };
+      expect(await page({})).toEqual([["3 v0 ", "2 v2 2", "0 v1 1"], false]);
+      expect(await page({ limit: 1, toRevision: revision - 1 })).toEqual([["2 v2 2"], true]);
+      await t.request("compact", { type: "compact", revision });
+      await t.rejects("CONCORD_COMPACTED", page({ fromRevision: first }));
     },
     ["history"],
   ],
@@ -602,6 +614,7 @@ const TXN = rules([
       const before = await t.revision();
       const never = { ...t.one("a"), target: "version", result: "greater", operand: 5 } as const;
       await t.txn([never], [t.putOf("a", "1")]);
+      await t.txn([], [t.rangeOf(t.all), t.deleteOf(t.all)]);
       await t.txn([], [t.rangeOf(t.all)]);
       await t.txn([], []);
       expect(await t.revision()).toBe(before);
@@ -1072,8 +1085,10 @@ const WATCH = rules([
       await t.put("k", "2");
       await t.delete(t.one("k"));
       await t.put("k", "3");
-      expect(await watch.take(4, base)).toEqual(["1 put k 1", "2 put k 2 (1)", "3 delete k (2)", "4 put k 3"]);
-      watch.cancel();
+      for (const each of [watch, await t.watch(t.all, { previous: true, startRevision: base + 1 })]) {
+        expect(await each.take(4, base)).toEqual(["1 put k 1", "2 put k 2 (1)", "3 delete k (2)", "4 put k 3"]);
+        each.cancel();
+      }
     },
   ],
   [
@@ -1081,15 +1096,16 @@ const WATCH = rules([
     "puts or deletes can be filtered out",
     async (t) => {
       const base = await t.revision();
-      const deletes = await t.watch(t.all, { filterPut: true });
+      const deletes = await t.watch(t.all, { filterPut: true, previous: true });
       const puts = await t.watch(t.all, { filterDelete: true });
       await t.put("k", "1");
       await t.delete(t.one("k"));
       await t.put("k", "2");
-      expect(await deletes.take(1, base)).toEqual(["2 delete k"]);
+      expect(await deletes.take(1, base)).toEqual(["2 delete k (1)"]);
       expect(await puts.take(2, base)).toEqual(["1 put k 1", "3 put k 2"]);
-      deletes.cancel();
-      puts.cancel();
+      const past = await t.watch(t.all, { filterPut: true, startRevision: base + 1 });
+      expect(await past.take(1, base)).toEqual(["2 delete k"]);
+      for (const watch of [deletes, puts, past]) watch.cancel();
     },
   ],
   [
@@ -1211,8 +1227,10 @@ const IDEMPOTENCY = rules([
     "a replayed response is marked as replayed",
     async (t) => {
       const settings = { idempotencyKey: t.key("key") };
-      expect((await t.put("k", "1", {}, settings)).replayed ?? false).toBe(false);
-      expect((await t.put("k", "1", {}, settings)).replayed).toBe(true);
+      const { revision, replayed = false } = await t.put("k", "1", {}, settings);
+      await t.put("k", "2");
+      expect([replayed, await t.put("k", "1", {}, settings)]).toMatchObject([false, { revision, replayed: true }]);
+      expect(await t.get("k")).toMatchObject({ modRevision: revision + 1, version: 2 });
     },
     ["replay flag"],
   ],

@@ -82,9 +82,12 @@ export const ACQUIRE: readonly Rule[] = [
     rule: "a lock is released when its lease is revoked",
     async run(t) {
       const [first, second] = [await t.lease(), await t.lease()];
-      await lock(t, first);
+      const held = await lock(t, first);
+      const waiting = lock(t, second, LONG_MS);
+      await queued(t, 2);
       await t.request("leaseRevoke", { type: "leaseRevoke", id: first });
-      expect((await lock(t, second)).lease).toBe(second);
+      expect((await waiting).lease).toBe(second);
+      expect((await waiting).fencingToken).toBeGreaterThan(held.fencingToken);
     },
   },
   {

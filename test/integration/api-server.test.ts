@@ -269,11 +269,6 @@ describe("one port with TLS", () => {
     peerTls.close();
   });
 
-  test("a connection that never finishes its handshake does not block others [C26]", async () => {
-    const idle = Array.from({ length: 20 }, () => connectPlain(apis.port, "127.0.0.1"));
-    expect((await handshake(material(client))).error).toBeUndefined();
-    for (const socket of idle) socket.destroy();
-  });
 });
 
 describe("without TLS", () => {

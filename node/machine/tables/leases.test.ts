@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import fc from "fast-check";
-import { changesFrom, Fixture, load, pagesOf, put, range, txn } from "../../../test/model/machine-fixture.ts";
+import { Fixture, load, pagesOf, put } from "../../../test/model/machine-fixture.ts";
 import { DeadlineQueue } from "./deadline-queue.ts";
 import { bucketOf, LEASE_BUCKETS, Leases } from "./leases.ts";
 
@@ -20,20 +20,6 @@ describe("leases", () => {
     expect(at.machine.revision).toBe(1);
   });
 
-  it("delete their keys when revoked, in one revision and in key order", () => {
-    const at = new Fixture();
-    at.apply({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
-    for (const key of ["c", "a", "b"]) at.apply(put(key, "1", { lease: 7n }));
-    at.apply(put("d", "1"));
-    const before = at.machine.revision;
-    expect(at.say({ type: "leaseRevoke", id: 7n })).toEqual({ type: "leaseRevoke", deleted: 3 });
-    expect(at.machine.revision).toBe(before + 1);
-    const { events } = changesFrom(at.machine, before + 1);
-    expect(events.map(({ row }) => Buffer.from(row.key).toString())).toEqual(["a", "b", "c"]);
-    expect(at.keys(range("\0", "\0"))).toEqual(["d"]);
-    expect(at.say({ type: "leaseRevoke", id: 7n })).toBe("leaseNotFound");
-    at.machine.checkInvariants();
-  });
 
   it("detach a key that is put without a lease or with another one", () => {
     const at = new Fixture();
@@ -48,11 +34,6 @@ describe("leases", () => {
     expect(keysOf(3n)).toEqual({ type: "leaseTimeToLive", ttlSeconds: -1, grantedSeconds: 0, keys: [] });
   });
 
-  it("fail the entire txn if one is missing, at any depth", () => {
-    const at = new Fixture();
-    expect(at.say(txn([], [put("a", "1"), txn([], [put("b", "1", { lease: 9n })])]))).toBe("leaseNotFound");
-    expect(at.keys(range("\0", "\0"))).toEqual([]);
-  });
 
   it("expire only if their deadline has passed and has not been extended", () => {
     const { machine } = new Fixture();

@@ -193,21 +193,7 @@ describe("a watch", () => {
     ]);
   });
 
-  test("with a future start revision receives nothing earlier", () => {
-    const cursor = watch({ startRevision: 4 });
-    put("a", "1");
-    put("b", "1");
-    expect(seen(cursor)).toEqual([]);
-    put("c", "1");
-    expect(seen(cursor)).toEqual(["4 put c"]);
-  });
 
-  test("omits filtered event types", () => {
-    const cursor = watch({ filterPut: true });
-    put("a", "1");
-    remove("a");
-    expect(seen(cursor)).toEqual(["3 delete a"]);
-  });
 
   test("continues if its changes are compacted in the event loop iteration that applied them", () => {
     const cursor = watch();

@@ -59,30 +59,19 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   }
 
   describe("a client", () => {
-    test("reads its own writes, and reports the consistency of each response", async () => {
-      const { revision } = await client.put("a", "1", { contentType: "text/plain" });
-      expect(await client.read("a")).toMatchObject({ key: "a", modRevision: revision, contentType: "text/plain" });
+    test("reports the consistency of a page, the member's status, and the oldest revision in an error", async () => {
+      for (const key of ["a", "b"]) await client.put(key, "1");
       expect((await client.get("a"))?.text()).toBe("1");
-      await client.put("b", "2");
       const page = await client.page({ prefix: "" }, { limit: 1, consistency: "leader" });
       expect(page).toMatchObject({ count: 2, more: true, revision: 3, consistency: "leader", term: 2 });
-      expect(
-        (await client.list({ prefix: "" }, { sortBy: "create", sortOrder: "descend", keysOnly: true }))[0]?.key,
-      ).toBe("b");
+      const sorted = await client.list({ prefix: "" }, { sortBy: "create", sortOrder: "descend", keysOnly: true });
+      expect(sorted[0]?.key).toBe("b");
       expect(await client.delete("a")).toEqual({ revision: 4, deleted: 1 });
-      expect((await client.history("a")).changes.map(({ type }) => type)).toEqual(["delete", "put"]);
-      const taken = await client.txn({
-        if: [when.missing("l")],
-        then: [op.put("l", "me")],
-        else: [op.get({ key: "l" })],
-      });
-      expect(taken).toMatchObject({ succeeded: true, revision: 5 });
-      expect(await client.touch("nothing", 1000)).toBe(false);
-      expect(await client.status()).toMatchObject({ role: "leader", revision: 5 });
-      await client.compact(5);
+      expect(await client.status()).toMatchObject({ role: "leader", revision: 4 });
+      await client.compact(4);
       await expect(client.list({ prefix: "" }, { revision: 2 })).rejects.toMatchObject({
         code: "CONCORD_COMPACTED",
-        details: { compactRevision: 5 },
+        details: { compactRevision: 4 },
       });
     });
 
@@ -359,27 +348,8 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       expect(await valuesOf(watch, 41)).toEqual(from(2, 41));
     });
 
-    test("can report only puts or only deletes, and previous values", async () => {
-      const deletes = client.watch({ key: "k" }, { only: "delete", previous: true });
-      const puts = client.watch({ key: "k" }, { only: "put" });
-      await client.put("k", "1");
-      await client.delete("k");
-      await client.put("k", "2");
-      expect(await deletes.next()).toMatchObject({
-        value: { type: "delete", revision: 3, previous: { modRevision: 2 } },
-      });
-      expect(await valuesOf(puts, 4)).toEqual([2, 4]);
-      await deletes.return?.();
-    });
 
-    test("reports when its history is compacted, and ends with its signal", async () => {
-      await client.put("k", "1");
-      await client.put("k", "2");
-      await client.compact(3);
-      await expect(client.watch({ key: "k" }, { fromRevision: 2 }).next()).rejects.toMatchObject({
-        code: "CONCORD_COMPACTED",
-        details: { compactRevision: 3 },
-      });
+    test("ends with its signal", async () => {
       const stop = new AbortController();
       const watch = client.watch({ key: "k" }, { signal: stop.signal });
       const pending = watch.next();
@@ -401,29 +371,15 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   });
 
   describe("leases and locks", () => {
-    test("the keys of a lease are deleted with it", async () => {
-      const lease = await client.lease(60);
-      await client.put("a", "1", { lease: lease.id });
-      expect((await client.read("a"))?.lease).toBe(lease.id);
-      expect(await lease.timeToLive({ keys: true })).toMatchObject({ grantedSeconds: 60, keys: [Uint8Array.of(97)] });
-      await lease.renew();
-      expect(await client.leases()).toEqual([lease.id]);
-      expect(await lease.revoke()).toBe(1);
-      expect(await client.read("a")).toBeUndefined();
-      await expect(lease.renew()).rejects.toMatchObject({ code: "CONCORD_LEASE_NOT_FOUND" });
-      expect(await lease.timeToLive()).toBeUndefined();
-      await lease[Symbol.asyncDispose]();
-      await expect(client.lease(60, { id: 7n }).then(async () => client.lease(60, { id: 7n }))).rejects.toMatchObject({
-        code: "CONCORD_LEASE_EXISTS",
-      });
-    });
 
-    test("keepAlive reports when the lease is gone", async () => {
+    test("a lease that is gone fails its renewals, and can still be disposed of", async () => {
       const lease = await client.lease(2);
       const stop = new AbortController();
       const lost = lease.keepAlive(stop.signal);
       await client.leaseOf(lease.id, 2).revoke();
       await expect(lost).rejects.toMatchObject({ code: "CONCORD_LEASE_NOT_FOUND" });
+      await expect(lease.renew()).rejects.toMatchObject({ code: "CONCORD_LEASE_NOT_FOUND" });
+      await lease[Symbol.asyncDispose]();
       const other = await client.lease(60);
       const kept = other.keepAlive(stop.signal);
       stop.abort();

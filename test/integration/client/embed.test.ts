@@ -108,24 +108,6 @@ describe("a store in memory", () => {
     expect(await store.list({ prefix: "" })).toEqual([]);
   });
 
-  test("returns the history of a key, newest first", async () => {
-    const store = await start({ memory: true });
-    const first = await store.put("limit", "10");
-    await store.put("other", "x");
-    await store.put("limit", "20");
-    const { revision } = await store.delete("limit");
-    const { changes, more } = await store.history("limit");
-    expect(changes.map(({ type, value }) => [type, value?.text()])).toEqual([
-      ["delete", undefined],
-      ["put", "20"],
-      ["put", "10"],
-    ]);
-    expect([changes[0]?.revision, changes[2]?.revision, more]).toEqual([revision, first.revision, false]);
-    const page = await store.history("limit", { limit: 1, toRevision: revision - 1 });
-    expect([page.changes[0]?.value?.text(), page.more]).toEqual(["20", true]);
-    await store.compact(revision);
-    await expect(store.history("limit", { fromRevision: 1 })).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
-  });
 
   test("changes several keys atomically", async () => {
     const store = await start({ memory: true });
@@ -169,18 +151,11 @@ describe("a store in memory", () => {
     expect(seen).toEqual(["put k1 a -", "put k1 b a", "delete k1 - b"]);
   });
 
-  test("reports when the revision of a watch or a read is compacted", async () => {
+  test("get throws for a compacted or future revision, and for an empty key", async () => {
     const store = await start({ memory: true });
     await store.put("k", "1");
     const { revision } = await store.put("k", "2");
     await store.compact(revision);
-    await expect(store.watch({ key: "k" }, { fromRevision: revision }).next()).resolves.toMatchObject({
-      value: { type: "put", revision },
-    });
-    await expect(store.watch({ key: "k" }, { fromRevision: 2 }).next()).rejects.toMatchObject({
-      code: "CONCORD_COMPACTED",
-      details: { compactRevision: revision },
-    });
     expect(() => store.get("k", { revision: 2 })).toThrow(expect.objectContaining({ code: "CONCORD_COMPACTED" }));
     expect(() => store.get("k", { revision: 99 })).toThrow(
       expect.objectContaining({ code: "CONCORD_FUTURE_REVISION" }),

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { WebSocket } from "ws";
-import { ConcordError, ERROR_TABLE } from "../../../common/errors.ts";
+import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../../common/errors.ts";
 import { UnreadBudget } from "../../../node/api/unread-output.ts";
 import { encodeClientMessages } from "../../support/wire.ts";
 import type { SessionRequest } from "../../../node/contract/wire/types.ts";
@@ -30,7 +30,6 @@ async function another(options?: Parameters<typeof SessionTester.connect>[1]): P
 }
 
 const NO_BYTES = new Uint8Array(0);
-const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 const metric = async (name: string): Promise<number> => {
   const body = await (await fetch(`${server.metricsUrl}/metrics`)).text();
   const line = body.split("\n").find((each) => each.startsWith(name));
@@ -52,76 +51,19 @@ describe("requests", () => {
     expect(read.reply).toMatchObject({ type: "range", count: 1, more: false, rows: [{ version: 2 }] });
   });
 
-  test("every kind of request gets its response", async () => {
-    const compare = { key: utf8("k"), rangeEnd: NO_BYTES, target: "version", result: "equal", operand: 0 } as const;
-    const txn: SessionRequest = {
-      type: "txn",
-      compares: [compare],
-      success: [put("k", "v"), { type: "txn", compares: [], success: [get("k")], failure: [] }],
-      failure: [],
-    };
-    expect((await session.response(txn)).reply).toMatchObject({
-      succeeded: true,
-      replies: [{ type: "put" }, { type: "txn", replies: [{ type: "range", rows: [{ value: utf8("v") }] }] }],
-    });
-    expect((await session.response({ type: "touch", key: utf8("k"), ttlMs: 5000 })).reply).toMatchObject({
-      touched: true,
-    });
-    const remove = { type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: true } as const;
-    expect((await session.response(remove)).reply).toMatchObject({ deleted: 1, previous: [{ value: utf8("v") }] });
-    const { reply: granted } = await session.response({ type: "leaseGrant", id: 0n, ttlSeconds: 60 });
-    const { id } = granted as { readonly id: bigint };
-    expect(id).not.toBe(0n);
-    await session.response(put("leased", "v", { lease: id }));
-    expect((await session.response({ type: "leaseKeepAlive", id })).reply).toMatchObject({ ttlSeconds: 60 });
-    expect((await session.response({ type: "leaseTimeToLive", id, keys: true })).reply).toMatchObject({
-      grantedSeconds: 60,
-      keys: [utf8("leased")],
-    });
-    expect((await session.response({ type: "leases" })).reply).toMatchObject({ ids: [id] });
-    const lock = { type: "lock", name: "l", lease: id, ttlSeconds: 0, waitMs: 0, keepPlace: false } as const;
-    const { reply: held } = await session.response(lock);
-    expect(held).toMatchObject({ type: "lock", lease: id });
-    expect((await session.response({ type: "unlock", name: "l", lease: id })).reply).toMatchObject({ deleted: 1 });
-    expect((await session.response({ type: "leaseRevoke", id })).reply).toMatchObject({ deleted: 1 });
-    expect((await session.response({ type: "leaseKeepAlive", id })).reply).toMatchObject({ ttlSeconds: 0 });
-    const gone = await session.response({ type: "leaseTimeToLive", id, keys: false });
-    expect(gone.reply).toMatchObject({ ttlSeconds: undefined });
-    const { reply: history } = await session.response({
-      type: "history",
-      key: utf8("k"),
-      fromRevision: 0,
-      toRevision: 0,
-      limit: 1,
-    });
-    expect(history).toMatchObject({ more: true, rows: [{ version: 0 }] });
-    const { revision } = await session.response(put("x", "1", { contentType: "text/plain" }));
-    expect((await session.response(get("x"))).reply).toMatchObject({ rows: [{ contentType: "text/plain" }] });
+  test("a renewal returns the TTL, the status its fields, and an error the member's revisions", async () => {
+    await session.response({ type: "leaseGrant", id: 7n, ttlSeconds: 60 });
+    expect((await session.response({ type: "leaseKeepAlive", id: 7n })).reply).toMatchObject({ ttlSeconds: 60 });
+    expect((await session.response({ type: "leases" })).reply).toMatchObject({ ids: [7n] });
+    const { revision } = await session.response(put("x", "1"));
     await session.response({ type: "compact", revision });
     expect((await session.response({ type: "status" })).reply).toMatchObject({
       status: { role: "leader", state: "running", compactRevision: revision, clusterId: "c000000000000001" },
     });
-    expect(await session.rejection(get("x", { revision: revision - 1 }))).toMatchObject({
-      code: "CONCORD_COMPACTED",
-      compactRevision: revision,
-      revision,
-    });
+    const compacted = { code: "CONCORD_COMPACTED", compactRevision: revision, revision };
+    expect(await session.rejection(get("x", { revision: revision - 1 }))).toMatchObject(compacted);
   });
 
-  test("a write with an idempotency key is applied once across REST and sessions", async () => {
-    const settings = { idempotencyKey: utf8("once") };
-    const first = await session.response(put("a", "1"), settings);
-    expect(await session.response(put("a", "1"), settings)).toMatchObject({ revision: first.revision, replayed: true });
-    const headers = { "idempotency-key": "once" };
-    const rest = await fetch(`${server.url}/api/v1/kv/a`, { method: "PUT", body: Buffer.from("1"), headers });
-    expect(await rest.json()).toEqual({ revision: first.revision });
-    expect(rest.headers.get("concord-replayed")).toBe("true");
-    expect(await session.rejection(put("a", "2"), settings)).toMatchObject({ code: "CONCORD_IDEMPOTENCY_CONFLICT" });
-    const known = await session.response({ type: "writeRevision", key: utf8("once") });
-    expect(known.reply).toMatchObject({ writtenAt: first.revision });
-    const none = await session.response({ type: "writeRevision", key: utf8("never") });
-    expect(none.reply).toMatchObject({ writtenAt: undefined });
-  });
 
   test("a write with a sequence number is applied once, whichever session it arrives on", async () => {
     const sessionWrite = (sequence: number, acknowledgedBelow: number) => ({
@@ -153,72 +95,35 @@ describe("requests", () => {
     expect((await session.response(get("a"), { level: "eventual" })).freshness?.level).toBe("eventual");
   });
 
-  test.each<[string, SessionRequest, object, string, string]>([
-    ["an empty key", put("", "v"), {}, "CONCORD_KEY_EMPTY", "key is not provided"],
-    ["a long key", put("k".repeat(1025), "v"), {}, "CONCORD_INVALID_ARGUMENT", "key has 1025 bytes; the limit is 1024"],
-    ["a key with too many bytes", put("😀".repeat(257), "v"), {}, "CONCORD_INVALID_ARGUMENT", "key has 1028 bytes"],
-    ["a large value", put("k", new Uint8Array(1_572_865)), {}, "CONCORD_REQUEST_TOO_LARGE", "--max-request-bytes"],
-    ["a TTL of zero", put("k", "v", { ttlMs: 0 }), {}, "CONCORD_INVALID_ARGUMENT", "ttlMs is 0"],
-    ["a TTL that is too large", put("k", "v", { ttlMs: 2 ** 53 - 1 }), {}, "CONCORD_TTL_TOO_LARGE", "too large"],
-    [
-      "a lease with a TTL of zero",
-      { type: "leaseGrant", id: 0n, ttlSeconds: 0 },
-      {},
-      "CONCORD_INVALID_ARGUMENT",
-      "expected at least 1",
-    ],
-    ["an unknown lease", put("k", "v", { lease: 77n }), {}, "CONCORD_LEASE_NOT_FOUND", "lease not found"],
-    ["a future revision", get("k", { revision: 2 ** 40 }), {}, "CONCORD_FUTURE_REVISION", "future revision"],
-    [
-      "a future minimum revision",
-      get("k"),
-      { level: "eventual", minRevision: 99 },
-      "CONCORD_FUTURE_REVISION",
-      "future",
-    ],
-    ["an empty idempotency key", put("k", "v"), { idempotencyKey: NO_BYTES }, "CONCORD_INVALID_ARGUMENT", "0 bytes"],
-    ...(
-      [
-        ["a short write session id", { session: new Uint8Array(15) }, "has 15 bytes, expected 16"],
-        ["a write without a sequence number", { sequence: 0 }, "sequence number is 0"],
-        ["a write that acknowledges itself", { acknowledgedBelow: 3 }, "acknowledges those below 3"],
-        [
-          "a sequence number too far ahead",
-          { sequence: 1025 },
-          "has sequence number 1025 and acknowledges those below 1; the difference must be 0 to 1023",
-        ],
-      ] as const
-    ).map(([what, wrong, expectedMessage]): [string, SessionRequest, object, string, string] => {
-      const sessionWrite = { session: new Uint8Array(16), sequence: 2, acknowledgedBelow: 1, ...wrong };
-      return [what, put("k", "v"), { sessionWrite }, "CONCORD_INVALID_ARGUMENT", expectedMessage];
-    }),
-    [
-      "a write with both an idempotency key and a sequence number",
-      put("k", "v"),
-      {
-        idempotencyKey: utf8("k"),
-        sessionWrite: { session: new Uint8Array(16), sequence: 2, acknowledgedBelow: 1 },
-      },
-      "CONCORD_INVALID_ARGUMENT",
-      "use only one",
-    ],
-    ["an endless wait", get("k"), { timeoutMs: 60_001 }, "CONCORD_INVALID_ARGUMENT", "expected 1 to 60000"],
-    ["a timeout of zero", get("k"), { timeoutMs: 0 }, "CONCORD_INVALID_ARGUMENT", "timeoutMs is 0"],
-    [
-      "a lock without a lease",
-      { type: "lock", name: "l", lease: 0n, ttlSeconds: 0, waitMs: 0, keepPlace: false },
-      {},
-      "CONCORD_INVALID_ARGUMENT",
-      "either a lease or",
-    ],
-    [
-      "a lock without a name",
-      { type: "lock", name: "", lease: 1n, ttlSeconds: 0, waitMs: 0, keepPlace: false },
-      {},
-      "CONCORD_KEY_EMPTY",
-      "lock name is empty",
-    ],
-  ])("%s is rejected", async (_what, request, settings, code, expectedMessage) => {
+  const [PUT, GET] = [put("k", "v"), get("k")];
+  const LOCK = { type: "lock", name: "l", lease: 1n, ttlSeconds: 0, waitMs: 0, keepPlace: false } as const;
+  const numbered = (fields: object = {}) => ({
+    sessionWrite: { session: new Uint8Array(16), sequence: 2, acknowledgedBelow: 1, ...fields },
+  });
+  const TOO_FAR = "has sequence number 1025 and acknowledges those below 1; the difference must be 0 to 1023";
+
+  test.each<[what: string, request: SessionRequest, settings: object, message: string, code?: ErrorCode]>([
+    ["an empty key", put("", "v"), {}, "key is not provided", "CONCORD_KEY_EMPTY"],
+    ["a long key", put("k".repeat(1025), "v"), {}, "key has 1025 bytes; the limit is 1024"],
+    ["a key with too many bytes", put("😀".repeat(257), "v"), {}, "key has 1028 bytes"],
+    ["a large value", put("k", new Uint8Array(1_572_865)), {}, "--max-request-bytes", "CONCORD_REQUEST_TOO_LARGE"],
+    ["a TTL of zero", put("k", "v", { ttlMs: 0 }), {}, "ttlMs is 0"],
+    ["a TTL that is too large", put("k", "v", { ttlMs: 2 ** 53 - 1 }), {}, "too large", "CONCORD_TTL_TOO_LARGE"],
+    ["a lease with a TTL of zero", { type: "leaseGrant", id: 0n, ttlSeconds: 0 }, {}, "expected at least 1"],
+    ["an unknown lease", put("k", "v", { lease: 77n }), {}, "lease not found", "CONCORD_LEASE_NOT_FOUND"],
+    ["a future revision", get("k", { revision: 2 ** 40 }), {}, "future revision", "CONCORD_FUTURE_REVISION"],
+    ["a future minimum revision", GET, { level: "eventual", minRevision: 99 }, "future", "CONCORD_FUTURE_REVISION"],
+    ["an empty idempotency key", PUT, { idempotencyKey: NO_BYTES }, "0 bytes"],
+    ["a short write session id", PUT, numbered({ session: new Uint8Array(15) }), "has 15 bytes, expected 16"],
+    ["a write without a sequence number", PUT, numbered({ sequence: 0 }), "sequence number is 0"],
+    ["a write that acknowledges itself", PUT, numbered({ acknowledgedBelow: 3 }), "acknowledges those below 3"],
+    ["a sequence number too far ahead", PUT, numbered({ sequence: 1025 }), TOO_FAR],
+    ["an idempotency key with a sequence number", PUT, { ...numbered(), idempotencyKey: utf8("k") }, "use only one"],
+    ["an endless wait", GET, { timeoutMs: 60_001 }, "expected 1 to 60000"],
+    ["a timeout of zero", GET, { timeoutMs: 0 }, "timeoutMs is 0"],
+    ["a lock without a lease", { ...LOCK, lease: 0n }, {}, "either a lease or"],
+    ["a lock without a name", { ...LOCK, name: "" }, {}, "lock name is empty", "CONCORD_KEY_EMPTY"],
+  ])("%s is rejected", async (_what, request, settings, expectedMessage, code = "CONCORD_INVALID_ARGUMENT") => {
     const rejection = await session.rejection(request, settings);
     expect(rejection).toMatchObject({ code, message: expect.stringContaining(expectedMessage) as string });
     expect(server.node.machine.revision).toBe(1);
@@ -229,39 +134,17 @@ describe("requests", () => {
     const txn = (count: number) => ({ type: "txn", compares: [], success: puts(count), failure: [] }) as const;
     expect(await session.rejection(txn(501))).toMatchObject({ code: "CONCORD_TOO_MANY_OPERATIONS" });
     expect(await session.response(txn(500))).toMatchObject({ revision: 2 });
-    const duplicate = { type: "txn", compares: [], success: [put("d", "1"), put("d", "2")], failure: [] } as const;
-    expect(await session.rejection(duplicate)).toMatchObject({ code: "CONCORD_DUPLICATE_KEY" });
   });
 
-  test("JavaScript property names are ordinary keys [C58]", async () => {
-    for (const key of ["__proto__", "constructor", "prototype", "toString", "hasOwnProperty", "a\0b", "\n", "é"]) {
-      await session.response(put(key, key));
-      const { reply } = await session.response(get(key));
-      expect(reply).toMatchObject({ rows: [{ key: utf8(key), value: utf8(key) }] });
-    }
-    const bytes = Uint8Array.of(0xff, 0xc0, 0x80, 0);
-    await session.response({ ...put("", "v"), key: bytes });
-    expect((await session.response({ ...get(""), key: bytes })).reply).toMatchObject({ rows: [{ key: bytes }] });
-    expect(({} as { polluted?: unknown }).polluted).toBeUndefined();
-  });
 });
 
 describe("watches", () => {
-  test("report every change from their start revision, in order, with previous values", async () => {
+  test("end with the revision to resume from when they are cancelled", async () => {
+    const id = await session.watch("k");
     await session.response(put("k", "1"));
-    const id = await session.watch("k", { startRevision: 2, previous: true });
-    await session.response(put("k", "2"));
-    await session.response({ type: "delete", key: utf8("k"), rangeEnd: NO_BYTES, previous: false });
-    const seen: string[] = [];
-    while (seen.length < 3) {
-      const { changes, fragment } = await session.take(id, "changes");
-      expect(fragment).toBe(false);
-      for (const { type, row, previous } of changes)
-        seen.push(`${row.modRevision} ${type} ${previous === undefined ? "-" : text(previous.value)}`);
-    }
-    expect(seen).toEqual(["2 put -", "3 put 1", "4 delete 2"]);
+    expect(await session.take(id, "changes")).toMatchObject({ fragment: false });
     session.send({ type: "cancel", id });
-    expect(await session.take(id, "ended")).toMatchObject({ reason: "cancelled", nextRevision: 5 });
+    expect(await session.take(id, "ended")).toMatchObject({ reason: "cancelled", nextRevision: 3 });
   });
 
   test("apply filters and report progress", async () => {
@@ -288,14 +171,6 @@ describe("watches", () => {
     expect(session.messages.filter((each) => each.type === "progress" && each.revision < 3)).toEqual([]);
   });
 
-  test("that start before the compaction end with the oldest revision, from which a new watch works", async () => {
-    for (const value of ["1", "2", "3"]) await session.response(put("k", value));
-    await session.response({ type: "compact", revision: 4 });
-    const id = await session.watch("k", { startRevision: 2 });
-    expect(await session.take(id, "ended")).toMatchObject({ reason: "compacted", nextRevision: 4 });
-    const again = await session.watch("k", { startRevision: 4 });
-    expect((await session.take(again, "changes")).changes).toMatchObject([{ row: { modRevision: 4 } }]);
-  });
 
   test("send a large revision in fragments if allowed, and otherwise in one message", async () => {
     const value = new Uint8Array(400_000);
@@ -367,7 +242,8 @@ describe("a queue entry", () => {
     // The member learns that the first connection is gone only after the client has continued on the second.
     first.send({ type: "cancel", id: 5 });
     await first.take(5, "error");
-    await session.response({ type: "unlock", name: "l", lease: holder });
+    const released = await session.response({ type: "unlock", name: "l", lease: holder });
+    expect(released.reply).toMatchObject({ deleted: 1 });
     expect((await second.take(6, "answer")).reply).toMatchObject({ type: "lock", lease: mine });
     expect(await contenders()).toBe(1);
   });

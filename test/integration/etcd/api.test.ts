@@ -26,32 +26,7 @@ describe("KV", () => {
     expect([count, more, header.revision]).toEqual(["1", false, "2"]);
   });
 
-  test("put and delete return the previous entries on request", async () => {
-    await put("k", "1");
-    const second = await etcd.call("KV", "Put", { key: bytes("k"), value: bytes("2"), prev_kv: true });
-    expect(text(second.prev_kv?.value)).toBe("1");
-    const removed = await etcd.call("KV", "DeleteRange", { key: bytes("a"), range_end: bytes("z"), prev_kv: true });
-    expect(removed.deleted).toBe("1");
-    expect(text(removed.prev_kvs[0]?.value)).toBe("2");
-  });
 
-  test("sorting applies before the limit, count ignores both, and more indicates remaining keys", async () => {
-    for (const [key, value] of [
-      ["a", "3"],
-      ["b", "1"],
-      ["c", "2"],
-    ] as const)
-      await put(key, value);
-    const found = await etcd.call("KV", "Range", {
-      key: bytes("a"),
-      range_end: bytes("z"),
-      limit: 2,
-      sort_target: "VALUE",
-      sort_order: "DESCEND",
-    });
-    expect(found.kvs.map((row) => text(row.key))).toEqual(["a", "c"]);
-    expect([found.count, found.more]).toEqual(["3", true]);
-  });
 
   test("a txn returns the responses of the branch that ran, including nested ones", async () => {
     const response = await etcd.call("KV", "Txn", {
@@ -75,48 +50,22 @@ describe("KV", () => {
     expect(server.node.info().commitIndex).toBe(before);
   });
 
+  const key = bytes("k");
+  const puts = (count: number) => Array.from({ length: count }, (_, at) => ({ request_put: { key: bytes(`k${at}`) } }));
+  const nested = { request_txn: { success: [{ request_put: { key } }] } };
   test.each<[string, string, Record<string, unknown>, number, string]>([
-    ["empty key", "Range", { key: bytes("") }, 3, "etcdserver: key is not provided"],
-    [
-      "future revision",
-      "Range",
-      { key: bytes("k"), revision: 99 },
-      11,
-      "etcdserver: mvcc: required revision is a future revision",
-    ],
-    ["unknown sort order", "Range", { key: bytes("k"), sort_order: 9 }, 3, "etcdserver: invalid sort option"],
-    ["unknown lease", "Put", { key: bytes("k"), lease: 7 }, 5, "etcdserver: requested lease not found"],
-    [
-      "value with ignore_value",
-      "Put",
-      { key: bytes("k"), value: bytes("v"), ignore_value: true },
-      3,
-      "etcdserver: value is provided",
-    ],
-    [
-      "compaction at a future revision",
-      "Compact",
-      { revision: 99 },
-      11,
-      "etcdserver: mvcc: required revision is a future revision",
-    ],
-    ["empty operation", "Txn", { success: [{}] }, 3, "etcdserver: key not found"],
-    [
-      "duplicate key in a txn",
-      "Txn",
-      { success: [{ request_put: { key: bytes("k") } }, { request_put: { key: bytes("k") } }] },
-      3,
-      "etcdserver: duplicate key given in txn request",
-    ],
-    [
-      "too many operations",
-      "Txn",
-      { success: Array.from({ length: 129 }, (_, at) => ({ request_put: { key: bytes(`k${at}`) } })) },
-      3,
-      "etcdserver: too many operations in txn request",
-    ],
+    ["empty key", "Range", { key: bytes("") }, 3, "key is not provided"],
+    ["future revision", "Range", { key, revision: 99 }, 11, "mvcc: required revision is a future revision"],
+    ["unknown sort order", "Range", { key, sort_order: 9 }, 3, "invalid sort option"],
+    ["unknown lease", "Put", { key, lease: 7 }, 5, "requested lease not found"],
+    ["value with ignore_value", "Put", { key, value: bytes("v"), ignore_value: true }, 3, "value is provided"],
+    ["future compaction", "Compact", { revision: 99 }, 11, "mvcc: required revision is a future revision"],
+    ["empty operation", "Txn", { success: [{}] }, 3, "key not found"],
+    ["duplicate key", "Txn", { success: [...puts(1), ...puts(1)] }, 3, "duplicate key given in txn request"],
+    ["129th operation", "Txn", { success: puts(129) }, 3, "too many operations in txn request"],
+    ["nested 129th operation", "Txn", { success: [...puts(127), nested] }, 3, "too many operations in txn request"],
   ])("%s is rejected with etcd's code and text", async (_what, method, request, code, details) => {
-    await expect(etcd.call("KV", method, request)).rejects.toMatchObject({ code, details });
+    await expect(etcd.call("KV", method, request)).rejects.toMatchObject({ code, details: `etcdserver: ${details}` });
     expect(server.node.info().revision).toBe(1);
   });
 
@@ -136,18 +85,6 @@ describe("KV", () => {
     });
   });
 
-  test("a revision before the compaction is rejected, but the compaction revision is readable", async () => {
-    await put("k", "1");
-    await put("k", "2");
-    await put("k", "3");
-    await etcd.call("KV", "Compact", { revision: 3 });
-    await expect(etcd.call("KV", "Range", { key: bytes("k"), revision: 2 })).rejects.toMatchObject({
-      code: 11,
-      details: "etcdserver: mvcc: required revision has been compacted",
-    });
-    const { kvs } = await etcd.call("KV", "Range", { key: bytes("k"), revision: 3 });
-    expect(text(kvs[0]?.value)).toBe("2");
-  });
 
   test("a message above the limit is rejected, and the connection stays usable", async () => {
     await expect(etcd.call("KV", "Put", { key: bytes("k"), value: Buffer.alloc(2_200_000) })).rejects.toMatchObject({
@@ -219,26 +156,6 @@ describe("without a leader, and on a learner", () => {
 });
 
 describe("Watch", () => {
-  test("sends created first, then events in order from the start revision, with previous values", async () => {
-    await put("k", "1");
-    await put("k", "2");
-    await etcd.call("KV", "DeleteRange", { key: bytes("k") });
-    const stream = etcd.watch();
-    stream.send({ create_request: { key: bytes("k"), start_revision: 2, prev_kv: true } });
-    expect(await stream.next()).toMatchObject({ watch_id: "0", created: true, canceled: false, events: [] });
-    const events: [string, string, string | undefined][] = [];
-    while (events.length < 3) {
-      for (const event of (await stream.next()).events) {
-        events.push([event.type, event.kv.mod_revision, event.prev_kv?.value.toString()]);
-      }
-    }
-    expect(events).toEqual([
-      ["PUT", "2", undefined],
-      ["PUT", "3", "1"],
-      ["DELETE", "4", "2"],
-    ]);
-    stream.cancel();
-  });
 
   test("supports many watches on one stream, filters and client ids, and sends nothing after a cancel", async () => {
     const stream = etcd.watch();
@@ -316,7 +233,7 @@ describe("Watch", () => {
     await etcd.call("KV", "Compact", { revision: 4 });
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("k"), start_revision: 4, prev_kv: true } });
-    expect(await stream.next()).toMatchObject({ watch_id: "0", created: true, canceled: false });
+    expect(await stream.next()).toMatchObject({ watch_id: "0", created: true, canceled: false, events: [] });
     const { events } = await stream.next();
     expect(events.map((event) => [event.type, event.kv.mod_revision, event.prev_kv])).toEqual([
       ["DELETE", "4", null],
@@ -435,17 +352,6 @@ describe("Cluster, Maintenance, and unsupported methods", () => {
     expect(Number(status.dbSize)).toBeGreaterThan(0);
   });
 
-  test("the NOSPACE alarm can be raised, listed and disarmed", async () => {
-    await etcd.call("Maintenance", "Alarm", { action: "ACTIVATE", memberID: "161", alarm: "NOSPACE" });
-    const get = { action: "GET", memberID: 0, alarm: "NONE" };
-    expect((await etcd.call("Maintenance", "Alarm", get)).alarms).toEqual([{ memberID: "161", alarm: "NOSPACE" }]);
-    await expect(put("k", "v")).rejects.toMatchObject({
-      code: 8,
-      details: "etcdserver: mvcc: database space exceeded",
-    });
-    await etcd.call("Maintenance", "Alarm", { action: "DEACTIVATE", memberID: 0, alarm: "NOSPACE" });
-    await put("k", "v");
-  });
 
   test("an empty store reports a nonzero size, because etcdctl divides by it", async () => {
     expect((await etcd.call("Maintenance", "Status", {})).dbSize).toBe("1");

@@ -26,26 +26,16 @@ const below = async (prefix: string): Promise<string[]> => {
   const { kvs } = await etcd.call("KV", "Range", { key: bytes(prefix), range_end: end });
   return kvs.map(({ key }) => key.toString());
 };
-const contender = (prefix: string, key: string): Promise<boolean> =>
-  expect
-    .poll(() => below(prefix))
-    .toContain(key)
-    .then(() => true);
+const contender = (prefix: string, key: string): Promise<void> => expect.poll(() => below(prefix)).toContain(key);
 
 describe("etcd's lock service", () => {
-  test("responds with etcd's key for the lease, which also releases the lock", async () => {
-    const { key } = await lock("m", ANN);
-    expect(key.toString()).toBe("m/1234");
-    await unlock(key);
-    expect(await below("m/")).toEqual([]);
-  });
 
   test("a caller leaves the queue when it cancels or its lease ends", async () => {
-    await lock("m", ANN);
+    expect((await lock("m", ANN)).key.toString()).toBe("m/1234");
     await expect(lock("m", BOB, { deadline: Date.now() + 300 })).rejects.toMatchObject({ code: 4 });
     await expect.poll(() => below("m/")).toEqual(["m/1234"]);
     const waiting = lock("m", BOB);
-    expect(await contender("m/", "m/5678")).toBe(true);
+    await contender("m/", "m/5678");
     const rejected = expect(waiting).rejects.toMatchObject({
       code: 5,
       details: "etcdserver: requested lease not found",
@@ -91,7 +81,7 @@ describe("etcd's election service", () => {
     await election("Proclaim", { leader, value: bytes("v3") });
     expect((await election("Leader", { name: bytes("e") })).kv).toMatchObject({ value: bytes("v3") });
     const next = campaign(BOB, "w");
-    expect(await contender("e/", "e/5678")).toBe(true);
+    await contender("e/", "e/5678");
     await election("Resign", { leader });
     expect((await next).leader.key.toString()).toBe("e/5678");
     await expect(election("Proclaim", { leader, value: bytes("v4") })).rejects.toMatchObject({
@@ -117,7 +107,7 @@ describe("etcd's election service", () => {
       ["e/1234", "v3"],
     ]);
     const next = campaign(BOB, "w");
-    expect(await contender("e/", "e/5678")).toBe(true);
+    await contender("e/", "e/5678");
     await etcd.call("Lease", "LeaseRevoke", { ID: ANN });
     await next;
     expect(await seen()).toEqual(["e/5678", "w"]);
@@ -174,7 +164,7 @@ describe("locks and elections over the JSON gateway", () => {
     const gone = new AbortController();
     const body = JSON.stringify({ name: base64("m"), lease: BOB });
     const waiting = fetch(`${server.url}/v3/lock/lock`, { method: "POST", body, signal: gone.signal });
-    expect(await contender("m/", "m/5678")).toBe(true);
+    await contender("m/", "m/5678");
     gone.abort();
     await expect(waiting).rejects.toThrow();
     await expect.poll(() => below("m/")).toEqual(["m/1234"]);

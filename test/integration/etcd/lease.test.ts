@@ -18,16 +18,12 @@ describe("Lease", () => {
     expect(new Set(leases.map(({ ID }) => ID))).toEqual(new Set(["7", chosen.ID, "-9223372036854775808"]));
   });
 
-  test("the keys of a lease are deleted with it, in one revision", async () => {
+  test("responses have the lease's id and the revision, and a revoked lease has the TTL -1", async () => {
     await grant(7, 60);
-    for (const key of ["b", "a"]) await etcd.call("KV", "Put", { key: bytes(key), value: bytes("1"), lease: 7 });
-    const known = await etcd.call("Lease", "LeaseTimeToLive", { ID: 7, keys: true });
-    expect(known).toMatchObject({ ID: "7", grantedTTL: "60", keys: [bytes("a"), bytes("b")] });
-    expect(["58", "59", "60"]).toContain(known.TTL);
-    const { kvs } = await etcd.call("KV", "Range", { key: bytes("a") });
-    expect(kvs[0]).toMatchObject({ lease: "7" });
-    expect((await etcd.call("Lease", "LeaseRevoke", { ID: 7 })).header.revision).toBe("4");
-    expect((await etcd.call("KV", "Range", { key: bytes("a"), range_end: bytes("z") })).count).toBe("0");
+    await etcd.call("KV", "Put", { key: bytes("k"), lease: 7 });
+    const known = await etcd.call("Lease", "LeaseTimeToLive", { ID: 7 });
+    expect(known).toMatchObject({ ID: "7", TTL: expect.stringMatching(/^(58|59|60)$/) as string });
+    expect((await etcd.call("Lease", "LeaseRevoke", { ID: 7 })).header.revision).toBe("3");
     expect(await etcd.call("Lease", "LeaseTimeToLive", { ID: 7 })).toMatchObject({ TTL: "-1", grantedTTL: "0" });
   });
 

@@ -1,5 +1,4 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Concord, op } from "../../../node/index.ts";
 import type { History, Row, TxnAnswer } from "../../../node/contract/rest.ts";
 import { CONTENT_TYPE_MAX } from "../../../node/contract/rest-limits.ts";
 import { RestTester } from "../../support/rest-tester.ts";
@@ -79,14 +78,3 @@ describe("the content type of a value, over REST", () => {
   });
 });
 
-describe("the content type of a value, embedded", () => {
-  test("is returned with the entry until a put omits it", async () => {
-    await using store = await Concord.open({ memory: true });
-    await store.put("k", "{}", { contentType: "application/json" });
-    expect(store.get("k")?.contentType).toBe("application/json");
-    await store.txn({ then: [op.put("k", "x")] });
-    expect(store.get("k")?.contentType).toBeUndefined();
-    await expect(store.put("k", "v", { contentType: "" })).rejects.toMatchObject({ code: "CONCORD_INVALID_ARGUMENT" });
-    expect(store.get("k")?.text()).toBe("x");
-  });
-});

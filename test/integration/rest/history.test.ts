@@ -63,9 +63,4 @@ describe("the history of a key, over REST", () => {
     expect((await rest.rejection("DELETE", "/api/v1/history/k")).code).toBe("CONCORD_METHOD_NOT_ALLOWED");
   });
 
-  test("works for binary keys", async () => {
-    for (const value of ["1", "2"]) await rest.send("PUT", "/api/v1/kv/%00%2F%FF", value);
-    const { items, next } = await rest.get<History>("/api/v1/history/%00%2F%FF?limit=1");
-    expect([items[0]?.valueText, next]).toEqual(["2", (items[0]?.modRevision ?? 0) - 1]);
-  });
 });

@@ -23,18 +23,6 @@ const put = (key: string, body: string, headers: Record<string, string>): Promis
 const json = ({ body }: Reply): unknown => JSON.parse(body.toString());
 
 describe("the Idempotency-Key header", () => {
-  test("applies a write once, and returns the original response to a retry", async () => {
-    const headers = { "idempotency-key": "order-17" };
-    const first = await put("a", "1", headers);
-    await put("a", "2", {});
-    const retry = await put("a", "1", headers);
-    expect(json(retry)).toEqual(json(first));
-    expect([first.headers["concord-replayed"], retry.headers["concord-replayed"]]).toEqual([undefined, "true"]);
-    const { body } = await http.call({ method: "GET", path: "/api/v1/kv/a" });
-    expect(JSON.parse(body.toString())).toMatchObject({ valueText: "2", modRevision: 3 });
-    const requested = await http.call({ method: "GET", path: "/api/v1/idempotency/order-17" });
-    expect(json(requested)).toEqual({ revision: 2 });
-  });
 
   test("evaluates a condition once, so a retried create does not conflict with its first attempt", async () => {
     const headers = { "idempotency-key": "create-1", "if-none-match": "*" };

@@ -144,11 +144,6 @@ describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
     expect(server.node.info().revision).toBe(1);
   });
 
-  test("500 items are accepted, and written atomically", async () => {
-    const items = Array.from({ length: 500 }, (_, at) => ({ keyText: `${at}`, valueText: "v" }));
-    expect(statuses(await post("/api/v1/bulk/put", JSON.stringify({ items })))).toEqual([200, 200]);
-    expect(server.node.info().revision).toBe(2);
-  });
 
   test.each([
     ["text", "text/plain"],

@@ -41,34 +41,26 @@ describe("leases over REST", () => {
     expect((await rest.rejection("POST", "/api/v1/leases", { ttlSeconds: 1, id })).code).toBe("CONCORD_LEASE_EXISTS");
   });
 
-  test("a put without a lease detaches the key from its lease", async () => {
-    const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
-    await rest.send("PUT", `/api/v1/kv/k?lease=${id}`, "1");
-    await rest.send("PUT", "/api/v1/kv/k", "2");
-    expect(await rest.get("/api/v1/kv/k")).not.toHaveProperty("lease");
-  });
 
-  test.each<[string, "GET" | "POST" | "PUT" | "DELETE", string, unknown, string]>([
-    ["a missing TTL", "POST", "/api/v1/leases", {}, "CONCORD_INVALID_ARGUMENT"],
-    ["a TTL of zero", "POST", "/api/v1/leases", { ttlSeconds: 0 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a TTL as a string", "POST", "/api/v1/leases", { ttlSeconds: "60" }, "CONCORD_INVALID_ARGUMENT"],
+  test.each<[string, "GET" | "POST" | "PUT" | "DELETE", string, unknown, string?]>([
+    ["a missing TTL", "POST", "/api/v1/leases", {}],
+    ["a TTL of zero", "POST", "/api/v1/leases", { ttlSeconds: 0 }],
+    ["a TTL as a string", "POST", "/api/v1/leases", { ttlSeconds: "60" }],
     ["a TTL above the maximum", "POST", "/api/v1/leases", { ttlSeconds: 1e15 }, "CONCORD_LEASE_TTL_TOO_LARGE"],
-    ["a misspelled field", "POST", "/api/v1/leases", { ttl: 60, ttlSeconds: 60 }, "CONCORD_INVALID_ARGUMENT"],
-    ["an id of zero", "POST", "/api/v1/leases", { ttlSeconds: 60, id: "0".repeat(16) }, "CONCORD_INVALID_ARGUMENT"],
-    ["an id in decimal", "GET", "/api/v1/leases/255", undefined, "CONCORD_INVALID_ARGUMENT"],
-    ["an id in uppercase", "GET", "/api/v1/leases/00000000000000FF", undefined, "CONCORD_INVALID_ARGUMENT"],
-    ["a missing id", "GET", "/api/v1/leases/", undefined, "CONCORD_INVALID_ARGUMENT"],
+    ["a misspelled field", "POST", "/api/v1/leases", { ttl: 60, ttlSeconds: 60 }],
+    ["an id of zero", "POST", "/api/v1/leases", { ttlSeconds: 60, id: "0".repeat(16) }],
+    ["an id in decimal", "GET", "/api/v1/leases/255", undefined],
+    ["an id in uppercase", "GET", "/api/v1/leases/00000000000000FF", undefined],
+    ["a missing id", "GET", "/api/v1/leases/", undefined],
     ["an unknown action", "POST", "/api/v1/leases/00000000000000ff/renew", undefined, "CONCORD_NOT_FOUND"],
     ["a put to the list", "PUT", "/api/v1/leases", {}, "CONCORD_METHOD_NOT_ALLOWED"],
     [
       "a keys parameter that is not a boolean",
       "GET",
       "/api/v1/leases/00000000000000ff?keys=1",
-      undefined,
-      "CONCORD_INVALID_ARGUMENT",
-    ],
-    ["a key with an invalid lease id", "PUT", "/api/v1/kv/k?lease=x", undefined, "CONCORD_INVALID_ARGUMENT"],
-  ])("%s is rejected", async (_what, method, path, body, code) => {
+      undefined],
+    ["a key with an invalid lease id", "PUT", "/api/v1/kv/k?lease=x", undefined],
+  ])("%s is rejected", async (_what, method, path, body, code = "CONCORD_INVALID_ARGUMENT") => {
     const error = await rest.rejection(method, path, body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);

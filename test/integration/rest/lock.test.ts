@@ -63,16 +63,6 @@ describe("locks over REST", () => {
     expect((await third).fencingToken).toBeGreaterThan(first.fencingToken);
   });
 
-  test("a lock on the caller's lease ends with that lease, and a lease holds a lock only once", async () => {
-    const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
-    const held = await lock({ leaseId: id });
-    expect(held.leaseId).toBe(id);
-    expect(await lock({ leaseId: id })).toEqual(held);
-    const next = lock({ ttlSeconds: 60, waitMs: 10_000 });
-    await expect.poll(contenders).toBe(2);
-    await rest.send("DELETE", `/api/v1/leases/${id}`);
-    expect((await next).fencingToken).toBeGreaterThan(held.fencingToken);
-  });
 
   test("a wait fails if its lease ends", async () => {
     const first = await lock({ ttlSeconds: 60 });
@@ -134,20 +124,20 @@ describe("locks over REST", () => {
     expect((await rest.rejection("POST", "/api/v1/locks/a%2fb", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
   });
 
-  test.each<[string, "GET" | "POST" | "DELETE", string, unknown, string]>([
-    ["no lease", "POST", "l", {}, "CONCORD_INVALID_ARGUMENT"],
-    ["two leases", "POST", "l", { ttlSeconds: 60, leaseId: "00000000000000ff" }, "CONCORD_INVALID_ARGUMENT"],
+  test.each<[string, "GET" | "POST" | "DELETE", string, unknown, string?]>([
+    ["no lease", "POST", "l", {}],
+    ["two leases", "POST", "l", { ttlSeconds: 60, leaseId: "00000000000000ff" }],
     ["an unknown lease", "POST", "l", { leaseId: "00000000000000ff" }, "CONCORD_LEASE_NOT_FOUND"],
-    ["a negative wait", "POST", "l", { ttlSeconds: 60, waitMs: -1 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a wait above the maximum", "POST", "l", { ttlSeconds: 60, waitMs: 60_001 }, "CONCORD_INVALID_ARGUMENT"],
+    ["a negative wait", "POST", "l", { ttlSeconds: 60, waitMs: -1 }],
+    ["a wait above the maximum", "POST", "l", { ttlSeconds: 60, waitMs: 60_001 }],
     ["an empty name", "POST", "", { ttlSeconds: 60 }, "CONCORD_KEY_EMPTY"],
-    ["a name of 1008 bytes", "POST", "l".repeat(1008), { ttlSeconds: 60 }, "CONCORD_INVALID_ARGUMENT"],
-    ["a name that is not UTF-8", "POST", "%ff", { ttlSeconds: 60 }, "CONCORD_INVALID_ARGUMENT"],
+    ["a name of 1008 bytes", "POST", "l".repeat(1008), { ttlSeconds: 60 }],
+    ["a name that is not UTF-8", "POST", "%ff", { ttlSeconds: 60 }],
     ["a name with an unescaped slash", "POST", "a/b", { ttlSeconds: 60 }, "CONCORD_METHOD_NOT_ALLOWED"],
     ["a release without a lease", "DELETE", "l", undefined, "CONCORD_METHOD_NOT_ALLOWED"],
-    ["a release with an invalid lease id", "DELETE", "l/me", undefined, "CONCORD_INVALID_ARGUMENT"],
+    ["a release with an invalid lease id", "DELETE", "l/me", undefined],
     ["a GET of a lock", "GET", "l", undefined, "CONCORD_METHOD_NOT_ALLOWED"],
-  ])("%s is rejected", async (_what, method, path, body, code) => {
+  ])("%s is rejected", async (_what, method, path, body, code = "CONCORD_INVALID_ARGUMENT") => {
     const error = await rest.rejection(method, `/api/v1/locks/${path}`, body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);

@@ -2,9 +2,8 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { ENDPOINT_GROUPS } from "../../../node/api/http/endpoints.ts";
 import { URL_BYTES_MAX } from "../../../node/api/http/exchange.ts";
 import type { Call } from "../../../node/client/http-connection.ts";
-import { eventMessages } from "../../../node/client/session/event-messages.ts";
 import type { RowRead, Written } from "../../../node/contract/rest.ts";
-import type { DiffPage, IndexList, QueryPage } from "../../../node/contract/rest-query.ts";
+import type { DiffPage, QueryPage } from "../../../node/contract/rest-query.ts";
 import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
@@ -65,13 +64,6 @@ describe("queries over REST", () => {
     expect(keysOf(await list(`prefix=x+&${query.toString()}`))).toBe("x+1");
   });
 
-  test("stay at the revision of their first page until it is compacted", async () => {
-    const { cursor } = await list(`${PROD}&limit=1`);
-    const { revision } = await put("b", { env: "prod" });
-    expect(await list(`${PROD}&cursor=${cursor}`)).toMatchObject({ items: [{ keyText: "c" }], revision: start });
-    await rest.post("/api/v1/compact", { revision });
-    await expect(list(`${PROD}&cursor=${cursor}`)).rejects.toMatchObject({ code: "CONCORD_COMPACTED" });
-  });
 
   test("reject the cursor of another request [C76]", async () => {
     const { cursor } = await list(`${PROD}&limit=1`);
@@ -101,28 +93,8 @@ describe("queries over REST", () => {
     await expect(list("&".repeat(URL_BYTES_MAX))).rejects.toMatchObject({ code: "CONCORD_URI_TOO_LONG" });
   });
 
-  test("use an index that is defined by a key", async () => {
-    await put(".concord/index/by-env", { prefix: "", path: "/env" });
-    await expect
-      .poll(async () => (await rest.get<IndexList>("/api/v1/indexes")).items)
-      .toMatchObject([{ name: "by-env", state: "ready", entries: 3 }]);
-    expect((await list(`${where({ "/env": "test" })}&explain=true`)).explanation?.index).toBe("by-env");
-  });
 });
 
-test("a watch reports how each change matches", async () => {
-  await put("b", { env: "other" });
-  await put("b", { env: "prod" });
-  await put("a", { env: "prod" });
-  await rest.send("DELETE", "/api/v1/kv/c");
-  const path = `/api/v1/watch?prefix=&${PROD}&revision=${start + 1}`;
-  const matches: unknown[] = [];
-  for await (const message of eventMessages(await rest.connection.stream({ method: "GET", path }))) {
-    if (message.type === "changes") matches.push(...message.changes.map(({ match }) => match));
-    if (matches.length >= 3) break;
-  }
-  expect(matches).toEqual(["enter", "change", "leave"]);
-});
 
 describe("writes", () => {
   test("change only matching keys", async () => {

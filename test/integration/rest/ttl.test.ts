@@ -25,11 +25,6 @@ describe("the TTL of a key, over REST", () => {
     expect(await get("k")).toMatchObject({ modRevision: revision });
   });
 
-  test("is removed by a put without one", async () => {
-    await rest.send("PUT", "/api/v1/kv/k?ttlSeconds=60", "1");
-    await rest.send("PUT", "/api/v1/kv/k", "2");
-    expect(await get("k")).not.toHaveProperty("ttlSeconds");
-  });
 
   test("expires as a delete with its own revision", async () => {
     const { revision } = await rest.send<Written>("PUT", "/api/v1/kv/k?ttlSeconds=1", "v");

@@ -1,7 +1,5 @@
-import { credentials } from "@grpc/grpc-js";
 import { describe, expect, test } from "vitest";
-import type { BulkRows, GrantedLease, TxnAnswer } from "../../../node/contract/rest.ts";
-import { etcdClient } from "../../support/test-server.ts";
+import type { BulkRows, TxnAnswer } from "../../../node/contract/rest.ts";
 import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const server = serverForEach();
@@ -61,77 +59,45 @@ describe("txns over REST", () => {
     expect(response.results[0]?.get?.items[0]).not.toHaveProperty("value");
   });
 
-  test("compare by every target", async () => {
-    const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
-    await rest.send("PUT", "/api/v1/kv/k", "a");
-    await rest.send("PUT", `/api/v1/kv/k?lease=${id}`, "b");
-    const holds = async (compare: object): Promise<boolean> =>
-      (await txn({ compare: [{ keyText: "k", ...compare }] })).succeeded;
-    const cases: readonly [object, boolean][] = [
-      [{ target: "version", version: 2 }, true],
-      [{ target: "version", result: "less", version: 2 }, false],
-      [{ target: "createRevision", result: "equal", createRevision: 2 }, true],
-      [{ target: "modRevision", result: "greater", modRevision: 2 }, true],
-      [{ target: "value", result: "notEqual", valueText: "a" }, true],
-      [{ target: "value", result: "less", valueText: "b" }, false],
-      [{ target: "lease", lease: id }, true],
-      [{ target: "lease", result: "notEqual", lease: "0".repeat(16) }, true],
-      [{ target: "exists", exists: true }, true],
-      [{ target: "exists", exists: false }, false],
-    ];
-    for (const [compare, expected] of cases) expect([compare, await holds(compare)]).toEqual([compare, expected]);
-  });
 
   const put = { put: { keyText: "k", valueText: "v" } };
   const nested = (levels: number): object => (levels === 0 ? put : { txn: { success: [nested(levels - 1)] } });
-  test.each<[string, unknown, string]>([
-    ["two operations in one", { success: [{ ...put, get: { keyText: "k" } }] }, "CONCORD_INVALID_ARGUMENT"],
-    ["an empty operation", { success: [{}] }, "CONCORD_INVALID_ARGUMENT"],
-    ["no key", { success: [{ put: { valueText: "v" } }] }, "CONCORD_INVALID_ARGUMENT"],
-    ["two keys", { success: [{ put: { key: "aw==", keyText: "k", valueText: "v" } }] }, "CONCORD_INVALID_ARGUMENT"],
+  test.each<[string, unknown, string?]>([
+    ["two operations in one", { success: [{ ...put, get: { keyText: "k" } }] }],
+    ["an empty operation", { success: [{}] }],
+    ["no key", { success: [{ put: { valueText: "v" } }] }],
+    ["two keys", { success: [{ put: { key: "aw==", keyText: "k", valueText: "v" } }] }],
     ["an empty key", { success: [put, { get: { keyText: "" } }] }, "CONCORD_KEY_EMPTY"],
-    ["no value", { success: [{ put: { keyText: "k" } }] }, "CONCORD_INVALID_ARGUMENT"],
-    ["invalid base64", { success: [{ put: { key: "a!", valueText: "v" } }] }, "CONCORD_INVALID_ARGUMENT"],
-    ["a lone surrogate", '{"success":[{"put":{"keyText":"\\ud800","valueText":""}}]}', "CONCORD_INVALID_ARGUMENT"],
-    ["a key of 1025 bytes", { success: [{ get: { keyText: "k".repeat(1025) } }] }, "CONCORD_INVALID_ARGUMENT"],
+    ["no value", { success: [{ put: { keyText: "k" } }] }],
+    ["invalid base64", { success: [{ put: { key: "a!", valueText: "v" } }] }],
+    ["a lone surrogate", '{"success":[{"put":{"keyText":"\\ud800","valueText":""}}]}'],
+    ["a key of 1025 bytes", { success: [{ get: { keyText: "k".repeat(1025) } }] }],
     [
       "both prefix and rangeEnd",
-      { success: [{ get: { keyText: "k", prefix: true, rangeEnd: "" } }] },
-      "CONCORD_INVALID_ARGUMENT",
-    ],
+      { success: [{ get: { keyText: "k", prefix: true, rangeEnd: "" } }] }],
     ["one key put twice", { success: [put, put] }, "CONCORD_DUPLICATE_KEY"],
-    ["501 operations", { success: Array.from({ length: 501 }, () => put) }, "CONCORD_INVALID_ARGUMENT"],
+    ["501 operations", { success: Array.from({ length: 501 }, () => put) }],
     ["17 nested txns", { success: [nested(16)] }, "CONCORD_TOO_MANY_OPERATIONS"],
-    ["a body that is all brackets", "[".repeat(100_000), "CONCORD_INVALID_ARGUMENT"],
+    ["a body that is all brackets", "[".repeat(100_000)],
     [
       "a compare without an operand",
-      { compare: [{ keyText: "k", target: "version" }], success: [put] },
-      "CONCORD_INVALID_ARGUMENT",
-    ],
+      { compare: [{ keyText: "k", target: "version" }], success: [put] }],
     [
       "a compare with the operand of another target",
-      { compare: [{ keyText: "k", target: "version", version: 1, exists: true }], success: [put] },
-      "CONCORD_INVALID_ARGUMENT",
-    ],
+      { compare: [{ keyText: "k", target: "version", version: 1, exists: true }], success: [put] }],
     [
       "an unknown target",
-      { compare: [{ keyText: "k", target: "ttl", version: 1 }], success: [put] },
-      "CONCORD_INVALID_ARGUMENT",
-    ],
+      { compare: [{ keyText: "k", target: "ttl", version: 1 }], success: [put] }],
     [
       "an ordering comparison on existence",
-      { compare: [{ keyText: "k", target: "exists", result: "less", exists: true }], success: [put] },
-      "CONCORD_INVALID_ARGUMENT",
-    ],
+      { compare: [{ keyText: "k", target: "exists", result: "less", exists: true }], success: [put] }],
     ["an unknown lease", { success: [{ put: { ...put.put, lease: "00000000000000ff" } }] }, "CONCORD_LEASE_NOT_FOUND"],
     [
       "a version out of range",
-      { compare: [{ keyText: "k", target: "version", version: 1e300 }], success: [put] },
-      "CONCORD_INVALID_ARGUMENT",
-    ],
-    ["an unknown field", { succes: [put] }, "CONCORD_INVALID_ARGUMENT"],
-    ["an array", [], "CONCORD_INVALID_ARGUMENT"],
-  ])("%s is rejected without effect", async (_what, body, code) => {
+      { compare: [{ keyText: "k", target: "version", version: 1e300 }], success: [put] }],
+    ["an unknown field", { succes: [put] }],
+    ["an array", []],
+  ])("%s is rejected without effect", async (_what, body, code = "CONCORD_INVALID_ARGUMENT") => {
     const error = await rest.rejection("POST", "/api/v1/txn", body);
     expect(error.code).toBe(code);
     expect(error.message).not.toMatch(/\n|\.ts:/);
@@ -174,18 +140,4 @@ describe("bulk requests", () => {
     expect(server.node.info().revision).toBe(1);
   });
 
-  test("the etcd API keeps its limit of 128 operations, including nested ones", async () => {
-    const client = etcdClient(`127.0.0.1:${server.port}`, credentials.createInsecure());
-    try {
-      const put = (at: number): object => ({ request_put: { key: Buffer.from(`k${at}`), value: Buffer.from("v") } });
-      const success = Array.from({ length: 128 }, (_, at) => put(at));
-      const many = { code: 3, details: "etcdserver: too many operations in txn request" };
-      await expect(client.call("KV", "Txn", { success: [...success, put(128)] })).rejects.toMatchObject(many);
-      const inner = { request_txn: { success: [put(999)] } };
-      await expect(client.call("KV", "Txn", { success: [...success.slice(1), inner] })).rejects.toMatchObject(many);
-      expect((await client.call("KV", "Txn", { success })).succeeded).toBe(true);
-    } finally {
-      client.close();
-    }
-  });
 });

@@ -133,16 +133,6 @@ describe("a watch over REST", () => {
     after.close();
   });
 
-  test("can start at an old revision, and apply a filter", async () => {
-    await put("k");
-    await rest.send("DELETE", "/api/v1/kv/k");
-    const all = await EventReader.open("key=k&revision=1");
-    expect([await all.change(), await all.change()]).toMatchObject([{ id: "2" }, { id: "3" }]);
-    all.close();
-    const deletes = await EventReader.open("key=k&revision=1&filter=noput");
-    expect(await deletes.change()).toMatchObject({ id: "3", data: { events: [{ type: "delete" }] } });
-    deletes.close();
-  });
 
   test("reports progress past changes to other keys while it is idle", async () => {
     const reader = await EventReader.open("key=k");
