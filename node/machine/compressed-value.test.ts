@@ -48,7 +48,6 @@ describe("a state machine with compressed values", () => {
     expect(at.machine.stats()).toMatchObject({ compressed: 0, savedBytes: 0 });
   });
 
-
   it("sorts any number of them by decompressed content, in slices", () => {
     const at = new Fixture();
     const ends = Array.from({ length: 700 }, (_, number) => String((number * 37) % 700).padStart(3, "0"));

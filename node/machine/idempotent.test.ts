@@ -14,8 +14,6 @@ const summaryOf = (outcome: Outcome): unknown =>
   outcome.ok ? { revision: outcome.revision, ...(plain(outcome.reply) as object) } : outcome.reason;
 
 describe("a write with an idempotency key", () => {
-
-
   it("is not recorded if it is rejected, so a retry is evaluated again", () => {
     const at = new Fixture();
     const leased = put("a", "1", { lease: 7n });

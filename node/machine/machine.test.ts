@@ -23,8 +23,6 @@ describe("applying commands", () => {
     expect([machine.revision, machine.compactRevision, machine.appliedIndex, machine.version]).toEqual([1, -1, 1, 1]);
   });
 
-
-
   it("shows readers the previous state until a command is finished", () => {
     const at = new Fixture();
     for (let i = 0; i < 100; i += 1) at.apply(put(`k${i}`, "x"));

@@ -70,7 +70,6 @@ describe("ranges", () => {
   ])("count %s", (_name, operation, count, more) => {
     expect(at.read(operation)).toMatchObject({ count, more });
   });
-
 });
 
 describe("compares", () => {
@@ -103,7 +102,6 @@ describe("compares", () => {
 });
 
 describe("txns", () => {
-
   it("read their own writes, and see earlier revisions unchanged", () => {
     const at = filled();
     expect(
@@ -136,7 +134,6 @@ describe("txns", () => {
     expect(at.say(txn([], [put("a", "changed")], [operation]))).toMatchObject({ succeeded: true });
     at.machine.checkInvariants();
   });
-
 });
 
 describe("shape and limits", () => {

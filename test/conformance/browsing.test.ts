@@ -1,7 +1,6 @@
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connect } from "../../node/client/connect.ts";
-import { Concord, type Folder, type KeyValueStore, op, type Row } from "../../node/index.ts";
-import { openServer } from "./apis/member.ts";
+import { beforeAll, describe, expect, test } from "vitest";
+import { type Folder, type KeyValueStore, op, type Row } from "../../node/index.ts";
+import { STORE_APIS, storeForAll } from "./apis/stores.ts";
 
 // Tests folders and truncated values with the same library calls over every native API.
 
@@ -12,23 +11,14 @@ const names = ({ entries }: Folder): string[] =>
   entries.map((each) => (each.type === "key" ? each.row.key : each.prefix));
 const cut = (row: Row | undefined): unknown => row && [row.text(), row.valueBytes];
 
-describe.each(["embedded", "session", "rest"] as const)("browsing: %s", (api) => {
+describe.each(STORE_APIS)("browsing: %s", (api) => {
   let store: KeyValueStore;
-  let server: Awaited<ReturnType<typeof openServer>> | undefined;
 
+  storeForAll(api, (opened) => (store = opened));
   beforeAll(async () => {
-    if (api === "embedded") store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
-    else {
-      server = await openServer();
-      store = await connect({ endpoints: [server.url], transport: api, timeoutMs: 60_000 });
-    }
     const keys = ["f/", "f//x", "f/a", "f/a/1", "f/a/b/2", "f/b+ c", "f/gone/1"];
     await store.txn({ then: keys.map((key) => op.put(key, "123")) });
     await store.delete("f/gone/1");
-  });
-  afterAll(async () => {
-    await store.close();
-    await server?.close();
   });
 
   test("a folder lists its keys, its subfolders and its size", async () => {

@@ -1,8 +1,7 @@
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { connect } from "../../node/client/connect.ts";
-import { Concord, type KeyValueStore, op, type QueryOptions, type Row, when, type Where } from "../../node/index.ts";
-import { openServer } from "./apis/member.ts";
+import { beforeEach, describe, expect, test } from "vitest";
+import { type KeyValueStore, op, type QueryOptions, type Row, when, type Where } from "../../node/index.ts";
 import { CASES } from "./durable-watch-cases.ts";
+import { STORE_APIS, storeForAll } from "./apis/stores.ts";
 
 // Runs the same library calls over every native API. The etcd APIs have no `where`.
 
@@ -18,9 +17,8 @@ const SERVICES = {
 };
 const where = { "/env": "prod" };
 
-describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => {
+describe.each(STORE_APIS)("queries: %s", (api) => {
   let store: KeyValueStore;
-  let server: Awaited<ReturnType<typeof openServer>> | undefined;
   let tests = 0;
   /** The keys of the running test. */
   let all: { readonly prefix: string };
@@ -37,21 +35,11 @@ describe.each(["embedded", "session", "rest"] as const)("queries: %s", (api) => 
     return (await store.txn({ then }, { timeoutMs: LONG_MS })).revision;
   };
 
-  beforeAll(async () => {
-    if (api === "embedded") store = await Concord.open({ memory: true, autoCompaction: { mode: "off" } });
-    else {
-      server = await openServer();
-      store = await connect({ endpoints: [server.url], transport: api, timeoutMs: LONG_MS });
-    }
-  });
+  storeForAll(api, (opened) => (store = opened));
   beforeEach(async () => {
     tests += 1;
     all = { prefix: `${tests}/` };
     filled = await fill(SERVICES);
-  });
-  afterAll(async () => {
-    await store.close();
-    await server?.close();
   });
 
   test.each<[Where | string, string]>([

@@ -1,22 +1,20 @@
-import { writeFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
-import { join } from "node:path";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
-import { credentials } from "@grpc/grpc-js";
-import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { AdminClient } from "../../node/client/admin-client.ts";
 import { connect } from "../../node/client/connect.ts";
 import { HttpConnection } from "../../node/client/http-connection.ts";
 import { parseCertificate } from "../../common/certificates/certificate.ts";
 import { createCa, issueCertificate, type KeyPair } from "../../common/certificates/pki.ts";
 import { CHANNELS } from "../../node/observability/channels.ts";
-import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { roleUri, memberUri } from "../../node/security/identity.ts";
-import { TlsSource } from "../../node/security/tls.ts";
+import type { TlsFiles, TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { etcdClient, startTestServer, rawExchange, type TestServer } from "../support/test-server.ts";
 import { RestKv } from "../support/rest-kv.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { closeAfterTest, serverForTest } from "./fixtures.ts";
+import { grpcCredentials, openTls, writeTlsFiles } from "./tls-files.ts";
 
 const UID = "test-uid";
 
@@ -44,23 +42,8 @@ describe("one port with TLS", () => {
   let client: KeyPair;
   let admin: KeyPair;
 
-  const writeServer = (server: KeyPair, trusted = [ca], name = "tls"): void => {
-    writeFileSync(join(directory, `${name}.key`), server.privateKey, { mode: 0o600 });
-    writeFileSync(join(directory, `${name}.crt`), server.certificate);
-    writeFileSync(join(directory, `${name}-ca.crt`), trusted.map((each) => each.certificate).join(""));
-  };
-  const openSource = (name = "tls"): TlsSource => {
-    const source = new TlsSource(
-      {
-        certificateFile: join(directory, `${name}.crt`),
-        privateKeyFile: join(directory, `${name}.key`),
-        trustedCaFile: join(directory, `${name}-ca.crt`),
-      },
-      { logger: SILENT_LOGGER },
-    );
-    source.open();
-    return source;
-  };
+  const writeServer = (server: KeyPair, trusted = [ca], folder = directory): TlsFiles =>
+    writeTlsFiles(server, trusted.map((each) => each.certificate).join(""), folder);
   const material = (pair: KeyPair) => ({ ca: ca.certificate, cert: pair.certificate, key: pair.privateKey });
 
   /** Returns the negotiated protocol and the server certificate's serial number, or the error. */
@@ -87,29 +70,17 @@ describe("one port with TLS", () => {
     });
 
   beforeEach(async () => {
-    writeServer(await leaf(ca, []));
-    tls = openSource();
-    apis = await startTestServer({ tls });
+    tls = closeAfterTest(openTls(writeServer(await leaf(ca, []))));
+    apis = await serverForTest({ tls });
     client = await leaf(ca, []);
     admin = await leaf(ca, [roleUri(UID, "admin")]);
   });
 
-  afterEach(async () => {
-    await apis.close();
-    tls.close();
-  });
-
   test("gRPC and REST on the same port see the same data", async () => {
-    const channel = credentials.createSsl(
-      Buffer.from(ca.certificate),
-      Buffer.from(client.privateKey),
-      Buffer.from(client.certificate),
-    );
-    const etcd = etcdClient(`localhost:${apis.port}`, channel);
+    const etcd = closeAfterTest(etcdClient(`localhost:${apis.port}`, grpcCredentials(material(client))));
     await etcd.call("KV", "Put", { key: Buffer.from("k"), value: Buffer.from("v") });
     await using kv = new RestKv(apis.url, { tls: material(client) });
     expect((await kv.get("k")).valueText).toBe("v");
-    etcd.close();
   });
 
   test("a session gets the same principal from a certificate as REST does", async () => {
@@ -146,7 +117,7 @@ describe("one port with TLS", () => {
   });
 
   test("if certificates are optional, clients can connect without one but cannot use the admin API", async () => {
-    const open = await startTestServer({ tls, clientCertOptional: true });
+    const open = await serverForTest({ tls, clientCertOptional: true });
     const other = await leaf(otherCa, [roleUri(UID, "admin")]);
     for (const displayed of [{}, { cert: other.certificate, key: other.privateKey }]) {
       const connection = new HttpConnection(open.url, { tls: { ca: ca.certificate, ...displayed } });
@@ -159,23 +130,15 @@ describe("one port with TLS", () => {
     const connection = new HttpConnection(open.url, { tls: material(admin) });
     await connection.call({ method: "GET", path: "/admin/v1/status" });
     await connection.close();
-    await open.close();
   });
 
   test("a cluster started with etcd's flags has no administrators, so every client that TLS accepts has full access", async () => {
-    const open = await startTestServer({ tls, clusterUid: "", node: new LocalNode({ clusterUid: "" }) });
-    const channel = credentials.createSsl(
-      Buffer.from(ca.certificate),
-      Buffer.from(client.privateKey),
-      Buffer.from(client.certificate),
-    );
-    const etcd = etcdClient(`localhost:${open.port}`, channel);
+    const open = await serverForTest({ tls, clusterUid: "", node: new LocalNode({ clusterUid: "" }) });
+    const etcd = closeAfterTest(etcdClient(`localhost:${open.port}`, grpcCredentials(material(client))));
     await etcd.call("Maintenance", "HashKV", {});
     await etcd.call("Maintenance", "Alarm", { action: "ACTIVATE", memberID: "161", alarm: "NOSPACE" });
     await using api = new AdminClient(open.url, { tls: material(client) });
     expect((await api.status()).alarms).toHaveLength(1);
-    etcd.close();
-    await open.close();
   });
 
   test("a certificate with an unrecognized identity is rejected after the handshake", async () => {
@@ -203,18 +166,12 @@ describe("one port with TLS", () => {
   test("changing an alarm over gRPC also requires an admin certificate", async () => {
     const outcomes = await Promise.all(
       [client, admin].map(async (pair) => {
-        const channel = credentials.createSsl(
-          Buffer.from(ca.certificate),
-          Buffer.from(pair.privateKey),
-          Buffer.from(pair.certificate),
-        );
-        const etcd = etcdClient(`localhost:${apis.port}`, channel);
+        const etcd = closeAfterTest(etcdClient(`localhost:${apis.port}`, grpcCredentials(material(pair))));
         const request = { action: "ACTIVATE", memberID: "161", alarm: "NOSPACE" };
         const code = await etcd.call("Maintenance", "Alarm", request).then(
           () => 0,
           (error: unknown) => (error as { code: number }).code,
         );
-        etcd.close();
         return code;
       }),
     );
@@ -243,9 +200,9 @@ describe("one port with TLS", () => {
 
   test("the status reports the certificate and the CAs for clients and peers, and follows changes to their files", async () => {
     const peer = await leaf(otherCa, []);
-    writeServer(peer, [otherCa], "peer");
-    const peerTls = openSource("peer");
-    const member = await startTestServer({ tls, peerTls });
+    const peerFolder = temporaryFolder();
+    const peerTls = closeAfterTest(openTls(writeServer(peer, [otherCa], peerFolder)));
+    const member = await serverForTest({ tls, peerTls });
     await using api = new AdminClient(member.url, { tls: material(admin) });
     const fingerprint = (pair: KeyPair): string => parseCertificate(pair.certificate).fingerprint;
     const server = await leaf(ca, []);
@@ -259,21 +216,18 @@ describe("one port with TLS", () => {
     // Clients of the new CA are now accepted.
     const newcomer = await leaf(otherCa, []);
     expect((await handshake({ cert: newcomer.certificate, key: newcomer.privateKey })).error).toBeUndefined();
-    writeServer(peer, [ca], "peer");
+    writeServer(peer, [ca], peerFolder);
     await peerTls.check();
     expect((await api.status()).tls).toEqual({
       ...status,
       peer: { ...status.peer, trusted: [fingerprint(ca)] },
     });
-    await member.close();
-    peerTls.close();
   });
-
 });
 
 describe("without TLS", () => {
   test("connections above the limit are rejected until others close [C89]", async () => {
-    const server = await startTestServer({ maxConnections: 2 });
+    const server = await serverForTest({ maxConnections: 2 });
     const held = await Promise.all(
       [0, 1].map(
         () =>
@@ -293,21 +247,19 @@ describe("without TLS", () => {
       rawExchange(server.port, "GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").catch(() => "");
     await expect.poll(request).toContain("200 OK");
     held[1]?.destroy();
-    await server.close();
   });
 
   test("an address in use is named in the error, and no listener stays open", async () => {
-    const first = await startTestServer();
+    const first = await serverForTest();
     const attempt = startTestServer({ listenClientUrls: ["http://127.0.0.1:0", first.url] });
     await expect(attempt).rejects.toMatchObject({
       code: "CONCORD_CONFIGURATION_INVALID",
       message: expect.stringContaining(`Cannot listen on 127.0.0.1:${first.port}`),
     });
-    await first.close();
   });
 
   test("closing completes requests in flight and ends open streams", async () => {
-    const server = await startTestServer();
+    const server = await serverForTest();
     const socket = connectPlain(server.port, "127.0.0.1", () => socket.write("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"));
     await new Promise((resolve) => socket.once("data", resolve));
     const closed = new Promise((resolve) => socket.on("close", resolve));
@@ -317,17 +269,16 @@ describe("without TLS", () => {
   });
 
   test("a member that is shutting down is not ready, but keeps serving existing and new connections", async () => {
-    const server = await startTestServer();
+    const server = await serverForTest();
     const get = async (path: string): Promise<number> => (await fetch(`${server.url}${path}`)).status;
     expect([await get("/readyz"), await get("/livez")]).toEqual([200, 200]);
     server.leave();
     expect(await (await fetch(`${server.metricsUrl}/readyz`)).text()).toContain("the member is shutting down");
     expect([await get("/readyz"), await get("/livez"), await get("/api/v1/status")]).toEqual([503, 200, 200]);
-    await server.close();
   });
 
   test("draining accepts no new connections, and closes HTTP/1.1 connections after their next response", async () => {
-    const server = await startTestServer();
+    const server = await serverForTest();
     const socket = connectPlain(server.port, "127.0.0.1");
     const responses: string[] = [];
     socket.on("data", (chunk: Buffer) => void responses.push(chunk.toString()));
@@ -343,11 +294,10 @@ describe("without TLS", () => {
     expect(responses.slice(1)).toEqual([expect.stringMatching(/^HTTP.* 200 [^]*Connection: close/)]);
     await drained;
     expect((await fetch(`${server.metricsUrl}/livez`)).status).toBe(200);
-    await server.close();
   });
 
   test("a preface that arrives in pieces is still recognized as HTTP/2", async () => {
-    const server = await startTestServer();
+    const server = await serverForTest();
     const preface = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00", "latin1");
     const response = await new Promise<Buffer>((resolve) => {
       const socket = connectPlain(server.port, "127.0.0.1", () => {
@@ -361,6 +311,5 @@ describe("without TLS", () => {
     });
     // Type 4 is a SETTINGS frame (RFC 9113, section 6.5).
     expect(response[3]).toBe(4);
-    await server.close();
   });
 });

@@ -2,39 +2,22 @@ import { expect, test } from "vitest";
 import { historyLimitName } from "../../node/machine/access/tenants.ts";
 import { tenant } from "../model/access/fixture.ts";
 import { named, put } from "../model/machine-fixture.ts";
-import { Prng } from "../support/prng.ts";
-import { SimClock } from "../support/simulated/clock.ts";
-import { QUOTA_BYTES, SimMember } from "../support/simulated/member.ts";
-import { SimNetwork } from "../support/simulated/network.ts";
+import { QUOTA_BYTES } from "../support/simulated/member.ts";
+import { Simulated } from "./simulated.ts";
 
 const MINUTE_MS = 60_000;
 
 function started() {
-  const clock = new SimClock();
-  const prng = new Prng(1);
-  const network = new SimNetwork(clock, prng.fork("network"), {
-    delayMinMs: 0.1,
-    delayMeanMs: 0.2,
-    lossProbability: 0,
-    replayProbability: 0,
-    corruptProbability: 0,
-  });
-  const peer = { name: "a", peerUrls: ["http://a:2380"] };
-  const member = new SimMember({ clock, network, prng, founding: [peer] }, peer);
-  const runFor = (durationMs: number): void => {
-    const end = clock.now + durationMs;
-    clock.schedule(durationMs, () => undefined);
-    while (clock.now < end) clock.step();
-  };
+  const simulated = new Simulated();
+  const member = simulated.alone();
   /** Writes once per simulated second. */
   const write = (seconds: number): void => {
     for (let second = 0; second < seconds; second += 1) {
       member.replica.propose(put("k", String(second)), 5_000, () => undefined);
-      runFor(1_000);
+      simulated.runFor(1_000);
     }
   };
   const history = (): number => member.replica.machine.revision - member.replica.machine.compactRevision;
-  while (!member.isRunning || !member.leads) clock.step();
   return { member, write, history };
 }
 

@@ -2,13 +2,8 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { expect, onTestFinished, test } from "vitest";
 import { CHANNELS } from "../../node/observability/channels.ts";
 import { Http2Client } from "../support/network/http2-client.ts";
-import { startTestServer, type TestServer, rawExchange } from "../support/test-server.ts";
-
-async function open(): Promise<TestServer> {
-  const server = await startTestServer();
-  onTestFinished(() => server.close());
-  return server;
-}
+import { rawExchange } from "../support/test-server.ts";
+import { serverForTest } from "./fixtures.ts";
 
 /** Returns the largest number of requests that were handled in one iteration of the event loop while `work` ran. */
 async function largestBatch(work: () => Promise<void>): Promise<number> {
@@ -28,7 +23,7 @@ test.each([
   ["gRPC calls", 1200, "POST /grpc.health.v1.Health/Check", Buffer.alloc(5), { "content-type": "application/grpc" }],
   ["HTTP/2 requests", 400, "GET /version", undefined, {}],
 ])("a burst of %s is spread over several iterations of the event loop", async (_what, count, line, body, headers) => {
-  const client = new Http2Client((await open()).url);
+  const client = new Http2Client((await serverForTest()).url);
   await client.roundTrip();
   const largest = await largestBatch(async () => {
     const results = await Promise.all(Array.from({ length: count }, async () => client.send(line, body, headers)));
@@ -39,7 +34,7 @@ test.each([
 });
 
 test("a burst of pipelined HTTP/1.1 requests is spread too, and keeps its order", async () => {
-  const { port } = await open();
+  const { port } = await serverForTest();
   const numbers = Array.from({ length: 500 }, (_, at) => String(at));
   const head = (at: string): string => `GET /nothing/${at} HTTP/1.1\r\nHost: x\r\nX-Filler: ${"x".repeat(200)}\r\n\r\n`;
   const last = "GET /version HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";

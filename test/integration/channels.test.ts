@@ -4,8 +4,8 @@ import { openMember } from "../../node/assembly.ts";
 import { CHANNELS, Concord, type NodeHandle } from "../../node/index.ts";
 import * as index from "../../node/index.ts";
 import { EventRecorder } from "../support/event-recorder.ts";
-import { freePort } from "../support/free-port.ts";
 import { channelReferences } from "../../tools/generate/channels.ts";
+import { closeAfterTest, threeStoresForTest } from "./fixtures.ts";
 
 // These tests check the events that real members publish to a program that embeds them.
 
@@ -22,14 +22,6 @@ function order(node: NodeHandle, expected: (event: never, channel: string) => bo
     .filter(({ event, channel }) => event.node === node && expected(event as never, channel))
     .map(({ channel }) => channel);
   return [...new Set(names)];
-}
-
-async function openThree(): Promise<[Concord, Concord, Concord]> {
-  const ports = [await freePort(), await freePort(), await freePort()];
-  const members = ports.map((port, at) => ({ name: `m${at}`, peerUrls: [`http://127.0.0.1:${port}`] }));
-  return Promise.all(
-    members.map(async ({ name }) => Concord.open({ memory: true, name, cluster: { members } })),
-  ) as Promise<[Concord, Concord, Concord]>;
 }
 
 test("every channel is listed in the reference", () => {
@@ -69,52 +61,48 @@ test("a write is published at each step from the request through the log to the 
 });
 
 test("publishes a bootstrap with its snapshots, a write forwarded to the leader, and a leader change", async () => {
-  const stores = await openThree();
-  try {
-    // The first member on the list bootstraps the cluster. The others become voters once they have its state.
-    const changes = recorder.of("membership", stores[0].handle).map(({ change }) => change);
-    expect(changes.toSorted()).toEqual(["addLearner", "addLearner", "promote", "promote"]);
-    for (const store of stores.slice(1)) {
-      const { memberId } = store.status();
-      expect(
-        recorder
-          .of("snapshot", store.handle)
-          .map(({ step }) => step)
-          .slice(0, 2),
-      ).toEqual(["receiving", "received"]);
-      const sent = recorder.of("snapshot").filter((event) => event.memberId === memberId);
-      expect(sent.map(({ step }) => step).slice(0, 2)).toEqual(["sending", "sent"]);
-    }
-
-    const { leaderId } = stores[0].status();
-    const leading = stores.find((store) => store.status().memberId === leaderId) as Concord;
-    const follower = stores.find((store) => store !== leading) as Concord;
-    await follower.put("k", "v");
-    const [forwarded] = recorder.of("forwarded", follower.handle).filter(({ operation }) => operation === "put");
-    expect(forwarded).toMatchObject({ leaderId, request: { door: "embed" } });
-    const responded = recorder.of("answered", follower.handle).filter(({ request }) => request === forwarded?.request);
-    expect(responded).toMatchObject([{ outcome: "ok" }]);
-    // The request belongs to the follower, so the leader's event does not have it.
-    const [proposed] = recorder.of("proposed", leading.handle).filter(({ operation }) => operation === "put");
-    expect(proposed).toMatchObject({ request: undefined });
-
-    const { term } = leading.status();
-    const next = await leading.admin.transfer(follower.status().memberId);
-    const won = (): { step: string }[] => recorder.of("election", follower.handle).filter((each) => each.term > term);
-    await expect.poll(() => won().map(({ step }) => step)).toEqual(expect.arrayContaining(["won", "office"]));
-    expect(recorder.of("role", follower.handle)).toContainEqual(expect.objectContaining({ role: "leader" }));
-    for (const store of stores) {
-      await expect
-        .poll(() => recorder.of("leader", store.handle).filter((each) => each.term > term))
-        .toContainEqual(expect.objectContaining({ leaderId: next }));
-      expect(recorder.of("term", store.handle).some((each) => each.term > term)).toBe(true);
-    }
-    expect(recorder.of("role", leading.handle)).toContainEqual(
-      expect.objectContaining({ role: "follower", previous: "leader" }),
-    );
-  } finally {
-    await Promise.all(stores.map(async (store) => store.close()));
+  const stores = await threeStoresForTest();
+  // The first member on the list bootstraps the cluster. The others become voters once they have its state.
+  const changes = recorder.of("membership", stores[0].handle).map(({ change }) => change);
+  expect(changes.toSorted()).toEqual(["addLearner", "addLearner", "promote", "promote"]);
+  for (const store of stores.slice(1)) {
+    const { memberId } = store.status();
+    expect(
+      recorder
+        .of("snapshot", store.handle)
+        .map(({ step }) => step)
+        .slice(0, 2),
+    ).toEqual(["receiving", "received"]);
+    const sent = recorder.of("snapshot").filter((event) => event.memberId === memberId);
+    expect(sent.map(({ step }) => step).slice(0, 2)).toEqual(["sending", "sent"]);
   }
+
+  const { leaderId } = stores[0].status();
+  const leading = stores.find((store) => store.status().memberId === leaderId) as Concord;
+  const follower = stores.find((store) => store !== leading) as Concord;
+  await follower.put("k", "v");
+  const [forwarded] = recorder.of("forwarded", follower.handle).filter(({ operation }) => operation === "put");
+  expect(forwarded).toMatchObject({ leaderId, request: { door: "embed" } });
+  const responded = recorder.of("answered", follower.handle).filter(({ request }) => request === forwarded?.request);
+  expect(responded).toMatchObject([{ outcome: "ok" }]);
+  // The request belongs to the follower, so the leader's event does not have it.
+  const [proposed] = recorder.of("proposed", leading.handle).filter(({ operation }) => operation === "put");
+  expect(proposed).toMatchObject({ request: undefined });
+
+  const { term } = leading.status();
+  const next = await leading.admin.transfer(follower.status().memberId);
+  const won = (): { step: string }[] => recorder.of("election", follower.handle).filter((each) => each.term > term);
+  await expect.poll(() => won().map(({ step }) => step)).toEqual(expect.arrayContaining(["won", "office"]));
+  expect(recorder.of("role", follower.handle)).toContainEqual(expect.objectContaining({ role: "leader" }));
+  for (const store of stores) {
+    await expect
+      .poll(() => recorder.of("leader", store.handle).filter((each) => each.term > term))
+      .toContainEqual(expect.objectContaining({ leaderId: next }));
+    expect(recorder.of("term", store.handle).some((each) => each.term > term)).toBe(true);
+  }
+  expect(recorder.of("role", leading.handle)).toContainEqual(
+    expect.objectContaining({ role: "follower", previous: "leader" }),
+  );
 });
 
 test("publishes expirations, compactions and checkpoints", async () => {
@@ -139,27 +127,22 @@ test("publishes expirations, compactions and checkpoints", async () => {
 test("publishes a lease expiry, an alarm, and a snapshot taken for a backup", async () => {
   const list = { name: "alone", members: [], readyTimeoutMs: 30_000 };
   const options = checkOptions({ memory: true, quotaBytes: 4 << 20, compressValuesOver: 0 }, list);
-  const assembled = await openMember({ ...options, logger: LOGGER_OFF, onFatal: () => undefined });
-  const { node } = assembled;
-  try {
-    await node.ready({ timeoutMs: 30_000 });
-    await node.grantLease(7n, 2);
-    const value = new Uint8Array(1_500_000);
-    const put = { type: "put", key: Buffer.from("k"), value, lease: 7n } as const;
-    const plain = { previous: false, ignoreValue: false, ignoreLease: false };
-    for (let written = 0; written < 3; written += 1) await node.propose({ ...put, ...plain });
-    const memberId = node.info().memberId;
-    await expect
-      .poll(() => recorder.of("alarm", node.handle))
-      .toMatchObject([{ action: "set", alarm: "noSpace", memberId }]);
-    let bytes = 0;
-    for await (const chunk of node.snapshot()) bytes += chunk.length;
-    expect(bytes).toBeGreaterThan(1_500_000);
-    expect(recorder.of("snapshot", node.handle)).toMatchObject([{ step: "taken", memberId: "" }]);
-    await expect
-      .poll(() => recorder.of("expiry", node.handle))
-      .toMatchObject([{ kind: "lease", leaseId: "0000000000000007", deleted: 1 }]);
-  } finally {
-    await assembled.close();
-  }
+  const { node } = closeAfterTest(await openMember({ ...options, logger: LOGGER_OFF, onFatal: () => undefined }));
+  await node.ready({ timeoutMs: 30_000 });
+  await node.grantLease(7n, 2);
+  const value = new Uint8Array(1_500_000);
+  const put = { type: "put", key: Buffer.from("k"), value, lease: 7n } as const;
+  const plain = { previous: false, ignoreValue: false, ignoreLease: false };
+  for (let written = 0; written < 3; written += 1) await node.propose({ ...put, ...plain });
+  const memberId = node.info().memberId;
+  await expect
+    .poll(() => recorder.of("alarm", node.handle))
+    .toMatchObject([{ action: "set", alarm: "noSpace", memberId }]);
+  let bytes = 0;
+  for await (const chunk of node.snapshot()) bytes += chunk.length;
+  expect(bytes).toBeGreaterThan(1_500_000);
+  expect(recorder.of("snapshot", node.handle)).toMatchObject([{ step: "taken", memberId: "" }]);
+  await expect
+    .poll(() => recorder.of("expiry", node.handle))
+    .toMatchObject([{ kind: "lease", leaseId: "0000000000000007", deleted: 1 }]);
 });

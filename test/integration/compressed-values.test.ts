@@ -1,29 +1,17 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Concord, type OpenOptions, op } from "../../node/index.ts";
+import { describe, expect, test } from "vitest";
+import { Concord, op } from "../../node/index.ts";
 import { openServer } from "../conformance/apis/member.ts";
 import { runCommand } from "../support/command.ts";
 import { EventRecorder } from "../support/event-recorder.ts";
 import { freeUrl } from "../support/free-port.ts";
 import { put, SessionTester } from "../support/session-tester.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { closeAfterTest, storeForTest } from "./fixtures.ts";
 
 // These tests cover how compressed values are stored and replicated. The conformance suite checks that the APIs return
 // values unchanged.
 
 const LONG = "a value that says the same again and again; ".repeat(200);
-const open: Concord[] = [];
-let directory: string;
-
-beforeEach(() => (directory = temporaryFolder()));
-afterEach(async () => {
-  await Promise.all(open.splice(0).map(async (store) => store.close()));
-});
-
-async function start(options: OpenOptions): Promise<Concord> {
-  const store = await Concord.open(options);
-  open.push(store);
-  return store;
-}
 
 const stateOf = (store: Concord) => {
   const { compressedValues, savedBytes, databaseBytes } = store.status();
@@ -31,7 +19,7 @@ const stateOf = (store: Concord) => {
 };
 
 test("values above the threshold are compressed, and smaller ones on request", async () => {
-  const store = await start({ memory: true, compressValuesOver: 1024 });
+  const store = await storeForTest({ memory: true, compressValuesOver: 1024 });
   await store.put("a", LONG);
   await store.put("b", LONG, { compress: false });
   await store.put("c", LONG.slice(0, 1000));
@@ -47,13 +35,13 @@ test("values above the threshold are compressed, and smaller ones on request", a
 });
 
 test("compressed values survive a restart, from the log and from a checkpoint", async () => {
-  const options = { dataDir: directory, compressValuesOver: 1024 };
-  const first = await start(options);
+  const options = { dataDir: temporaryFolder(), compressValuesOver: 1024 };
+  const first = await storeForTest(options);
   for (let at = 0; at < 20; at += 1) await first.put(`k${at}`, `${LONG}${at}`);
   const before = stateOf(first);
   expect(before.compressedValues).toBe(20);
   await first.close();
-  const second = await start(options);
+  const second = await storeForTest(options);
   expect(stateOf(second)).toEqual(before);
   // These writes make the log long enough to trigger a checkpoint.
   const recorder = new EventRecorder();
@@ -61,7 +49,7 @@ test("compressed values survive a restart, from the log and from a checkpoint", 
   await expect.poll(() => recorder.of("checkpoint").map(({ step }) => step)).toContain("written");
   recorder.stop();
   await second.close();
-  const third = await start(options);
+  const third = await storeForTest(options);
   for (let at = 0; at < 20; at += 1) expect(third.get(`k${at}`)?.text()).toBe(`${LONG}${at}`);
   expect(stateOf(third)).toMatchObject({ compressedValues: 20, savedBytes: before.savedBytes });
 });
@@ -72,10 +60,10 @@ test("a joining member receives them in the snapshot, and all members have the s
     { name: "a", peerUrls: await peerUrls() },
     { name: "b", peerUrls: await peerUrls() },
   ];
-  const first = await start({ memory: true, name: "a", compressValuesOver: 1024, cluster: { members: [a] } });
+  const first = await storeForTest({ memory: true, name: "a", compressValuesOver: 1024, cluster: { members: [a] } });
   for (let at = 0; at < 20; at += 1) await first.put(`k${at}`, `${LONG}${at}`);
   const recorder = new EventRecorder();
-  const joining = start({ memory: true, name: "b", cluster: { members: [a, b], state: "existing" } });
+  const joining = storeForTest({ memory: true, name: "b", cluster: { members: [a, b], state: "existing" } });
   await expect.poll(async () => first.admin.addLearner(b).then(({ length }) => length, String)).toBe(2);
   const second = await joining;
   expect(recorder.of("snapshot", second.handle).map(({ step }) => step)).toContain("received");
@@ -93,7 +81,7 @@ test("a joining member receives them in the snapshot, and all members have the s
 });
 
 test("the command line shows whether a value is stored compressed", async () => {
-  const server = await openServer();
+  const server = closeAfterTest(await openServer());
   const compressed = async () =>
     /^concord_store_compressed_values (\d+)$/m.exec(await (await fetch(`${server.url}/metrics`)).text())?.[1];
   const run = (flag: string) => runCommand(["put", "k", LONG, flag], { endpoints: server.url });
@@ -101,12 +89,11 @@ test("the command line shows whether a value is stored compressed", async () => 
   expect(await compressed()).toBe("0");
   expect(await run("--compress")).toMatchObject({ status: 0 });
   expect(await compressed()).toBe("1");
-  await server.close();
 });
 
 describe("in a session", () => {
   test("writes in one frame are applied in order, whichever of them are compressed", async () => {
-    const server = await openServer();
+    const server = closeAfterTest(await openServer());
     const session = await SessionTester.connect(server.url);
     const values = Array.from({ length: 30 }, (_, at) => (at % 3 === 0 ? `${LONG.repeat(20)}${at}` : String(at)));
     session.send(
@@ -121,6 +108,5 @@ describe("in a session", () => {
     for (const [at] of values.entries()) revisions.push((await session.take(at + 1, "answer")).revision);
     expect(revisions).toEqual(revisions.toSorted((one, other) => one - other));
     await session.close();
-    await server.close();
   });
 });

@@ -1,19 +1,18 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { clientUrl, memberName } from "../../operator/resources/names.ts";
 import { CONSOLE_BUILD, writeConsoleBuild } from "../support/console-build.ts";
-import { startTestServer } from "../support/test-server.ts";
 import { serverForAll } from "../support/server-fixture.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { serverForTest } from "./fixtures.ts";
 
 const directory = temporaryFolder();
 const consoleFolder = writeConsoleBuild(join(directory, "console"));
 const server = serverForAll({ consoleFolder });
 
-async function another(options: Parameters<typeof startTestServer>[0]): Promise<string> {
-  const other = await startTestServer({ consoleFolder, ...options });
-  onTestFinished(() => other.close());
+async function another(options: Parameters<typeof serverForTest>[0]): Promise<string> {
+  const other = await serverForTest({ consoleFolder, ...options });
   return other.url;
 }
 

@@ -1,4 +1,4 @@
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MEMBER } from "../../node/machine/access/objects.ts";
 import type { Command } from "../../node/machine/commands.ts";
 import { Authorizer } from "../../node/service/access/authorizer.ts";
@@ -8,11 +8,8 @@ import { allow, AUTH_ON, role, user } from "../model/access/fixture.ts";
 import { bytes, load, pagesOf, put } from "../model/machine-fixture.ts";
 import { define, diffOf, queryOf } from "../model/query/fixture.ts";
 import { LocalNode } from "../support/local-node.ts";
-import { startTestServer } from "../support/test-server.ts";
-import { Prng } from "../support/prng.ts";
-import { SimClock } from "../support/simulated/clock.ts";
-import { SimMember } from "../support/simulated/member.ts";
-import { SimNetwork } from "../support/simulated/network.ts";
+import { Simulated } from "./simulated.ts";
+import { serverForTest } from "./fixtures.ts";
 
 async function built(node: LocalNode): Promise<void> {
   await expect.poll(() => node.indexes()).toMatchObject([{ state: "ready" }]);
@@ -51,8 +48,7 @@ test("an index reveals nothing about keys that the user may not read", async () 
 });
 
 test("/readyz waits for the indexes, /health does not, and /metrics shows them", async () => {
-  const server = await startTestServer();
-  onTestFinished(() => server.close());
+  const server = await serverForTest();
   const get = async (path: string): Promise<string> => (await fetch(server.url + path)).text();
   await server.node.propose(put("k/1", '{"n":[1,2]}'));
   await server.node.propose(define("by-n", "k/", "/n"));
@@ -71,17 +67,12 @@ test("/readyz waits for the indexes, /health does not, and /metrics shows them",
 });
 
 test("a replica rebuilds its indexes after a restart, and when its state machine is replaced", () => {
-  const [clock, prng] = [new SimClock(), new Prng(1)];
-  const faults = { delayMinMs: 0.1, delayMeanMs: 0.2, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
-  const peer = { name: "a", peerUrls: ["http://a:2380"] };
-  const member = new SimMember({ clock, prng, network: new SimNetwork(clock, prng, faults), founding: [peer] }, peer);
-  const run = (): void => {
-    for (const end = clock.now + 3000; clock.now < end;) clock.step();
-  };
+  const simulated = new Simulated();
+  const member = simulated.alone();
   const entriesAfter = (command: Command): number | undefined => {
-    run();
+    simulated.runFor(3_000);
     member.replica.propose(command, 1000, () => undefined);
-    run();
+    simulated.runFor(3_000);
     return member.replica.queries.activity.indexes[0]?.entries;
   };
   expect(entriesAfter(define("n", "k/", ""))).toBe(0);

@@ -15,6 +15,7 @@ import { freePort, freeUrl } from "../support/free-port.ts";
 import { etcdClient } from "../support/test-server.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { createMember } from "../support/member.ts";
+import { grpcCredentials } from "./tls-files.ts";
 
 const UID = "uid-of-listeners";
 /** A path that only administrators may request, and one that every client may. */
@@ -120,10 +121,8 @@ describe("each listener enforces its own rules, whatever the others allow", () =
   });
 
   test("a shared port serves gRPC with and without TLS", async () => {
-    const [ca, key, cert] = [clientCa.certificate, client.privateKey, client.certificate].map((each) =>
-      Buffer.from(each),
-    );
-    for (const channel of [credentials.createInsecure(), credentials.createSsl(ca, key, cert)]) {
+    const secure = grpcCredentials({ ca: clientCa.certificate, key: client.privateKey, cert: client.certificate });
+    for (const channel of [credentials.createInsecure(), secure]) {
       const etcd = etcdClient(`localhost:${ports.both}`, channel);
       expect((await etcd.call("Maintenance", "Status", {})).isLearner).toBe(false);
       etcd.close();

@@ -1,26 +1,13 @@
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { connect } from "../../node/client/connect.ts";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { KeyValueStore } from "../../node/client/store/store.ts";
-import { Concord } from "../../node/index.ts";
-import { openServer } from "../conformance/apis/member.ts";
+import { STORE_APIS, storeForAll } from "../conformance/apis/stores.ts";
 
 const TIME = 1_766_732_400_123_456_780n;
 
-describe.each(["embedded", "session", "rest"] as const)("query results: %s", (transport) => {
-  let server: Awaited<ReturnType<typeof openServer>> | undefined;
+describe.each(STORE_APIS)("query results: %s", (transport) => {
   let store: KeyValueStore;
 
-  beforeAll(async () => {
-    if (transport === "embedded") store = await Concord.open({ memory: true });
-    else {
-      server = await openServer();
-      store = await connect({ endpoints: [server.url], transport, timeoutMs: 60_000 });
-    }
-  });
-  afterAll(async () => {
-    await store.close();
-    await server?.close();
-  });
+  storeForAll(transport, (opened) => (store = opened));
 
   test("64-bit integers are exact in merges, indexes, watches and conditional writes", async () => {
     const jobs = { prefix: "jobs/" };

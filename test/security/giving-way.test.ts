@@ -4,9 +4,10 @@ import { connect, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { authSetting, newToken, newUser, putting } from "../../node/service/access/changes.ts";
-import { startTestServer, type TestServer } from "../support/test-server.ts";
+import type { TestServer } from "../support/test-server.ts";
 import { serverTls } from "../support/server-tls.ts";
 import { get, SessionTester } from "../support/session-tester.ts";
+import { serverForTest } from "../integration/fixtures.ts";
 
 // These tests check which connections are evicted when a port reaches its connection limit.
 
@@ -15,9 +16,8 @@ const request = (path: string, token?: string): string =>
   `GET ${path} HTTP/1.1\r\nHost: x\r\n${token === undefined ? "" : `Authorization: Bearer ${token}\r\n`}\r\n`;
 const LIVE = request("/livez");
 
-async function open(auth: "on" | "off", options: Parameters<typeof startTestServer>[0]): Promise<TestServer> {
-  const server = await startTestServer(options);
-  onTestFinished(() => server.close());
+async function open(auth: "on" | "off", options: Parameters<typeof serverForTest>[0]): Promise<TestServer> {
+  const server = await serverForTest(options);
   if (auth === "off") return server;
   await server.node.raiseVersion();
   const change = putting(newUser("root", ["root"]), ROOT.token, authSetting("on"));

@@ -22,6 +22,7 @@ import {
   SESSION_SAMPLES,
   WHERE,
 } from "./samples.ts";
+import { grpcCredentials } from "../integration/tls-files.ts";
 
 // Runs every operation of every API as every kind of caller, and records the results in node/api/ACCESS.md. A changed
 // permission shows up in that page's diff, and an operation without a sample fails the test.
@@ -209,14 +210,10 @@ const etcdRequests = () =>
 
 /** Calls each method over gRPC, and over the JSON gateway if it has the method. Both must agree. */
 async function etcdRows(all: readonly Caller[]): Promise<readonly Row[]> {
-  const buffer = (pem?: string): Buffer | null => (pem === undefined ? null : Buffer.from(pem));
   const clients = new Map(
     all.map((caller) => {
       const { url, tls } = caller;
-      const channel =
-        tls === undefined
-          ? credentials.createInsecure()
-          : credentials.createSsl(buffer(tls.ca), buffer(tls.key), buffer(tls.cert));
+      const channel = tls === undefined ? credentials.createInsecure() : grpcCredentials(tls);
       return [caller, etcdClient(new URL(url).host, channel)];
     }),
   );

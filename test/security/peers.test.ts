@@ -4,36 +4,20 @@ import { encodeProposal } from "../../node/codec/proposal.ts";
 import type { Command } from "../../node/machine/commands.ts";
 import { Machine } from "../../node/machine/machine.ts";
 import { GROUP_ID } from "../../node/runtime/constants.ts";
-import { Prng } from "../support/prng.ts";
 import { put } from "../support/session-tester.ts";
-import { SimClock } from "../support/simulated/clock.ts";
-import { SimMember } from "../support/simulated/member.ts";
-import { SimNetwork } from "../support/simulated/network.ts";
+import type { SimMember } from "../support/simulated/member.ts";
+import { Simulated } from "../integration/simulated.ts";
 
 // Complete members in simulated time receive messages that no correct member would send.
 
-const FAULTS = { delayMinMs: 0.1, delayMeanMs: 0.2, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
-const peer = (name: string): { name: string; peerUrls: string[] } => ({ name, peerUrls: [`http://${name}:2380`] });
-let clock: SimClock;
+let simulated: Simulated;
 /** `a` is the leader. */
 let a: SimMember, b: SimMember, c: SimMember;
 
 beforeEach(() => {
-  const prng = new Prng(1);
-  clock = new SimClock();
-  const network = new SimNetwork(clock, prng.fork("network"), FAULTS);
-  const start = (name: string): SimMember => new SimMember({ clock, network, prng, founding: [] }, peer(name));
-  [a, b, c] = [start("a"), start("b"), start("c")];
-  const cluster = { clusterId: "00000000000000c1", clusterUid: "", size: 3, awaited: [peer("b"), peer("c")] };
-  a.member.bootstrap({ ...cluster, version: Machine.versionMax }, () => undefined);
-  settle();
-  expect(a.leads).toBe(true);
+  simulated = new Simulated();
+  [a, b, c] = simulated.three(Machine.versionMax);
 });
-
-function settle(): void {
-  const end = clock.now + 2_000;
-  while (clock.now < end) clock.step();
-}
 
 /** Delivers a message and returns everything that the receiver sends afterwards. */
 function deliver(from: SimMember, to: SimMember, message: PeerMessage): readonly PeerMessage[] {
@@ -43,7 +27,7 @@ function deliver(from: SimMember, to: SimMember, message: PeerMessage): readonly
     return false;
   };
   to.replica.receive(from.id, Buffer.concat(encodeMessage(GROUP_ID, message)));
-  settle();
+  simulated.runFor(2_000);
   return sent;
 }
 
@@ -91,7 +75,7 @@ test("the leader rejects writes while 64 MiB are uncommitted [C94]", () => {
   a.holds = () => true;
   for (let count = 0; count < 70; count += 1) {
     a.replica.propose(large, 10_000, (result) => rejections.push(result.ok ? "ok" : result.error.code));
-    clock.step();
+    simulated.clock.step();
   }
   expect(new Set(rejections)).toEqual(new Set(["CONCORD_TOO_MANY_REQUESTS"]));
 });

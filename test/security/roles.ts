@@ -1,13 +1,9 @@
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { createCa, issueCertificate, type KeyPair } from "../../common/certificates/pki.ts";
-import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { roleUri } from "../../node/security/identity.ts";
-import { TlsSource } from "../../node/security/tls.ts";
 import { LocalNode } from "../support/local-node.ts";
 import { startTestServer, type TestServer } from "../support/test-server.ts";
 import { keepUsers, TOKENS } from "./users.ts";
-import { temporaryFolder } from "../support/folder.ts";
+import { openTls, writeTlsFiles } from "../integration/tls-files.ts";
 
 /** How a caller reaches a member: the URL and the credentials of its connection. */
 export interface Caller {
@@ -32,7 +28,6 @@ const UID = "test-uid";
 
 /** Starts members with and without a cluster uid and TLS, and returns every kind of caller that can connect. */
 export async function openCallers(): Promise<Callers> {
-  const directory = temporaryFolder();
   const authority = await createCa({ commonName: "clients", days: 1 });
   const leaf = (uris: readonly string[], commonName = "test"): Promise<KeyPair> =>
     issueCertificate(authority, {
@@ -42,16 +37,7 @@ export async function openCallers(): Promise<Callers> {
       uris,
       usages: ["serverAuth", "clientAuth"],
     });
-  const server = await leaf([]);
-  const files = { certificateFile: "tls.crt", privateKeyFile: "tls.key", trustedCaFile: "ca.crt" };
-  writeFileSync(join(directory, files.certificateFile), server.certificate);
-  writeFileSync(join(directory, files.privateKeyFile), server.privateKey, { mode: 0o600 });
-  writeFileSync(join(directory, files.trustedCaFile), authority.certificate);
-  const tls = new TlsSource(
-    Object.fromEntries(Object.entries(files).map(([name, file]) => [name, join(directory, file)])) as typeof files,
-    { logger: SILENT_LOGGER },
-  );
-  tls.open();
+  const tls = openTls(writeTlsFiles(await leaf([]), authority.certificate));
 
   const opened: TestServer[] = [];
   const resets: (() => Promise<void>)[] = [];

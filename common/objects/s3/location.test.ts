@@ -23,7 +23,8 @@ async function* bytes(length: number): AsyncGenerator<Uint8Array> {
 }
 
 /** The function of `node:stream/consumers` goes through a Blob, which is much slower. */
-const buffer = async (chunks: AsyncIterable<Uint8Array>): Promise<Buffer> => Buffer.concat(await Array.fromAsync(chunks));
+const buffer = async (chunks: AsyncIterable<Uint8Array>): Promise<Buffer> =>
+  Buffer.concat(await Array.fromAsync(chunks));
 const whole = async (length: number): Promise<Buffer> => buffer(bytes(length));
 
 describe("an S3 object", () => {

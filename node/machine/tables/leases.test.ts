@@ -20,7 +20,6 @@ describe("leases", () => {
     expect(at.machine.revision).toBe(1);
   });
 
-
   it("detach a key that is put without a lease or with another one", () => {
     const at = new Fixture();
     for (const id of [1n, 2n]) at.apply({ type: "leaseGrant", id, ttlSeconds: 60 });
@@ -33,7 +32,6 @@ describe("leases", () => {
     expect(keysOf(2n)).toMatchObject({ keys: ["b"] });
     expect(keysOf(3n)).toEqual({ type: "leaseTimeToLive", ttlSeconds: -1, grantedSeconds: 0, keys: [] });
   });
-
 
   it("expire only if their deadline has passed and has not been extended", () => {
     const { machine } = new Fixture();

@@ -1,7 +1,6 @@
 import { zstdCompressSync } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
 import { compressedValue, COMPRESSION, decompressValue } from "../../codec/value.ts";
-import type { Operation } from "../../contract/operations.ts";
 import type { Command } from "../../machine/commands.ts";
 import { Machine, type MachineOptions } from "../../machine/machine.ts";
 import type { WatchBatch, WatchRequest } from "../node-api.ts";
@@ -9,23 +8,13 @@ import { RunningWatch } from "./running-watch.ts";
 import { ValueCompression } from "../value-compression.ts";
 import type { WatchCursor } from "./watch-cursor.ts";
 import { WatchHub } from "./watch-hub.ts";
+import { ALL, BOOTSTRAP, bytes, put as putOf } from "../../../test/model/machine-fixture.ts";
 
-const bytes = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text));
 const OPTIONS: MachineOptions = {
   limits: { keyBytesMax: 100, valueBytesMax: 100, operationsMax: 4_000, nestingMax: 4 },
   quotaBytes: 1 << 24,
   decompress: decompressValue,
 };
-const MEMBER = { id: "0000000000000001", name: "n", peerUrls: [], clientUrls: [], learner: false, joined: true };
-const FLAGS = { lease: 0n, previous: false, ignoreValue: false, ignoreLease: false };
-const ALL = { key: bytes("\0"), rangeEnd: bytes("\0") };
-
-const putOf = (key: string, value: string): Operation => ({
-  type: "put",
-  key: bytes(key),
-  value: bytes(value),
-  ...FLAGS,
-});
 
 /** An event loop that the test advances manually. */
 class Turns {
@@ -72,7 +61,7 @@ describe("a watch", () => {
     hub = new WatchHub(() => machine, turns);
     woken = 0;
     index = 0;
-    apply({ type: "found", clusterId: MEMBER.id, clusterUid: "", size: 1, founder: MEMBER, awaited: [] });
+    apply(BOOTSTRAP);
   });
 
   /** Applies several commands in one event loop iteration. */
@@ -192,8 +181,6 @@ describe("a watch", () => {
       "4 put a",
     ]);
   });
-
-
 
   test("continues if its changes are compacted in the event loop iteration that applied them", () => {
     const cursor = watch();
@@ -341,7 +328,7 @@ describe("a watch", () => {
     const text = "a value that says the same; ".repeat(9);
     put("a", "1");
     const value = compressedValue(text.length, zstdCompressSync(text, COMPRESSION));
-    apply({ type: "put", key: bytes("k"), value, compressed: true, ...FLAGS });
+    apply(putOf("k", value, { compressed: true }));
     const request = { ...ALL, startRevision: 3, previous: false, filterPut: false, filterDelete: false };
     const values = new ValueCompression({ compressValuesOver: 0 });
     const running = new RunningWatch(hub, request, values);

@@ -1,4 +1,4 @@
-import { request as httpRequest } from "node:http";
+import { EventSourceParserStream } from "eventsource-parser/stream";
 import { ConcordError, isErrorCode } from "../../../common/errors.ts";
 import type { BackendResponse } from "../../../node/client/store/backend.ts";
 import type { Compare, KeyValue, Operation, OperationReply } from "../../../node/contract/operations.ts";
@@ -76,13 +76,12 @@ async function send(
 }
 
 async function execute(url: string, request: SessionRequest, settings: RequestSettings): Promise<BackendResponse> {
-  const hex = (id: bigint): string => BigInt.asUintN(64, id).toString(16).padStart(16, "0");
   const { body, headers } = await ((): Promise<Reply> => {
     switch (request.type) {
       case "put": {
         if (request.previous || request.ignoreValue || request.ignoreLease)
           return txn(url, [], [request], [], settings);
-        const lease = request.lease === 0n ? "" : `&lease=${hex(request.lease)}`;
+        const lease = request.lease === 0n ? "" : `&lease=${idText(request.lease)}`;
         const ttl = request.ttlMs === undefined ? "" : `&ttlSeconds=${request.ttlMs / 1000}`;
         const path = `/api/v1/kv/${percent(request.key)}?${`${lease}${ttl}`.slice(1)}`;
         const type = request.contentType === undefined ? {} : { type: request.contentType };
@@ -107,15 +106,15 @@ async function execute(url: string, request: SessionRequest, settings: RequestSe
       case "compact":
         return send(url, "POST", "/api/v1/compact", { body: { revision: request.revision } });
       case "leaseGrant": {
-        const id = request.id === 0n ? {} : { id: hex(request.id) };
+        const id = request.id === 0n ? {} : { id: idText(request.id) };
         return send(url, "POST", "/api/v1/leases", { body: { ttlSeconds: request.ttlSeconds, ...id }, settings });
       }
       case "leaseRevoke":
-        return send(url, "DELETE", `/api/v1/leases/${hex(request.id)}`);
+        return send(url, "DELETE", `/api/v1/leases/${idText(request.id)}`);
       case "leaseKeepAlive":
-        return send(url, "POST", `/api/v1/leases/${hex(request.id)}/keepalive`);
+        return send(url, "POST", `/api/v1/leases/${idText(request.id)}/keepalive`);
       case "leaseTimeToLive":
-        return send(url, "GET", `/api/v1/leases/${hex(request.id)}?keys=${request.keys}`);
+        return send(url, "GET", `/api/v1/leases/${idText(request.id)}?keys=${request.keys}`);
       case "leases":
         return send(url, "GET", "/api/v1/leases");
       case "writeRevision":
@@ -123,17 +122,17 @@ async function execute(url: string, request: SessionRequest, settings: RequestSe
       case "lock":
       case "campaign": {
         const { name, lease, waitMs } = request;
-        const body = { leaseId: hex(lease), waitMs };
+        const body = { leaseId: idText(lease), waitMs };
         const path = encodeURIComponent(name);
         if (request.type === "lock") return send(url, "POST", `/api/v1/locks/${path}`, { body });
         return send(url, "POST", `/api/v1/elections/${path}`, { body: { ...body, value: base64(request.value) } });
       }
       case "unlock":
-        return send(url, "DELETE", `/api/v1/locks/${encodeURIComponent(request.name)}/${hex(request.lease)}`);
+        return send(url, "DELETE", `/api/v1/locks/${encodeURIComponent(request.name)}/${idText(request.lease)}`);
       case "proclaim":
       case "resign": {
         const { name, lease, fencingToken } = request;
-        const path = `/api/v1/elections/${encodeURIComponent(name)}/${hex(lease)}`;
+        const path = `/api/v1/elections/${encodeURIComponent(name)}/${idText(lease)}`;
         if (request.type === "resign") return send(url, "DELETE", `${path}?fencingToken=${fencingToken}`);
         return send(url, "PUT", path, { body: { fencingToken, value: base64(request.value) }, settings });
       }
@@ -345,28 +344,11 @@ async function openWatch(url: string, request: Parameters<Api["watch"]>[0]): Ret
     ...(request.filterPut ? ["filter=noput"] : request.filterDelete ? ["filter=nodelete"] : []),
   ].join("&");
   const stop = new AbortController();
-  const stream = await new Promise<NodeJS.ReadableStream>((resolve, reject) => {
-    httpRequest(`${url}/api/v1/watch?${query}`, { signal: stop.signal }, resolve).on("error", reject).end();
-  });
-  stream.on("error", () => undefined);
-  const chunks = stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
-  let text = "";
-  const message = async (): Promise<{ readonly event: string; readonly data: Record<string, unknown> } | undefined> => {
-    for (;;) {
-      const end = text.indexOf("\n\n");
-      if (end >= 0) {
-        const lines = text.slice(0, end).split("\n");
-        text = text.slice(end + 2);
-        const field = (name: string): string =>
-          lines.find((line) => line.startsWith(`${name}: `))?.slice(name.length + 2) ?? "";
-        if (field("event") !== "")
-          return { event: field("event"), data: JSON.parse(field("data")) as Record<string, unknown> };
-        continue;
-      }
-      const chunk = await chunks.next().catch(() => ({ done: true, value: undefined }) as const);
-      if (chunk.done === true) return undefined;
-      text += chunk.value.toString("utf8");
-    }
+  const { body } = await fetch(`${url}/api/v1/watch?${query}`, { signal: stop.signal });
+  const events = body!.pipeThrough(new TextDecoderStream()).pipeThrough(new EventSourceParserStream()).values();
+  const message = async (): Promise<{ event: string | undefined; data: Record<string, unknown> } | undefined> => {
+    const { value } = await events.next().catch(() => ({ value: undefined }));
+    return value && { event: value.event, data: JSON.parse(value.data) as Record<string, unknown> };
   };
   // The first event only reports the starting revision.
   await message();

@@ -119,8 +119,8 @@ async function execute(
     case "history": {
       const { key, fromRevision, toRevision, limit } = request;
       const { changes, more, revision } = await store.history(key, { fromRevision, toRevision, limit });
-      const rows = changes.map(({ value, keyBytes, revision: modRevision }) =>
-        keyValue(value ?? { ...EMPTY_ROW, key: keyBytes, modRevision }),
+      const rows = changes.map(({ type, value, keyBytes, revision: modRevision }) =>
+        keyValue(type === "put" ? value! : { ...EMPTY_ROW, key: keyBytes, modRevision }),
       );
       return { revision, reply: { type: "history", rows, more } };
     }

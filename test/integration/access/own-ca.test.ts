@@ -1,15 +1,11 @@
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { expect, test } from "vitest";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import type { KeyPair } from "../../../common/certificates/pki.ts";
-import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { TlsSource } from "../../../node/security/tls.ts";
 import { changeCa } from "../../../operator/tls/ca.ts";
 import { issueLeaves } from "../../../operator/tls/leaves.ts";
 import { companyAuthorities } from "../../support/company-cas.ts";
-import { startTestServer } from "../../support/test-server.ts";
-import { temporaryFolder } from "../../support/folder.ts";
+import { closeAfterTest, serverForTest } from "../fixtures.ts";
+import { openTls, writeTlsFiles } from "../tls-files.ts";
 
 /** Returns the server and client certificates from one of a company's CAs, and the CAs that each trusts. */
 async function certificates(root: KeyPair, ca: KeyPair): Promise<Readonly<Record<string, string>>> {
@@ -42,19 +38,8 @@ async function certificates(root: KeyPair, ca: KeyPair): Promise<Readonly<Record
 test("members accept clients of their own CA, but not of the company's other CAs", async () => {
   const [root, ours, theirs] = await companyAuthorities("ours", "theirs");
   const [own, other] = [await certificates(root, ours!), await certificates(root, theirs!)];
-  const directory = temporaryFolder();
-  for (const name of ["server.crt", "server.key", "client-ca.crt"])
-    writeFileSync(join(directory, name), own[name] ?? "");
-  const tls = new TlsSource(
-    {
-      certificateFile: join(directory, "server.crt"),
-      privateKeyFile: join(directory, "server.key"),
-      trustedCaFile: join(directory, "client-ca.crt"),
-    },
-    { logger: SILENT_LOGGER },
-  );
-  tls.open();
-  const api = await startTestServer({ tls });
+  const server = { certificate: own["server.crt"] ?? "", privateKey: own["server.key"] ?? "" };
+  const api = await serverForTest({ tls: closeAfterTest(openTls(writeTlsFiles(server, own["client-ca.crt"] ?? ""))) });
   const status = async (displayed: typeof own, ca: string | undefined) => {
     const connection = new HttpConnection(api.url, {
       tls: { ca, cert: displayed["client.crt"], key: displayed["client.key"] },
@@ -65,6 +50,4 @@ test("members accept clients of their own CA, but not of the company's other CAs
   // Other clients in the company trust only its root CA.
   await status(own, root.certificate);
   await expect(status(other, root.certificate)).rejects.toMatchObject({ code: "CONCORD_UNAUTHENTICATED" });
-  await api.close();
-  tls.close();
 });

@@ -2,16 +2,18 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
-import { afterEach, beforeEach, expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { parseCertificate } from "../../../common/certificates/certificate.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { createCa, issueCertificate, type KeyPair } from "../../../common/certificates/pki.ts";
 import { revocationList } from "../../../common/certificates/revocation-list.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { keepSelfSigned } from "../../../node/security/self-signed.ts";
-import { TlsSource, type TlsSourceOptions } from "../../../node/security/tls.ts";
-import { startTestServer, rawExchange } from "../../support/test-server.ts";
+import type { TlsSourceOptions } from "../../../node/security/tls.ts";
+import { rawExchange } from "../../support/test-server.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { closeAfterTest, serverForTest } from "../fixtures.ts";
+import { openTls, writeTlsFiles } from "../tls-files.ts";
 
 /** These tests check the effect of etcd's TLS flags on real connections. */
 const ca = await createCa({ commonName: "ca", days: 10 });
@@ -24,36 +26,10 @@ const leaf = (commonName: string, dnsNames: readonly string[] = []): Promise<Key
     usages: ["serverAuth", "clientAuth"],
   });
 
-let directory: string;
-const open: (() => unknown)[] = [];
-beforeEach(() => {
-  directory = temporaryFolder();
-});
-afterEach(async () => {
-  for (const end of open.splice(0).reverse()) await end();
-});
-
-async function start(options: Partial<TlsSourceOptions>, more: Readonly<Record<string, Uint8Array | string>> = {}) {
-  const server = await leaf("server");
-  const path = (name: string): string => join(directory, name);
-  const contents = { "tls.crt": server.certificate, "tls.key": server.privateKey, "ca.crt": ca.certificate };
-  for (const [name, text] of Object.entries({ ...contents, ...more })) writeFileSync(path(name), text, { mode: 0o600 });
-  const tls = new TlsSource(
-    {
-      certificateFile: path("tls.crt"),
-      privateKeyFile: path("tls.key"),
-      trustedCaFile: path("ca.crt"),
-      revocationsFile: "ca.crl" in more ? path("ca.crl") : undefined,
-    },
-    { logger: SILENT_LOGGER, ...options },
-  );
-  tls.open();
-  const apis = await startTestServer({ tls });
-  open.push(
-    () => tls.close(),
-    () => apis.close(),
-  );
-  return { tls, running: apis, path };
+async function start(options: Partial<TlsSourceOptions>, revocationsFile?: string) {
+  const files = { ...writeTlsFiles(await leaf("server"), ca.certificate), revocationsFile };
+  const tls = closeAfterTest(openTls(files, options));
+  return { tls, running: await serverForTest({ tls }) };
 }
 
 const tryWith = async (url: string, { certificate: cert, privateKey: key }: KeyPair): Promise<string> => {
@@ -71,11 +47,13 @@ it("a client certificate that is revoked at runtime by a PEM or DER list is reje
   const { serialNumber } = parseCertificate(bad.certificate);
   const empty = await revocationList(ca, undefined, []);
   const full = await revocationList(ca, { content: empty.pem, name: "list" }, [serialNumber]);
-  const { tls, running, path } = await start({}, { "ca.crl": empty.pem });
+  const file = join(temporaryFolder(), "ca.crl");
+  writeFileSync(file, empty.pem);
+  const { tls, running } = await start({}, file);
   expect(await tryWith(running.url, bad)).toBe("in");
   const der = Buffer.from(full.pem.replace(/-----.*-----|\s/g, ""), "base64");
   for (const list of [full.pem, der]) {
-    writeFileSync(path("ca.crl"), list);
+    writeFileSync(file, list);
     await tls.check();
     expect(await tryWith(running.url, bad)).toContain("has been revoked");
     expect(await tryWith(running.url, good)).toBe("in");
@@ -118,7 +96,7 @@ it("a client cannot renegotiate [C27]", async () => {
   const { certificate: cert, privateKey: key } = await leaf("app");
   const own = { ca: ca.certificate, cert, key, maxVersion: "TLSv1.2" } as const;
   const socket = connectTls({ port: running.port, host: "127.0.0.1", ...own }).resume();
-  open.push(() => socket.destroy());
+  onTestFinished(() => void socket.destroy());
   await once(socket, "secureConnect");
   const outcome = await new Promise((resolve) => socket.on("error", resolve).renegotiate({}, resolve));
   expect(outcome).toMatchObject({ code: "ERR_SSL_NO_RENEGOTIATION" });
@@ -133,6 +111,7 @@ it("hundreds of stalled handshakes are closed, while other clients are served [C
 });
 
 it("a member generates a self-signed certificate once, which clients can trust directly", async () => {
+  const directory = temporaryFolder();
   const files = {
     certificateFile: join(directory, "fixtures", "client", "cert.pem"),
     privateKeyFile: join(directory, "fixtures", "client", "key.pem"),
@@ -141,13 +120,8 @@ it("a member generates a self-signed certificate once, which clients can trust d
   const made = readFileSync(files.certificateFile, "utf8");
   await keepSelfSigned({ ...files, hosts: ["other"], years: 1 }, SILENT_LOGGER);
   expect(readFileSync(files.certificateFile, "utf8")).toBe(made);
-  const tls = new TlsSource(files, { logger: SILENT_LOGGER, acceptsAnyone: true });
-  tls.open();
-  const server = await startTestServer({ tls, clientCertAuth: false });
-  open.push(
-    () => tls.close(),
-    () => server.close(),
-  );
+  const tls = closeAfterTest(openTls(files, { acceptsAnyone: true }));
+  const server = await serverForTest({ tls, clientCertAuth: false });
   await using client = await connect({ endpoints: [server.url], tls: { ca: made } });
   expect(await client.put("a", "1")).toMatchObject({ revision: 2 });
 });

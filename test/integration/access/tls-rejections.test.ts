@@ -1,15 +1,13 @@
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { credentials } from "@grpc/grpc-js";
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, it } from "vitest";
 import type { ClientTls } from "../../../node/client/client-tls.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import { createCa, issueCertificate, type KeyPair } from "../../../common/certificates/pki.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
-import { TlsSource } from "../../../node/security/tls.ts";
-import { etcdClient, startTestServer, type TestServer } from "../../support/test-server.ts";
-import { temporaryFolder } from "../../support/folder.ts";
+import type { TlsSource } from "../../../node/security/tls.ts";
+import { etcdClient, type TestServer } from "../../support/test-server.ts";
+import { serverForTest } from "../fixtures.ts";
+import { grpcCredentials, openTls, writeTlsFiles } from "../tls-files.ts";
 
 /** These tests check that both a rejected client and the member's log get the reason. */
 const DAY_MS = 86_400_000;
@@ -23,31 +21,20 @@ const clientTls = ({ certificate, privateKey }: KeyPair, ca = clientCa): ClientT
   key: privateKey,
 });
 
-const directory = temporaryFolder();
 let tls: TlsSource;
 let apis: TestServer;
 let log: string[];
 
 beforeAll(async () => {
   const server = await leaf(clientCa, { ipAddresses: ["127.0.0.1"], usages: ["serverAuth"] });
-  const files = { certificateFile: "tls.crt", privateKeyFile: "tls.key", trustedCaFile: "ca.crt" };
-  const path = (name: string): string => join(directory, name);
-  writeFileSync(path("tls.crt"), server.certificate);
-  writeFileSync(path("tls.key"), server.privateKey, { mode: 0o600 });
-  writeFileSync(path("ca.crt"), clientCa.certificate);
-  tls = new TlsSource(
-    Object.fromEntries(Object.entries(files).map(([name, file]) => [name, path(file)])) as unknown as typeof files,
-    { logger: SILENT_LOGGER },
-  );
-  tls.open();
+  tls = openTls(writeTlsFiles(server, clientCa.certificate));
 });
 beforeEach(async () => {
   log = [];
   const warn = (_: string, fields: Readonly<Record<string, unknown>> = {}): void =>
     void log.push(String(fields["reason"]));
-  apis = await startTestServer({ tls, logger: { ...SILENT_LOGGER, warn } });
+  apis = await serverForTest({ tls, logger: { ...SILENT_LOGGER, warn } });
 });
-afterEach(() => apis.close());
 afterAll(() => tls.close());
 
 const rejectedAs = async (open: () => Promise<unknown>): Promise<string> => {
@@ -93,10 +80,7 @@ it.each<[string, () => Promise<ClientTls>, string]>([
   const http = new HttpConnection(url, { tls: material });
   expect(await rejectedAs(() => http.call({ method: "PUT", path: "/api/v1/kv/a", body: "1" }))).toBe(expectedMessage);
   await http.close();
-  const [ca, key, cert] = [material.ca, material.key, material.cert].map((each) =>
-    each === undefined ? null : Buffer.from(each),
-  );
-  const etcd = etcdClient(`127.0.0.1:${apis.port}`, credentials.createSsl(ca, key, cert));
+  const etcd = etcdClient(`127.0.0.1:${apis.port}`, grpcCredentials(material));
   await expect(etcd.call("KV", "Range", { key: Buffer.from("a") })).rejects.toMatchObject({
     code: 16,
     details: reason,
@@ -106,7 +90,7 @@ it.each<[string, () => Promise<ClientTls>, string]>([
 });
 
 it("http to a TLS port, and https to a plain port, fail with an error that explains the mismatch [C20]", async () => {
-  const plain = await startTestServer();
+  const plain = await serverForTest();
   const [http, https] = [apis.url.replace("https:", "http:"), plain.url.replace("http:", "https:")];
   expect(await rejectedAs(() => connect({ endpoints: [http] }))).toBe(
     `${http} rejected the connection: the client sent plain text to a TLS address: use https`,
@@ -115,7 +99,6 @@ it("http to a TLS port, and https to a plain port, fail with an error that expla
   expect(await rejectedAs(() => connect({ endpoints: [https] }))).toBe(
     `${https} is not responding: the other side does not speak TLS`,
   );
-  await plain.close();
 });
 
 it("a client that cannot verify the member reports what is wrong with the member's certificate", async () => {

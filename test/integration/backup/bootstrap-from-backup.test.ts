@@ -1,37 +1,27 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import type { MemberStatus } from "../../../node/contract/admin.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { connect } from "../../../node/client/connect.ts";
-import type { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { ServerCluster } from "../../support/server-cluster.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { startMember } from "../../support/member.ts";
+import { memberForTest } from "../fixtures.ts";
 
 // These tests bootstrap a cluster from a backup on one waiting member, which the others then join.
 
 const CLUSTER_ID = "00000000000000ab";
 const BUMP = 1_000_000;
 let directory: string;
-const open: NodeServer[] = [];
 
 beforeEach(() => {
   directory = temporaryFolder();
 });
 
-afterEach(async () => {
-  await Promise.all(open.splice(0).map((server) => server.stop()));
-});
-
-async function start(name: string, ...flags: string[]) {
-  const member = await startMember(join(directory, name), `--name=${name}`, ...flags);
-  open.push(member.server);
-  return member;
-}
+const start = (name: string, ...flags: string[]) => memberForTest(join(directory, name), `--name=${name}`, ...flags);
 
 async function backup(): Promise<string> {
   const { client } = await start("lost");
@@ -92,35 +82,32 @@ test("a cluster is bootstrapped from a backup only once, and only on the intende
 
 test("a member of a lost cluster provides all of its data, including the uncommitted end of its log", async () => {
   const lost = await ServerCluster.start(LOGGER_OFF);
-  try {
-    await using store = await connect({ endpoints: lost.urls });
-    await store.put("confirmed", "v");
-    const statuses = await Promise.all(lost.urls.map((url) => statusAt(url)));
-    const leader = statuses.findIndex(({ role }) => role === "leader");
-    const url = lost.urls[leader] ?? "";
-    const others = lost.servers.filter((_, at) => at !== leader);
-    // The client connects first, so that the short timeout below does not expire before the write is sent.
-    await using alone = await connect({ endpoints: [url] });
-    await alone.read("confirmed");
-    await Promise.all(others.map((server) => server.stop()));
-    // Only this member has the write, so the client cannot know its outcome.
-    await expect(alone.put("unconfirmed", "v", { timeoutMs: 200 })).rejects.toMatchObject({ outcome: "unknown" });
-    await expect.poll(async () => (await statusAt(url)).leaderId).toBe("");
+  onTestFinished(() => lost.stop());
+  await using store = await connect({ endpoints: lost.urls });
+  await store.put("confirmed", "v");
+  const statuses = await Promise.all(lost.urls.map((url) => statusAt(url)));
+  const leader = statuses.findIndex(({ role }) => role === "leader");
+  const url = lost.urls[leader] ?? "";
+  const others = lost.servers.filter((_, at) => at !== leader);
+  // The client connects first, so that the short timeout below does not expire before the write is sent.
+  await using alone = await connect({ endpoints: [url] });
+  await alone.read("confirmed");
+  await Promise.all(others.map((server) => server.stop()));
+  // Only this member has the write, so the client cannot know its outcome.
+  await expect(alone.put("unconfirmed", "v", { timeoutMs: 200 })).rejects.toMatchObject({ outcome: "unknown" });
+  await expect.poll(async () => (await statusAt(url)).leaderId).toBe("");
 
-    const { client } = await start("a", "--start-mode=wait");
-    const { id } = await statusAt(client);
-    const target = ["--member-id", id, "--member-name", "a", "--cluster-id", CLUSTER_ID, "--size", "1"];
-    expect(await runCommand(["snapshot", "found", url, ...target], { endpoints: client })).toMatchObject({ err: "" });
-    await using next = await connect({ endpoints: [client] });
-    expect((await next.read("confirmed"))?.text()).toBe("v");
-    expect((await next.read("unconfirmed"))?.text()).toBe("v");
-  } finally {
-    await lost.stop();
-  }
+  const { client } = await start("a", "--start-mode=wait");
+  const { id } = await statusAt(client);
+  const target = ["--member-id", id, "--member-name", "a", "--cluster-id", CLUSTER_ID, "--size", "1"];
+  expect(await runCommand(["snapshot", "found", url, ...target], { endpoints: client })).toMatchObject({ err: "" });
+  await using next = await connect({ endpoints: [client] });
+  expect((await next.read("confirmed"))?.text()).toBe("v");
+  expect((await next.read("unconfirmed"))?.text()).toBe("v");
 });
 
 test("a stopped member's data directory is read like a backup, to the end of its log", async () => {
-  const { client } = await start("lost");
+  const { client, server } = await start("lost");
   const lost = join(directory, "lost");
   const verify = (path: string) => runCommand(["snapshot", "verify", path, "-o", "json"]);
   {
@@ -128,7 +115,7 @@ test("a stopped member's data directory is read like a backup, to the end of its
     await store.put("precious", "v");
     expect(await verify(lost)).toMatchObject({ status: 65, err: expect.stringContaining("is in use by process") });
   }
-  await Promise.all(open.splice(0).map((server) => server.stop()));
+  await server.stop();
   const before = readdirSync(join(lost, "log"));
   const info = JSON.parse((await verify(lost)).out) as { readonly lastEntry: { readonly index: number } };
   expect(info).toMatchObject({ file: lost, keys: 1, revision: 2, members: [{ name: "lost" }] });
@@ -144,9 +131,7 @@ test("a stopped member's data directory is read like a backup, to the end of its
 });
 
 test("an empty or damaged data directory is distinguished from a valid one", async () => {
-  await start("waits", "--start-mode=wait");
-  await start("broken");
-  await Promise.all(open.splice(0).map((server) => server.stop()));
+  for (const { server } of [await start("waits", "--start-mode=wait"), await start("broken")]) await server.stop();
   const verify = (name: string) => runCommand(["snapshot", "verify", join(directory, name)]);
   expect(await verify("waits")).toMatchObject({ status: 74, err: expect.stringContaining("never had any data") });
   for (const name of readdirSync(join(directory, "broken", "log")))

@@ -2,7 +2,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { CHUNK_BYTES, HEADER_BYTES, TAG_BYTES } from "../../../common/objects/encryption.ts";
 import { type Client, connect } from "../../../node/client/connect.ts";
 import { Concord } from "../../../node/index.ts";
@@ -10,8 +10,8 @@ import { type CommandResult, runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { freePort } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { startMember } from "../../support/member.ts";
-import { startShipper, type StopShipper } from "./shipper.ts";
+import { startShipper } from "./shipper.ts";
+import { closeAfterTest, memberForTest } from "../fixtures.ts";
 
 const [FIRST, SECOND] = [randomBytes(32).toString("base64"), randomBytes(32).toString("hex")];
 const SUCCESS = { status: 0, err: "" };
@@ -23,7 +23,6 @@ let store: Client;
 let bucket: FakeBucket;
 /** Flags that each select a key file with one of the two keys. */
 let [first, second] = ["", ""];
-const ends: (() => Promise<unknown>)[] = [];
 
 const at = (name: string): string => join(directory, name);
 const run = (...argv: readonly string[]) => runCommand(argv, { endpoints: url, env: bucket.env });
@@ -34,11 +33,8 @@ function keyFlag(name: string, ...keys: readonly string[]): string {
   return `--seal-key-file=${at(name)}`;
 }
 
-async function start(name: string, ...more: readonly string[]): Promise<string> {
-  const { server, client } = await startMember(at(name), ...more);
-  ends.push(() => server.stop());
-  return client;
-}
+const start = async (name: string, ...more: readonly string[]): Promise<string> =>
+  (await memberForTest(at(name), ...more)).client;
 
 function expectRejection({ status, err }: CommandResult, reason: string): void {
   expect(err).toContain(reason);
@@ -56,18 +52,10 @@ async function restored(...argv: readonly string[]): Promise<string | undefined>
 beforeEach(async () => {
   directory = temporaryFolder();
   [first, second] = [keyFlag("first", FIRST), keyFlag("second", SECOND)];
-  bucket = await FakeBucket.open();
+  bucket = closeAfterTest(await FakeBucket.open());
   url = await start("member", "--cluster-uid=ours");
-  store = await connect({ endpoints: [url] });
-  ends.push(
-    () => bucket.close(),
-    () => store.close(),
-  );
+  store = closeAfterTest(await connect({ endpoints: [url] }));
   await store.put("secret", "in the clear");
-});
-
-afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
 });
 
 describe("an encrypted backup", () => {
@@ -163,11 +151,7 @@ test.each(["whole.snap", "whole.snap.zst", "shipped"])(
 
 describe("an encrypted continuous backup", () => {
   /** Starts a shipper, and returns a function that stops it. */
-  function ship(...argv: readonly string[]): StopShipper {
-    const stop = startShipper(argv, { endpoints: url, env: bucket.env });
-    ends.push(stop);
-    return stop;
-  }
+  const ship = (...argv: readonly string[]) => startShipper(argv, { endpoints: url, env: bucket.env });
 
   async function verifies(...argv: readonly string[]): Promise<void> {
     await expect.poll(() => snapshot("verify", ...argv), SELDOM).toMatchObject(SUCCESS);

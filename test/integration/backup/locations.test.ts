@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import type { ConcordBackupStatus } from "../../../operator/api/v1alpha1/backup.ts";
 import { type BackupInfo, type BackupPlan, FINALIZER, planBackup } from "../../../operator/plan/backup.ts";
@@ -8,8 +8,8 @@ import { type CommandResult, runCommand } from "../../support/command.ts";
 import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { NOW } from "../../support/operator/observed.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { startMember } from "../../support/member.ts";
-import { startShipper, type StopShipper } from "./shipper.ts";
+import { startShipper } from "./shipper.ts";
+import { closeAfterTest, memberForTest } from "../fixtures.ts";
 
 /** Two Kubernetes clusters use the same names and share one bucket. */
 const NAMES = { namespace: "default", name: "demo" } as const;
@@ -26,11 +26,9 @@ interface Cluster {
 let directory: string;
 let bucket: FakeBucket;
 let [east, west]: readonly Cluster[] = [];
-const ends: (() => Promise<unknown>)[] = [];
 
 async function start(uid: string): Promise<Cluster> {
-  const { server, client: url } = await startMember(join(directory, uid), "--name=a", `--cluster-uid=${uid}`);
-  ends.push(() => server.stop());
+  const { client: url } = await memberForTest(join(directory, uid), "--name=a", `--cluster-uid=${uid}`);
   await using store = await connect({ endpoints: [url] });
   await store.put("who", uid);
   // This request has no timeout, because the process may stall.
@@ -40,13 +38,8 @@ async function start(uid: string): Promise<Cluster> {
 
 beforeEach(async () => {
   directory = temporaryFolder();
-  bucket = await FakeBucket.open();
-  ends.push(() => bucket.close());
+  bucket = closeAfterTest(await FakeBucket.open());
   [east, west] = [await start("east"), await start("west")];
-});
-
-afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
 });
 
 /** Returns the ConcordBackup `b1` as it is after its manifest was applied. */
@@ -161,11 +154,8 @@ test("each cluster deletes and restores only its own continuous backup when the 
     const { status, out } = await runCommand(["snapshot", "verify", location, "-o", "json"], { env });
     return status === 0 ? (JSON.parse(out) as { readonly clusterId: string }).clusterId : undefined;
   };
-  const ship = (cluster: Cluster, ...flags: string[]): StopShipper => {
-    const stop = startShipper([location, ...flags], { endpoints: cluster.url, env: bucket.env });
-    ends.push(stop);
-    return stop;
-  };
+  const ship = ({ url }: Cluster, ...flags: string[]) =>
+    startShipper([location, ...flags], { endpoints: url, env: bucket.env });
   const long = { interval: 300 };
   const stopEast = ship(east!);
   await expect.poll(() => shippedBy("east"), long).toBe(east!.clusterId);

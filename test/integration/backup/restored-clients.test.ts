@@ -1,38 +1,31 @@
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { connect, type ConnectOptions, op, when } from "../../../node/client/index.ts";
 import { ClusterIdentity } from "../../../node/client/session/cluster-identity.ts";
-import { loadConfiguration } from "../../../node/config/load.ts";
-import { ConfigurationSource } from "../../../node/config/source.ts";
-import { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { freePort, freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { memberAt } from "../fixtures.ts";
 
 const BUMP = 1_000_000_000;
-const cleanups: (() => unknown)[] = [];
 let directory: string;
 
 beforeEach(() => {
   directory = temporaryFolder();
 });
 
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
 /** Starts a single-member cluster in the data directory with this name. */
 async function start(name: string, port: number, ...flags: string[]) {
   const url = `http://127.0.0.1:${port}`;
   const peer = await freeUrl();
-  const all = [`--data-dir=${join(directory, name)}`, `--listen-client-urls=${url}`, `--listen-peer-urls=${peer}`];
-  const source = new ConfigurationSource(() =>
-    loadConfiguration([...all, "--shutdown-delay-duration=0", ...flags], {}),
-  );
-  const server = new NodeServer(source, LOGGER_OFF);
-  cleanups.push(() => server.stop());
+  // A restore gives the member the default name.
+  const server = memberAt(directory, { name, client: url, peer }, [
+    "--name=default",
+    "--shutdown-delay-duration=0",
+    ...flags,
+  ]);
+  onTestFinished(() => server.stop());
   await server.start();
   if (!flags.includes("--start-mode=wait")) await server.ready();
   const run = async (...argv: string[]) => {
@@ -53,7 +46,7 @@ async function restore(from: string, name: string, ...flags: string[]) {
 describe.each(["session", "rest"] as const)("a running client (%s)", (transport) => {
   async function open(url: string, options: Partial<ConnectOptions> = {}) {
     const client = await connect({ endpoints: [url], transport, timeoutMs: 30_000, ...options });
-    cleanups.push(() => client.close());
+    onTestFinished(() => client.close());
     return client;
   }
 
@@ -119,7 +112,7 @@ describe.each(["session", "rest"] as const)("a running client (%s)", (transport)
     const waiting = await start("new", newPort, "--start-mode=wait");
     let target = oldPort;
     const proxy = await FaultProxy.open(() => target);
-    cleanups.push(() => proxy.close());
+    onTestFinished(() => proxy.close());
     const client = await open(proxy.url, { connectTimeoutMs: 60_000 });
     const reader = await open(old.url);
     proxy.answersToPass = 0;
@@ -148,7 +141,7 @@ describe.each(["session", "rest"] as const)("a running client (%s)", (transport)
     const waiting = await start("waiting", port, "--start-mode=wait");
     const client = await open(waiting.url);
     const admit = vi.spyOn(ClusterIdentity.prototype, "admit");
-    cleanups.push(() => admit.mockRestore());
+    onTestFinished(() => admit.mockRestore());
     await waiting.run("snapshot", "found", join(directory, "backup"));
     await expect.poll(() => admit.mock.calls).not.toEqual([]);
     await waiting.stop();

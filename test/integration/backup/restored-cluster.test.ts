@@ -11,7 +11,8 @@ import { runCommand } from "../../support/command.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
 import { Child } from "../../support/child.ts";
-import { type StartedMember, startMember } from "../../support/member.ts";
+import type { StartedMember } from "../../support/member.ts";
+import { memberForTest } from "../fixtures.ts";
 
 const BUMP = 1_000_000_000;
 let directory: string;
@@ -24,8 +25,7 @@ beforeEach(() => {
 
 /** Starts a single member in this process. */
 async function start(dataDir = temporaryFolder()): Promise<StartedMember> {
-  const member = await startMember(dataDir);
-  onTestFinished(() => member.server.stop());
+  const member = await memberForTest(dataDir);
   await member.server.ready();
   return member;
 }

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { folderOf } from "../../../common/objects/locations.ts";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { archivesIn } from "../../../node/backup/archive.ts";
@@ -20,44 +20,32 @@ import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
 import { startMember } from "../../support/member.ts";
 import { startShipper, type StopShipper } from "./shipper.ts";
+import { closeAfterTest, memberForTest } from "../fixtures.ts";
 
 let directory: string;
 /** Destination of the shipper. */
 let prefix: string;
-const ends: (() => Promise<unknown>)[] = [];
 
 beforeEach(() => {
   directory = temporaryFolder();
   prefix = join(directory, "backup");
 });
 
-afterEach(async () => {
-  for (const end of ends.splice(0).reverse()) await end();
-});
+const startAlone = (dataDir: string, ...flags: string[]) => memberForTest(dataDir, "--name=a", ...flags);
 
-async function startCluster(): Promise<ServerCluster> {
-  const cluster = await ServerCluster.start(LOGGER_OFF);
-  ends.push(() => cluster.stop());
-  return cluster;
-}
-
-/** Starts a single-member cluster. */
-async function startAlone(dataDir: string, ...flags: string[]) {
-  const { server, client } = await startMember(dataDir, "--name=a", ...flags);
-  ends.push(() => server.stop());
-  return { url: client, server };
-}
-
-function ship(endpoints: readonly string[], argv = [prefix], env: Record<string, string> = {}): StopShipper {
-  const stop = startShipper(argv, { endpoints: endpoints.join(","), env });
-  ends.push(stop);
-  return stop;
-}
+const ship = (endpoints: readonly string[], argv = [prefix], env: Record<string, string> = {}): StopShipper =>
+  startShipper(argv, { endpoints: endpoints.join(","), env });
 
 /** Starts a shipper that a test can send a signal to. */
-function spawnShipper(endpoints: readonly string[], location = prefix, env: Record<string, string> = {}): ShipperProcess {
+function spawnShipper(
+  endpoints: readonly string[],
+  location = prefix,
+  env: Record<string, string> = {},
+): ShipperProcess {
   const shipper = new ShipperProcess(location, endpoints, [], env);
-  ends.push(() => shipper.end("SIGKILL"));
+  onTestFinished(async () => {
+    await shipper.end("SIGKILL");
+  });
   return shipper;
 }
 
@@ -91,7 +79,8 @@ const contentsOf = async (store: Client): Promise<Record<string, string>> =>
 
 describe("a cluster whose log is shipped", () => {
   test("can be restored to any revision and time, even if the shipper was killed in between", async () => {
-    const cluster = await startCluster();
+    const cluster = await ServerCluster.start(LOGGER_OFF);
+    onTestFinished(() => cluster.stop());
     await using store = await connect({ endpoints: cluster.urls });
     const history = new Map<number, { readonly contents: Record<string, string>; readonly timeMs: number }>();
     const contents: Record<string, string> = {};
@@ -127,7 +116,7 @@ describe("a cluster whose log is shipped", () => {
       const argv = ["snapshot", "restore", `${prefix}/`, "--data-dir", dataDir, "--name", "a", "--revision-bump", "0"];
       expect(await runCommand([...argv, ...target])).toMatchObject({ status: 0, err: "" });
       const member = await startAlone(dataDir);
-      await using copy = await connect({ endpoints: [member.url] });
+      await using copy = await connect({ endpoints: [member.client] });
       return await contentsOf(copy);
     };
     const expected = [known[0]!, ...sized([], [known[Math.floor(known.length / 3)]!]), known.at(-2)!];
@@ -142,21 +131,21 @@ describe("a cluster whose log is shipped", () => {
     expect(await restored("newest")).toEqual(contents);
 
     const waiting = await startAlone(join(directory, "founded"), "--start-mode=wait");
-    await using admin = new AdminClient(waiting.url);
+    await using admin = new AdminClient(waiting.client);
     const { id } = await admin.status();
     const own = ["--member-id", id, "--member-name", "a", "--cluster-id", "00000000000000cd"];
     const argv = ["snapshot", "found", `${prefix}/`, ...own, "--to-revision", String(middle)];
-    expect(await runCommand(argv, { endpoints: waiting.url })).toMatchObject({ status: 0, err: "" });
-    await using bootstrapped = await connect({ endpoints: [waiting.url] });
+    expect(await runCommand(argv, { endpoints: waiting.client })).toMatchObject({ status: 0, err: "" });
+    await using bootstrapped = await connect({ endpoints: [waiting.client] });
     expect(await contentsOf(bootstrapped)).toEqual(history.get(middle)!.contents);
   });
 
   test("starts over with a full backup and reports the gap if no member still has the log", async () => {
     const dataDir = join(directory, "a");
     const before = await startAlone(dataDir);
-    const store = await connect({ endpoints: [before.url] });
+    const store = await connect({ endpoints: [before.client] });
     const { revision } = await store.put("k", "before");
-    const shipper = spawnShipper([before.url]);
+    const shipper = spawnShipper([before.client]);
     await shippedUpTo(revision);
     expect(await shipper.end("SIGTERM")).toBe(0);
     const lost = (await store.put("k", "in between")).revision;
@@ -167,8 +156,8 @@ describe("a cluster whose log is shipped", () => {
     await before.server.stop();
 
     const after = await startAlone(dataDir);
-    await using again = await connect({ endpoints: [after.url] });
-    ship([after.url]);
+    await using again = await connect({ endpoints: [after.client] });
+    ship([after.client]);
     const last = await again.put("k", "after");
     await shippedUpTo(last.revision);
     const { ranges, gaps } = (await verified())!;
@@ -185,10 +174,9 @@ describe("a cluster whose log is shipped", () => {
 
 describe("a bucket", () => {
   test("has no gap after a temporary outage, or with two concurrent shippers", async () => {
-    const bucket = await FakeBucket.open();
-    ends.push(() => bucket.close());
+    const bucket = closeAfterTest(await FakeBucket.open());
     const location = "s3://bucket/pre/fix";
-    const { url } = await startAlone(join(directory, "a"));
+    const { client: url } = await startAlone(join(directory, "a"));
     await using store = await connect({ endpoints: [url] });
     const killed = spawnShipper([url], location, bucket.env);
     ship([url], [location], bucket.env);
@@ -218,10 +206,9 @@ describe("a shipper", () => {
   }
 
   test("reports at /status what can be restored, and what blocks its progress", async () => {
-    const bucket = await FakeBucket.open();
-    ends.push(() => bucket.close());
+    const bucket = closeAfterTest(await FakeBucket.open());
     const location = "s3://bucket/pre/fix";
-    const { url } = await startAlone(join(directory, "a"));
+    const { client: url } = await startAlone(join(directory, "a"));
     await using store = await connect({ endpoints: [url] });
     const start = async (env: Record<string, string>) => {
       const address = `127.0.0.1:${await freePort()}`;
@@ -264,9 +251,9 @@ describe("a state that cannot be restored", () => {
   /** Ships three full segments and a partial one. That takes seconds, so each test gets a copy. */
   beforeAll(async () => {
     once = temporaryFolder();
-    const { url, server } = await startAlone(join(once, "a"));
+    const { client: url, server } = await startMember(join(once, "a"), "--name=a");
     const store = await connect({ endpoints: [url] });
-    const stopShipper = ship([url], [original()]);
+    const stopShipper = startShipper([original()], { endpoints: url }, () => undefined);
     await shippedUpTo(1, original());
     for (let at = 0; at < 3; at += 1) {
       await store.put("k", randomBytes(700_000));

@@ -8,12 +8,12 @@ import { routeTo } from "../../../node/cli/console/route.ts";
 import { ConsoleServer } from "../../../node/cli/console/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { CONSOLE_BUILD, writeConsoleBuild } from "../../support/console-build.ts";
-import { startTestServer, type TestServer } from "../../support/test-server.ts";
 import { runningConsole } from "../../support/running-console.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { SessionTester } from "../../support/session-tester.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
+import { serverForTest } from "../fixtures.ts";
 
 const GRACE_PERIOD_MS = 60_000;
 const directory = temporaryFolder();
@@ -21,12 +21,6 @@ const directory = temporaryFolder();
 function file(name: string, text: string): string {
   writeFileSync(join(directory, name), text, { mode: 0o700 });
   return join(directory, name);
-}
-
-async function member(options?: Parameters<typeof startTestServer>[0]): Promise<TestServer> {
-  const server = await startTestServer(options);
-  onTestFinished(() => server.close());
-  return server;
 }
 
 /** Starts a fake member that reports itself ready, and passes every other request to `handle`. */
@@ -46,7 +40,7 @@ const bodyOf = async (url: string, init?: RequestInit): Promise<unknown> => (awa
 const PUT = { method: "PUT", body: "1" };
 
 test("serves the pages locally, and about.json from the member", async () => {
-  const { url: endpoint } = await member({ enableConsole: false, consoleLabel: "production" });
+  const { url: endpoint } = await serverForTest({ enableConsole: false, consoleLabel: "production" });
   const server = new ConsoleServer({
     routes: () => Promise.resolve([routeTo(endpoint, {})]),
     timeoutMs: GRACE_PERIOD_MS,
@@ -76,7 +70,7 @@ test("serves an about.json without features if the member has none", async () =>
 });
 
 test("proxies writes, reads, watches and sessions from its own page until it is interrupted", async () => {
-  const running = await start((await member()).url);
+  const running = await start((await serverForTest()).url);
   const { base } = running;
   const headers = { origin: new URL(base).origin };
   const watch = await fetch(`${base}/api/v1/watch?prefix=a`, { headers });
@@ -91,7 +85,7 @@ test("proxies writes, reads, watches and sessions from its own page until it is 
 });
 
 test("serves nothing without the secret, to other origins, or outside the API", async () => {
-  const { base } = await start((await member()).url);
+  const { base } = await start((await serverForTest()).url);
   const { origin } = new URL(base);
   for (const wrong of [origin, `${origin}/x`, base.slice(0, -1), `${base}x`]) {
     for (const path of ["/", "/console/", "/console/about.json", "/api/v1/status"])
@@ -105,7 +99,7 @@ test("serves nothing without the secret, to other origins, or outside the API", 
 });
 
 test("does not give proxied clients the permissions of a local connection to the member", async () => {
-  const { url } = await member();
+  const { url } = await serverForTest();
   const own = await start(url);
   expect(await statusOf(`${own.base}/admin/v1/status`)).toBe(200);
   expect(await statusOf(`${own.base}/admin/v1/status`, { headers: { "x-forwarded-for": "192.0.2.1" } })).toBe(403);
@@ -127,7 +121,7 @@ test("sends no origin, referrer or cookie, and a released member recognizes a re
 
 test("adds a client certificate, and reports a missing one at startup", async () => {
   const { tls, ca, client } = await serverTls();
-  const endpoint = `https://localhost:${(await member({ tls })).port}`;
+  const endpoint = `https://localhost:${(await serverForTest({ tls })).port}`;
   const trust = `--cacert=${file("ca.crt", ca)}`;
   await expect(start(endpoint, trust)).rejects.toThrow("a client certificate is required");
   const displayed = [trust, `--cert=${file("tls.crt", client.cert)}`, `--key=${file("tls.key", client.key)}`];
@@ -141,7 +135,7 @@ test("adds a client certificate, and reports a missing one at startup", async ()
 
 describe("choosing a member", () => {
   test("prefers a ready member, then one that responds, and retries a write only if nothing was sent", async () => {
-    const [leaving, ready] = [await member(), await member()];
+    const [leaving, ready] = [await serverForTest(), await serverForTest()];
     leaving.leave();
     const { base } = await start(`${leaving.url},${ready.url}`);
     expect(await statusOf(`${base}/api/v1/kv/first`, PUT)).toBe(200);
@@ -158,7 +152,7 @@ describe("choosing a member", () => {
     const silent = createServer(() => undefined);
     await once(silent.listen(0, "127.0.0.1"), "listening");
     onTestFinished(() => silent.close().closeAllConnections());
-    const unready = await member();
+    const unready = await serverForTest();
     unready.leave();
     const endpoints = `http://127.0.0.1:${(silent.address() as AddressInfo).port},${unready.url}`;
     // The timeout is longer than any test may run.
@@ -187,7 +181,7 @@ describe("with auth on", () => {
   const root = `--user=root:${PASSWORD}`;
 
   async function memberWithAuth(): Promise<string> {
-    const { url, node } = await member();
+    const { url, node } = await serverForTest();
     await node.raiseVersion();
     const json = (body: object): RequestInit => ({
       method: "PUT",
@@ -223,7 +217,7 @@ describe("with auth on", () => {
 });
 
 test("the browser opens a file that only this user can read, which is removed after the first visit", async () => {
-  const { url: endpoints } = await member();
+  const { url: endpoints } = await serverForTest();
   const given = join(directory, "given");
   const env = { BROWSER: file("browser", `#!/bin/sh\nprintf %s "$*" >${given}.new && mv ${given}.new ${given}\n`) };
   const { url } = await runningConsole((options) => runCommand(["console"], { ...options, endpoints, env }));

@@ -4,9 +4,10 @@ import { join } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { type CommandOptions, runCommand } from "../../support/command.ts";
-import { etcdClient, startTestServer } from "../../support/test-server.ts";
+import { etcdClient } from "../../support/test-server.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { serverForTest } from "../fixtures.ts";
 
 const server = serverForEach();
 let directory: string;
@@ -239,38 +240,34 @@ describe("compact and hash", () => {
   });
 
   test("hash reports members that match, differ, or do not respond", async () => {
-    const other = await startTestServer();
-    try {
-      await publish(MEMBER, "a", server.url);
-      await run(["put", "k", "1"]);
-      expect(await run(["hash"])).toMatchObject({
-        status: 0,
-        out: expect.stringMatching(/All 1 members are equal at revision 2\n$/),
-      });
-      await server.node.addLearner({ name: "b", peerUrls: ["http://127.0.0.1:2"] });
-      expect(await run(["hash"])).toMatchObject({
-        status: 1,
-        out: expect.stringMatching(/has not published its client URL yet\nNot every member/),
-      });
-      await publish("00000000000000b2", "b", other.url);
-      await runCommand(["put", "k", "1"], { endpoints: other.url });
-      // A lagging member is compared at its own revision, even if it has not compacted yet.
-      await run(["put", "k", "2"]);
-      await run(["compact", "2"]);
-      expect(await run(["hash"])).toMatchObject({
-        status: 0,
-        out: expect.stringMatching(/All 2 members are equal at revision 2\n$/),
-      });
-      await runCommand(["put", "k", "other"], { endpoints: other.url });
-      const differ = await run(["hash", "-o", "json"]);
-      expect(differ.status).toBe(1);
-      expect(JSON.parse(differ.out)).toMatchObject({
-        equal: false,
-        revision: 3,
-        members: [{ name: "a" }, { name: "b" }],
-      });
-    } finally {
-      await other.close();
-    }
+    const other = await serverForTest();
+    await publish(MEMBER, "a", server.url);
+    await run(["put", "k", "1"]);
+    expect(await run(["hash"])).toMatchObject({
+      status: 0,
+      out: expect.stringMatching(/All 1 members are equal at revision 2\n$/),
+    });
+    await server.node.addLearner({ name: "b", peerUrls: ["http://127.0.0.1:2"] });
+    expect(await run(["hash"])).toMatchObject({
+      status: 1,
+      out: expect.stringMatching(/has not published its client URL yet\nNot every member/),
+    });
+    await publish("00000000000000b2", "b", other.url);
+    await runCommand(["put", "k", "1"], { endpoints: other.url });
+    // A lagging member is compared at its own revision, even if it has not compacted yet.
+    await run(["put", "k", "2"]);
+    await run(["compact", "2"]);
+    expect(await run(["hash"])).toMatchObject({
+      status: 0,
+      out: expect.stringMatching(/All 2 members are equal at revision 2\n$/),
+    });
+    await runCommand(["put", "k", "other"], { endpoints: other.url });
+    const differ = await run(["hash", "-o", "json"]);
+    expect(differ.status).toBe(1);
+    expect(JSON.parse(differ.out)).toMatchObject({
+      equal: false,
+      revision: 3,
+      members: [{ name: "a" }, { name: "b" }],
+    });
   });
 });

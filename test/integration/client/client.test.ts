@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { createServer, request, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import {
   type Client,
   type ConcordError,
@@ -14,45 +14,32 @@ import {
 import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { freePort, freeUrl } from "../../support/free-port.ts";
 import { LocalNode } from "../../support/local-node.ts";
-import { startTestServer, type TestServer } from "../../support/test-server.ts";
+import type { TestServer } from "../../support/test-server.ts";
 import { until } from "../../support/wait.ts";
+import { closeAfterTest, serverForTest } from "../fixtures.ts";
 
 describe.each(["session", "rest"] as const)("over %s", (transport) => {
   let server: TestServer;
   let proxy: FaultProxy;
   let client: Client;
-  const clients: Client[] = [];
-  const opened: TestServer[] = [];
 
   beforeEach(async () => {
-    server = await startTestServer({ maxSessionRequests: 20 });
-    proxy = await FaultProxy.open(() => server.port);
+    server = await serverForTest({ maxSessionRequests: 20 });
+    proxy = await proxyTo(() => server.port);
     // After a stall of the machine, the client must not give up on a member whose responses a test holds back.
     client = await connectTo({ endpoints: [proxy.url], connectTimeoutMs: 60_000 });
-  });
-
-  afterEach(async () => {
-    await Promise.all(clients.splice(0).map(async (each) => each.close()));
-    await proxy.close();
-    await Promise.all([server, ...opened.splice(0)].map(async (each) => each.close()));
   });
 
   /** A JSON replacer for comparing responses. It drops `ttlMs`, which entries in a replayed response do not have. */
   const replies = (name: string, value: unknown): unknown =>
     typeof value === "bigint" ? String(value) : name === "ttlMs" ? undefined : value;
 
-  async function connectTo(options: ConnectOptions): Promise<Client> {
-    const connected = await connect({ timeoutMs: 20_000, transport, ...options });
-    clients.push(connected);
-    return connected;
-  }
+  const connectTo = async (options: ConnectOptions): Promise<Client> =>
+    closeAfterTest(await connect({ timeoutMs: 20_000, transport, ...options }));
+  const proxyTo = async (port: () => number): Promise<FaultProxy> => closeAfterTest(await FaultProxy.open(port));
 
   /** Simulates another member with a second server in front of the same state. */
-  async function anotherMember(): Promise<TestServer> {
-    const other = await startTestServer({ node: server.node });
-    opened.push(other);
-    return other;
-  }
+  const anotherMember = (): Promise<TestServer> => serverForTest({ node: server.node });
 
   async function applied(revision: number, at = server): Promise<void> {
     await until(() => at.node.machine.revision >= revision, { intervalMs: 1 });
@@ -85,8 +72,7 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
     if (transport === "session")
       test("keeps deduplication state in the cluster in proportion to its concurrent writes, not its total writes", async () => {
-        const many = await startTestServer({ maxSessionRequests: 3000 });
-        opened.push(many);
+        const many = await serverForTest({ maxSessionRequests: 3000 });
         const writer = await connectTo({ endpoints: [many.url] });
         const write = async (count: number): Promise<void> => {
           await Promise.all(Array.from({ length: count }, (_, at) => writer.put("k", String(at))));
@@ -125,28 +111,25 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
 
   describe("finding a member", () => {
     test("fails over from a member that hangs", async () => {
-      const hanging = await FaultProxy.open(() => server.port);
+      const hanging = await proxyTo(() => server.port);
       const other = await anotherMember();
       const both = await connectTo({ endpoints: [hanging.url, other.url], connectTimeoutMs: 300 });
       hanging.answersToPass = 0;
       // This works whichever member the client is connected to.
       const read = (): Promise<unknown> => both.read("a", { timeoutMs: 200 }).then(() => "done", String);
       await expect.poll(read).toBe("done");
-      await hanging.close();
     });
 
     test("fails over from a member that is partitioned from the others", async () => {
-      const majority = await startTestServer();
-      opened.push(majority);
+      const majority = await serverForTest();
       const target = { port: server.port };
-      const balancer = await FaultProxy.open(() => target.port);
+      const balancer = await proxyTo(() => target.port);
       const balanced = await connectTo({ endpoints: [balancer.url], connectTimeoutMs: 300 });
       await balanced.put("a", "1");
       target.port = majority.port;
       server.node.situation.leaderless = true;
       expect(await balanced.put("b", "1")).toEqual({ revision: 2 });
       expect(majority.node.machine.revision).toBe(2);
-      await balancer.close();
     });
 
     test("connects even if this process stalls for longer than the connect timeout", async () => {
@@ -178,16 +161,14 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     });
 
     test("never switches to another cluster", async () => {
-      const otherCluster = await startTestServer({ node: new LocalNode({ clusterId: "c000000000000002" }) });
-      opened.push(otherCluster);
+      const otherCluster = await serverForTest({ node: new LocalNode({ clusterId: "c000000000000002" }) });
       const target = { port: server.port };
-      const switchingProxy = await FaultProxy.open(() => target.port);
+      const switchingProxy = await proxyTo(() => target.port);
       const pinned = await connectTo({ endpoints: [switchingProxy.url] });
       await pinned.put("a", "1");
       target.port = otherCluster.port;
       switchingProxy.cut();
       await expect(pinned.read("a")).rejects.toMatchObject({ code: "CONCORD_CLUSTER_MISMATCH" });
-      await switchingProxy.close();
     });
 
     test("fails over from a stopping member without losing a request", async () => {
@@ -215,9 +196,8 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
     });
 
     test("is unknown if the idempotency table was full and the response was lost", async () => {
-      const full = await startTestServer({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
-      opened.push(full);
-      const between = await FaultProxy.open(() => full.port);
+      const full = await serverForTest({ idempotency: { ttlMs: 86_400_000, budgetBytes: 0 } });
+      const between = await proxyTo(() => full.port);
       const writer = await connectTo({ endpoints: [between.url] });
       expect(await writer.put("a", "1")).toEqual({ revision: 2 });
       // Without space for idempotency keys, every first attempt is rejected. That response passes the proxy, but the
@@ -228,7 +208,6 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       await applied(3, full);
       between.cut();
       await outcome;
-      await between.close();
     });
 
     test("is unknown if no response arrives in time, and failed if it was never sent", async () => {
@@ -251,7 +230,6 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
         code: "CONCORD_UNREACHABLE",
         outcome: "failed",
       });
-      proxy = await FaultProxy.open(() => server.port);
     });
 
     // Over REST, a write waits for an HTTP connection instead, and so does its sequence number.
@@ -348,7 +326,6 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
       expect(await valuesOf(watch, 41)).toEqual(from(2, 41));
     });
 
-
     test("ends with its signal", async () => {
       const stop = new AbortController();
       const watch = client.watch({ key: "k" }, { signal: stop.signal });
@@ -371,7 +348,6 @@ describe.each(["session", "rest"] as const)("over %s", (transport) => {
   });
 
   describe("leases and locks", () => {
-
     test("a lease that is gone fails its renewals, and can still be disposed of", async () => {
       const lease = await client.lease(2);
       const stop = new AbortController();
@@ -517,25 +493,20 @@ describe("behind a proxy that rejects WebSockets", () => {
     ["a clear rejection", (response: ServerResponse) => response.writeHead(400).end("<h1>Bad request</h1>")],
     ["an unspecific error", (response: ServerResponse) => response.writeHead(502).end()],
   ])("REST reaches the member after %s", async (_what, reject) => {
-    const member = await startTestServer();
+    const member = await serverForTest();
     const between = await proxyTo(member.url, reject);
     const url = `http://127.0.0.1:${(between.address() as AddressInfo).port}`;
-    try {
-      await expect(connect({ endpoints: [url], transport: "session" })).rejects.toMatchObject({
-        code: "CONCORD_UNREACHABLE",
-      });
-      await using found = await connect({ endpoints: [url] });
-      expect(found.transport).toBe("rest");
-      const watch = found.watch({ key: "a" });
-      const { revision } = await found.put("a", "1");
-      expect(await watch.next()).toMatchObject({ value: { revision } });
-      await watch.return?.();
-      await using direct = await connect({ endpoints: [member.url] });
-      expect(direct.transport).toBe("session");
-    } finally {
-      between.closeAllConnections();
-      between.close();
-      await member.close();
-    }
+    onTestFinished(() => between.close().closeAllConnections());
+    await expect(connect({ endpoints: [url], transport: "session" })).rejects.toMatchObject({
+      code: "CONCORD_UNREACHABLE",
+    });
+    await using found = await connect({ endpoints: [url] });
+    expect(found.transport).toBe("rest");
+    const watch = found.watch({ key: "a" });
+    const { revision } = await found.put("a", "1");
+    expect(await watch.next()).toMatchObject({ value: { revision } });
+    await watch.return?.();
+    await using direct = await connect({ endpoints: [member.url] });
+    expect(direct.transport).toBe("session");
   });
 });

@@ -16,11 +16,8 @@ import { Services } from "../../../node/service/services.ts";
 import { allow, AUTH_ON, role, user } from "../../model/access/fixture.ts";
 import { bytes, put } from "../../model/machine-fixture.ts";
 import { LocalNode } from "../../support/local-node.ts";
-import { Prng } from "../../support/prng.ts";
-import { SimClock } from "../../support/simulated/clock.ts";
-import { SimMember } from "../../support/simulated/member.ts";
-import { SimNetwork } from "../../support/simulated/network.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { runningCluster } from "../../support/simulated/cluster.ts";
 
 // These tests inject events between the steps of a conditional write, which no client could time.
 
@@ -107,18 +104,9 @@ function valueAt(member: LocalNode | ConcordNode, n: number): string | undefined
 
 describe("merge", () => {
   test("of one key through three members concurrently neither loses nor duplicates a field", async () => {
-    const [clock, prng] = [new SimClock(), new Prng(1)];
-    const faults = {
-      delayMinMs: 0.1,
-      delayMeanMs: 0.2,
-      lossProbability: 0,
-      replayProbability: 0,
-      corruptProbability: 0,
-    };
-    const initialMembers = ["a", "b", "c"].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
-    const world = { clock, prng, network: new SimNetwork(clock, prng, faults), founding: initialMembers };
+    const { clock, members: running } = runningCluster();
     const compression = new ValueCompression({ compressValuesOver: 0 });
-    const members = initialMembers.map((peer) => new ConcordNode(new SimMember(world, peer).member, compression));
+    const members = running.map(({ member }) => new ConcordNode(member, compression));
     while (clock.now < 5_000) clock.step();
 
     const merges = members.flatMap((member, at) => {

@@ -1,16 +1,15 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord, type ConsumedBatch, type KeyValueStore } from "../../../node/index.ts";
 import { evaluateMutant } from "../../support/mutant.ts";
 import { IS_DEEP } from "../../support/depth.ts";
-import { startTestServer } from "../../support/test-server.ts";
+import { serverForTest } from "../fixtures.ts";
 
 const APIS = ["embedded", "session", "rest"] as const;
 
 async function storeAt(api: (typeof APIS)[number]): Promise<KeyValueStore> {
   if (api === "embedded") return Concord.open({ memory: true });
-  const server = await startTestServer();
-  onTestFinished(() => server.close());
+  const server = await serverForTest();
   return connect({ endpoints: [server.url], transport: api, timeoutMs: 60_000 });
 }
 

@@ -1,44 +1,20 @@
 import { once } from "node:events";
-import { rmSync } from "node:fs";
-import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import { CHANNELS, Concord, type OpenOptions, op, when } from "../../../node/index.ts";
-import { FaultProxy } from "../../support/network/fault-proxy.ts";
+import { describe, expect, test } from "vitest";
+import { Concord, type OpenOptions, op, when } from "../../../node/index.ts";
 import { freePort } from "../../support/free-port.ts";
 import { NameServer } from "../../support/network/name-server.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-
-const open: Concord[] = [];
-const directories: string[] = [];
-
-afterEach(async () => {
-  await Promise.all(open.splice(0).map(async (store) => store.close()));
-  for (const directory of directories.splice(0)) rmSync(directory, { recursive: true, force: true });
-});
-
-async function start(options: OpenOptions): Promise<Concord> {
-  const store = await Concord.open(options);
-  open.push(store);
-  return store;
-}
+import { closeAfterTest, storeForTest, threeStoresForTest } from "../fixtures.ts";
 
 /** Returns three members, with the leader first. */
 async function startCluster(): Promise<[Concord, Concord, Concord]> {
-  const ports = [await freePort(), await freePort(), await freePort()];
-  const members = ports.map((port, at) => ({ name: `m${at}`, peerUrls: [`http://127.0.0.1:${port}`] }));
-  const stores = await Promise.all(members.map(({ name }) => start({ memory: true, name, cluster: { members } })));
   const rank = (store: Concord): number => (store.status().role === "leader" ? 0 : 1);
-  return stores.sort((a, b) => rank(a) - rank(b)) as [Concord, Concord, Concord];
-}
-
-function temporaryDirectory(): string {
-  const directory = temporaryFolder();
-  directories.push(directory);
-  return directory;
+  return (await threeStoresForTest()).sort((a, b) => rank(a) - rank(b));
 }
 
 describe("a store in memory", () => {
   test.each([0, 20, 256, 5000, 100_000])("reads return %i bytes in a buffer that the caller owns", async (length) => {
-    const store = await start({ memory: true });
+    const store = await storeForTest();
     const key = length === 20 ? "grüße/😀" : "k".repeat(1 + (length % 100));
     const keyBytes = Buffer.from(key);
     await store.put(key, "v".repeat(length));
@@ -58,7 +34,7 @@ describe("a store in memory", () => {
   });
 
   test("with pooledBuffers, entries share a buffer that the store does not use", async () => {
-    const store = await start({ memory: true, pooledBuffers: true });
+    const store = await storeForTest({ memory: true, pooledBuffers: true });
     const long = "v".repeat(100_000);
     await store.txn({ then: [op.put("a", "one"), op.put("b", "two"), op.put("long", long)] });
     const texts = async () => (await store.list({ prefix: "" })).map((row) => row.text());
@@ -74,11 +50,13 @@ describe("a store in memory", () => {
     expect(await texts()).toEqual(["new", "two", long]);
     structuredClone(buffer, { transfer: [buffer] });
     expect(await texts()).toEqual(["new", "two", long]);
-    await expect(start({ memory: true, pooledBuffers: "yes" as never })).rejects.toThrow("expected true or false");
+    await expect(storeForTest({ memory: true, pooledBuffers: "yes" as never })).rejects.toThrow(
+      "expected true or false",
+    );
   });
 
   test("keeps working after the buffer of an entry from a txn was transferred", async () => {
-    const store = await start({ memory: true });
+    const store = await storeForTest();
     await store.put("a", "one");
     const swap = async (value: string) =>
       (await store.txn({ then: [op.put("a", value, { previous: true })] })).replies[0] as {
@@ -90,7 +68,7 @@ describe("a store in memory", () => {
   });
 
   test("reads its own writes immediately", async () => {
-    const store = await start({ memory: true });
+    const store = await storeForTest();
     const { revision } = await store.put("flags/a", "on");
     expect(store.get("flags/a")).toMatchObject({ key: "flags/a", modRevision: revision, version: 1 });
     expect(store.get("flags/a")?.text()).toBe("on");
@@ -108,9 +86,8 @@ describe("a store in memory", () => {
     expect(await store.list({ prefix: "" })).toEqual([]);
   });
 
-
   test("changes several keys atomically", async () => {
-    const store = await start({ memory: true });
+    const store = await storeForTest();
     const take = { if: [when.missing("lock")], then: [op.put("lock", "me")], else: [op.get({ key: "lock" })] };
     expect(await store.txn(take)).toMatchObject({ succeeded: true });
     expect(await store.txn(take)).toMatchObject({ succeeded: false, replies: [{ type: "range", count: 1 }] });
@@ -120,7 +97,7 @@ describe("a store in memory", () => {
   });
 
   test("rejects a number that a log entry cannot represent, and keeps working", async () => {
-    const store = await start({ memory: true });
+    const store = await storeForTest();
     const bare = { key: Buffer.from("k"), rangeEnd: Buffer.alloc(0) };
     const compare = { ...bare, target: "mod", result: "equal", operand: 2 ** 60 } as const;
     const write = { if: [compare], then: [op.put("k", "v")] };
@@ -136,7 +113,7 @@ describe("a store in memory", () => {
   });
 
   test("delivers every change from a watch's start revision", async () => {
-    const store = await start({ memory: true });
+    const store = await storeForTest();
     const stop = new AbortController();
     const watch = store.watch({ prefix: "k" }, { previous: true, signal: stop.signal });
     await store.put("k1", "a");
@@ -152,7 +129,7 @@ describe("a store in memory", () => {
   });
 
   test("get throws for a compacted or future revision, and for an empty key", async () => {
-    const store = await start({ memory: true });
+    const store = await storeForTest();
     await store.put("k", "1");
     const { revision } = await store.put("k", "2");
     await store.compact(revision);
@@ -165,7 +142,7 @@ describe("a store in memory", () => {
 
   test("installs no signal handlers, and rejects requests after it is closed", async () => {
     const before = process.listenerCount("SIGTERM") + process.listenerCount("SIGINT");
-    const store = await start({ memory: true });
+    const store = await storeForTest();
     expect(process.listenerCount("SIGTERM") + process.listenerCount("SIGINT")).toBe(before);
     await store.close();
     await expect(store.put("a", "b")).rejects.toMatchObject({ code: "CONCORD_STOPPED" });
@@ -174,18 +151,18 @@ describe("a store in memory", () => {
 });
 
 test("a store on disk keeps its data, and locks its directory", async () => {
-  const dataDir = temporaryDirectory();
+  const dataDir = temporaryFolder();
   {
     await using store = await Concord.open({ dataDir });
     await store.put("a", "1");
     await expect(Concord.open({ dataDir })).rejects.toMatchObject({ code: "CONCORD_DATA_DIR_LOCKED" });
   }
-  const again = await start({ dataDir });
+  const again = await storeForTest({ dataDir });
   expect(again.get("a")?.text()).toBe("1");
 });
 
 test("a store on disk serves a watch from the compacted revision the same way after a restart", async () => {
-  const dataDir = temporaryDirectory();
+  const dataDir = temporaryFolder();
   const take = async (store: Concord, fromRevision: number): Promise<string[]> => {
     const seen: string[] = [];
     for await (const { type, key, revision, previous } of store.watch({ prefix: "" }, { fromRevision, previous: true }))
@@ -202,7 +179,7 @@ test("a store on disk serves a watch from the compacted revision the same way af
     await store.compact(4);
     expect(await take(store, 4)).toEqual(expected);
   }
-  const again = await start({ dataDir });
+  const again = await storeForTest({ dataDir });
   expect(await take(again, 4)).toEqual(expected);
   await expect(again.watch({ prefix: "" }, { fromRevision: 3 }).next()).rejects.toMatchObject({
     code: "CONCORD_COMPACTED",
@@ -210,7 +187,7 @@ test("a store on disk serves a watch from the compacted revision the same way af
 });
 
 test("a key with a TTL expires as a delete unless it is touched", async () => {
-  const store = await start({ memory: true });
+  const store = await storeForTest();
   const watch = store.watch({ prefix: "" });
   await store.txn({ then: [op.put("touched", "v", { ttlMs: 300 }), op.touch("touched", 60_000)] });
   const { revision } = await store.put("short", "v", { ttlMs: 300 });
@@ -295,32 +272,6 @@ test("an abort ends every wait, even without a quorum", async () => {
   ]);
 });
 
-test("writes are applied once and succeed when the connections to the leader are lost", async () => {
-  const ports = [await freePort(), await freePort(), await freePort()];
-  const proxies = await Promise.all(ports.map((port) => FaultProxy.open(() => port)));
-  for (const proxy of proxies) onTestFinished(() => proxy.close());
-  const members = proxies.map(({ url }, at) => ({ name: `m${at}`, peerUrls: [url] }));
-  const stores = await Promise.all(
-    members.map(({ name }, at) =>
-      start({ memory: true, name, cluster: { members, listenPeerUrls: [`http://127.0.0.1:${ports[at]}`] } }),
-    ),
-  );
-  const follower = stores.find((store) => store.status().role !== "leader") as Concord;
-  // The leader has the writes when it proposes the first, and the follower has no response yet.
-  const cut = (): void => {
-    CHANNELS.proposed.unsubscribe(cut);
-    for (const proxy of proxies) proxy.cut();
-  };
-  CHANNELS.proposed.subscribe(cut);
-  const options = { timeoutMs: 60_000 };
-  const [lease, ...added] = await Promise.all([
-    follower.lease(60, options),
-    ...[1, 2, 3].map(() => follower.add("n", 1, options)),
-  ]);
-  expect(added.map(({ sum }) => Number(sum)).sort()).toEqual([1, 2, 3]);
-  expect([(await follower.read("n", options))?.text(), await follower.leases(options)]).toEqual(["3", [lease.id]]);
-});
-
 test("three programs form one store", async () => {
   const stores = await startCluster();
   const [first, second, third] = stores;
@@ -373,48 +324,44 @@ test("three programs discover each other as their SRV records appear", async () 
   const ports = [await freePort(), await freePort(), await freePort()];
   const targets = ports.map((port, at) => ({ host: `m${at}.localhost`, port }));
   const services: Record<string, typeof targets> = { "_peer._tcp.app.test": targets.slice(0, 2) };
-  const server = await NameServer.start({ services });
-  try {
-    const members = { service: "_peer._tcp.app.test", size: 3, servers: [server.address] };
-    const directory = temporaryDirectory();
-    const opening = targets.map(({ host }, at) => {
-      const name = host.split(".", 1)[0] ?? "";
-      const storage = at === 2 ? { dataDir: directory } : ({ memory: true } as const);
-      return start({ ...storage, name, cluster: { members, listenPeerUrls: [`http://127.0.0.1:${ports[at]}`] } });
-    });
-    // Two records are not enough, so every member repeats the lookup.
-    await expect.poll(() => server.queries.length).toBeGreaterThan(3);
-    services["_peer._tcp.app.test"] = targets;
-    const [first, second, third] = (await Promise.all(opening)) as [Concord, Concord, Concord];
-    await first.put("k", "v");
-    expect((await second.read("k"))?.text()).toBe("v");
-    expect(third.status().members.map(({ name }) => name)).toEqual(expect.arrayContaining(["m0", "m1", "m2"]));
+  const server = closeAfterTest(await NameServer.start({ services }));
+  const members = { service: "_peer._tcp.app.test", size: 3, servers: [server.address] };
+  const directory = temporaryFolder();
+  const opening = targets.map(({ host }, at) => {
+    const name = host.split(".", 1)[0] ?? "";
+    const storage = at === 2 ? { dataDir: directory } : ({ memory: true } as const);
+    return storeForTest({ ...storage, name, cluster: { members, listenPeerUrls: [`http://127.0.0.1:${ports[at]}`] } });
+  });
+  // Two records are not enough, so every member repeats the lookup.
+  await expect.poll(() => server.queries.length).toBeGreaterThan(3);
+  services["_peer._tcp.app.test"] = targets;
+  const [first, second, third] = (await Promise.all(opening)) as [Concord, Concord, Concord];
+  await first.put("k", "v");
+  expect((await second.read("k"))?.text()).toBe("v");
+  expect(third.status().members.map(({ name }) => name)).toEqual(expect.arrayContaining(["m0", "m1", "m2"]));
 
-    // A member that already has data only needs to find its own record.
-    await third.close();
-    services["_peer._tcp.app.test"] = targets.slice(2);
-    const cluster = { members, listenPeerUrls: [`http://127.0.0.1:${ports[2]}`] };
-    const again = await start({ dataDir: directory, name: "m2", cluster });
-    expect((await again.read("k"))?.text()).toBe("v");
-  } finally {
-    await server.close();
-  }
+  // A member that already has data only needs to find its own record.
+  await third.close();
+  services["_peer._tcp.app.test"] = targets.slice(2);
+  const cluster = { members, listenPeerUrls: [`http://127.0.0.1:${ports[2]}`] };
+  const again = await storeForTest({ dataDir: directory, name: "m2", cluster });
+  expect((await again.read("k"))?.text()).toBe("v");
 });
 
 test("a service that lists too few members causes a clear error", async () => {
-  const server = await NameServer.start({ services: { "_peer._tcp.app.test": [{ host: "m0.localhost", port: 1 }] } });
-  try {
-    const members = { service: "_peer._tcp.app.test", size: 3, servers: [server.address] };
-    await expect(start({ memory: true, name: "m0", readyTimeoutMs: 100, cluster: { members } })).rejects.toMatchObject({
-      code: "CONCORD_TIMEOUT",
-      message: 'The service _peer._tcp.app.test did not list 3 members, including "m0": found m0.localhost:1',
-    });
-    await expect(start({ memory: true, cluster: { members: { ...members, size: 0 } } })).rejects.toMatchObject({
-      code: "CONCORD_CONFIGURATION_INVALID",
-    });
-  } finally {
-    await server.close();
-  }
+  const server = closeAfterTest(
+    await NameServer.start({ services: { "_peer._tcp.app.test": [{ host: "m0.localhost", port: 1 }] } }),
+  );
+  const members = { service: "_peer._tcp.app.test", size: 3, servers: [server.address] };
+  await expect(
+    storeForTest({ memory: true, name: "m0", readyTimeoutMs: 100, cluster: { members } }),
+  ).rejects.toMatchObject({
+    code: "CONCORD_TIMEOUT",
+    message: 'The service _peer._tcp.app.test did not list 3 members, including "m0": found m0.localhost:1',
+  });
+  await expect(storeForTest({ memory: true, cluster: { members: { ...members, size: 0 } } })).rejects.toMatchObject({
+    code: "CONCORD_CONFIGURATION_INVALID",
+  });
 });
 
 test.each<[string, object, RegExp]>([

@@ -1,19 +1,14 @@
-import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Concord } from "../../../node/index.ts";
+import { afterEach, describe, expect, test, vi } from "vitest";
+import type { Concord } from "../../../node/index.ts";
+import { storeForTest } from "../fixtures.ts";
 
 const DAY_MS = 86_400_000;
 
 afterEach(() => void vi.useRealTimers());
 
-async function open(): Promise<Concord> {
-  const store = await Concord.open({ memory: true });
-  onTestFinished(() => store.close());
-  return store;
-}
-
 const STARTS = {
-  "before open": (): Promise<Concord> => (vi.useFakeTimers(), open()),
-  "after open": (): Promise<Concord> => open().finally(() => vi.useFakeTimers()),
+  "before open": (): Promise<Concord> => (vi.useFakeTimers(), storeForTest()),
+  "after open": (): Promise<Concord> => storeForTest().finally(() => vi.useFakeTimers()),
 };
 const MOVES = {
   advanceTimersByTime: (ms: number): unknown => vi.advanceTimersByTime(ms),
@@ -86,7 +81,7 @@ test("an asynchronous advance runs each retry at its time, and updates get and l
 });
 
 test("what began under real timers follows the fake ones, and time goes on after them", async () => {
-  const store = await open();
+  const store = await storeForTest();
   await store.lock("kept");
   await store.put("hour", "1", { ttlMs: 3_600_000 });
   await store.put("day", "1", { ttlMs: DAY_MS });

@@ -1,31 +1,21 @@
 import { inspect } from "node:util";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { connect, type KeyValueStore, type LiveMap, op, type Row } from "../../../node/client/index.ts";
-import { Concord } from "../../../node/index.ts";
 import { FaultProxy } from "../../support/network/fault-proxy.ts";
-import { startTestServer } from "../../support/test-server.ts";
 import { collectWarnings } from "../../support/warnings.ts";
+import { closeAfterTest, serverForTest, storeForTest } from "../fixtures.ts";
 
 const text = (row: Row) => row.text();
 const contents = <T>(map: LiveMap<T>) => Object.fromEntries(map);
-const cleanups: (() => unknown)[] = [];
 
-afterEach(async () => {
-  vi.useRealTimers();
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
+afterEach(() => void vi.useRealTimers());
 
 /** A client behind a proxy, and a second one that writes while the first is cut off. */
 async function remote(transport: "session" | "rest") {
-  const server = await startTestServer();
-  const proxy = await FaultProxy.open(() => server.port);
-  const store = await connect({ endpoints: [proxy.url], transport, timeoutMs: 20_000 });
-  const writer = await connect({ endpoints: [server.url], timeoutMs: 20_000 });
-  cleanups.push(
-    () => server.close(),
-    () => proxy.close(),
-    () => Promise.all([store.close(), writer.close()]),
-  );
+  const server = await serverForTest();
+  const proxy = closeAfterTest(await FaultProxy.open(() => server.port));
+  const store = closeAfterTest(await connect({ endpoints: [proxy.url], transport, timeoutMs: 20_000 }));
+  const writer = closeAfterTest(await connect({ endpoints: [server.url], timeoutMs: 20_000 }));
   const disconnect = () => {
     proxy.answersToPass = 0;
     proxy.cut();
@@ -41,8 +31,7 @@ describe.each(["embedded", "session", "rest"] as const)("a live map (%s)", (kind
   let store: KeyValueStore;
 
   beforeEach(async () => {
-    store = kind === "embedded" ? await Concord.open({ memory: true }) : (await remote(kind)).store;
-    cleanups.push(() => store.close());
+    store = kind === "embedded" ? await storeForTest() : (await remote(kind)).store;
   });
 
   test("loads all pages of a prefix, and reads like a Map", async () => {

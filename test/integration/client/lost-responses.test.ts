@@ -36,6 +36,17 @@ function cutAtProposal(): void {
   CHANNELS.proposed.subscribe(cut);
 }
 
+test("writes are applied once and succeed when the connections to the leader are lost", async () => {
+  const store = follower();
+  cutAtProposal();
+  const [lease, ...added] = await Promise.all([
+    store.lease(60, PATIENT),
+    ...[1, 2, 3].map(() => store.add("n", 1, PATIENT)),
+  ]);
+  expect(added.map(({ sum }) => Number(sum)).sort()).toEqual([1, 2, 3]);
+  expect([(await store.read("n", PATIENT))?.text(), await store.leases(PATIENT)]).toEqual(["3", [lease.id]]);
+});
+
 test.each(["embedded", "remote"])("a lock that is retried and finds a holder leaves the queue: %s", async (name) => {
   const member = follower();
   await using client = await connect({ endpoints: [...member.clientUrls] });

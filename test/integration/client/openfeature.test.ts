@@ -1,30 +1,22 @@
 import { OpenFeature, ProviderEvents } from "@openfeature/server-sdk";
-import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import { ConcordProvider } from "../../../node/adapters/openfeature.ts";
 import { connect } from "../../../node/client/connect.ts";
-import { Concord, ConcordError, type KeyValueStore } from "../../../node/index.ts";
-import { startTestServer } from "../../support/test-server.ts";
+import { ConcordError, type KeyValueStore } from "../../../node/index.ts";
 import { FaultProxy } from "../../support/network/fault-proxy.ts";
+import { closeAfterTest, serverForTest, storeForTest } from "../fixtures.ts";
 
 let domains = 0;
 afterEach(() => OpenFeature.clearProviders());
 
 async function remote() {
-  const server = await startTestServer();
-  const proxy = await FaultProxy.open(() => server.port);
-  const store = await connect({ endpoints: [proxy.url], timeoutMs: 10_000 });
-  const writer = await connect({ endpoints: [server.url] });
-  onTestFinished(async () => {
-    for (const each of [store, writer, proxy, server]) await each.close();
-  });
-  return { store, writer, proxy };
+  const server = await serverForTest();
+  const proxy = closeAfterTest(await FaultProxy.open(() => server.port));
+  const store = closeAfterTest(await connect({ endpoints: [proxy.url], timeoutMs: 10_000 }));
+  return { store, writer: closeAfterTest(await connect({ endpoints: [server.url] })), proxy };
 }
 
-async function embedded() {
-  const store = await Concord.open({ memory: true });
-  onTestFinished(() => store.close());
-  return { store };
-}
+const embedded = async () => ({ store: await storeForTest() });
 
 async function clientOf(store: KeyValueStore, flags: Record<string, unknown>) {
   for (const [name, flag] of Object.entries(flags)) await store.put(`flags/${name}`, JSON.stringify(flag));

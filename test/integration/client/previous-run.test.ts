@@ -1,10 +1,11 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
-import { Concord, type OpenOptions } from "../../../node/index.ts";
+import { expect, test } from "vitest";
+import type { Concord, OpenOptions } from "../../../node/index.ts";
 import { runCommand } from "../../support/command.ts";
 import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { storeForTest } from "../fixtures.ts";
 
 type Options = Pick<OpenOptions, "auth" | "cluster" | "listenClientUrls">;
 
@@ -13,11 +14,7 @@ const root = temporaryFolder();
 const LISTENING: Options = { listenClientUrls: ["http://127.0.0.1:0"] };
 const ALL_HELD = ["jobs/state/claims", "leader", "lock", "own", "own-lock"];
 
-async function open(dataDir: string, options: Options = {}): Promise<Concord> {
-  const store = await Concord.open({ dataDir, ...options });
-  onTestFinished(() => store.close());
-  return store;
-}
+const open = (dataDir: string, options: Options = {}): Promise<Concord> => storeForTest({ dataDir, ...options });
 
 /** Opens a store that holds one of everything, and returns it with its directory. */
 async function holding(options: Options = {}): Promise<[Concord, string]> {

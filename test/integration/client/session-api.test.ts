@@ -1,33 +1,26 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { WebSocket } from "ws";
 import { ConcordError, ERROR_TABLE, type ErrorCode } from "../../../common/errors.ts";
 import { UnreadBudget } from "../../../node/api/unread-output.ts";
 import { encodeClientMessages } from "../../support/wire.ts";
 import type { SessionRequest } from "../../../node/contract/wire/types.ts";
-import { etcdClient, startTestServer, rawExchange } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { etcdClient, rawExchange, startTestServer, type TestServer } from "../../support/test-server.ts";
 import { get, put, SessionTester, utf8, watchOf } from "../../support/session-tester.ts";
+import { closeAfterTest, serverForTest } from "../fixtures.ts";
 
-const server = serverForEach({ maxSessionRequests: 50, maxSessionWatches: 3, maxSessions: 3 });
+let server: TestServer;
 let session: SessionTester;
-const others: SessionTester[] = [];
 
 beforeEach(async () => {
-  session = await SessionTester.connect(server.url);
+  server = await serverForTest({ maxSessionRequests: 50, maxSessionWatches: 3, maxSessions: 3 });
+  session = await another();
 });
 
-afterEach(async () => {
-  await Promise.all([session, ...others.splice(0)].map(async (each) => each.close()));
-});
-
-async function another(options?: Parameters<typeof SessionTester.connect>[1]): Promise<SessionTester> {
-  const opened = await SessionTester.connect(server.url, options);
-  others.push(opened);
-  return opened;
-}
+const another = async (options?: Parameters<typeof SessionTester.connect>[1]): Promise<SessionTester> =>
+  closeAfterTest(await SessionTester.connect(server.url, options));
 
 const NO_BYTES = new Uint8Array(0);
 const metric = async (name: string): Promise<number> => {
@@ -63,7 +56,6 @@ describe("requests", () => {
     const compacted = { code: "CONCORD_COMPACTED", compactRevision: revision, revision };
     expect(await session.rejection(get("x", { revision: revision - 1 }))).toMatchObject(compacted);
   });
-
 
   test("a write with a sequence number is applied once, whichever session it arrives on", async () => {
     const sessionWrite = (sequence: number, acknowledgedBelow: number) => ({
@@ -135,7 +127,6 @@ describe("requests", () => {
     expect(await session.rejection(txn(501))).toMatchObject({ code: "CONCORD_TOO_MANY_OPERATIONS" });
     expect(await session.response(txn(500))).toMatchObject({ revision: 2 });
   });
-
 });
 
 describe("watches", () => {
@@ -170,7 +161,6 @@ describe("watches", () => {
     expect(changes.map(({ row }) => row.modRevision)).toEqual([4]);
     expect(session.messages.filter((each) => each.type === "progress" && each.revision < 3)).toEqual([]);
   });
-
 
   test("send a large revision in fragments if allowed, and otherwise in one message", async () => {
     const value = new Uint8Array(400_000);
@@ -399,18 +389,17 @@ describe("limits", () => {
   });
 
   test("a client that does not respond to pings is disconnected [C90]", async () => {
-    const pinging = await startTestServer({ sessionPingMs: 30 });
+    const pinging = await serverForTest({ sessionPingMs: 30 });
     const withoutPong = await SessionTester.connect(pinging.url, { autoPong: false, hello: false });
     // On a busy machine, the session can be closed before its welcome arrives.
     withoutPong.send({ type: "hello", id: 0, version: 1 });
     expect((await withoutPong.closed).code).toBe(1006);
     const mute = await SessionTester.connect(pinging.url, { hello: false });
     expect((await mute.closed).code).toBe(1006);
-    await pinging.close();
   });
 
   test("a client that responds to pings stays connected, even after this process stalls", async () => {
-    const pinging = await startTestServer({ sessionPingMs: 200 });
+    const pinging = await serverForTest({ sessionPingMs: 200 });
     const alive = await SessionTester.connect(pinging.url);
     const pinged = async (): Promise<unknown> => new Promise((resolve) => alive.socket.once("ping", resolve));
     await pinged();
@@ -420,7 +409,6 @@ describe("limits", () => {
     await pinged();
     await alive.response(get("k"));
     await alive.close();
-    await pinging.close();
   });
 });
 
@@ -567,7 +555,7 @@ describe("the handshake", () => {
 });
 
 test("a draining member requests that its clients disconnect, and serves them until they do", async () => {
-  const leaving = await startTestServer();
+  const leaving = await serverForTest();
   const client = await SessionTester.connect(leaving.url);
   const watch = await client.watch("k");
   const drained = leaving.drain(10_000);
@@ -576,11 +564,10 @@ test("a draining member requests that its clients disconnect, and serves them un
   expect(await client.response(put("k", "v"))).toMatchObject({ revision: 2 });
   await client.close();
   await drained;
-  await leaving.close();
 });
 
 test("a wait for a lock ends when its member stops, and its queue entry is kept for the next member", async () => {
-  const leaving = await startTestServer();
+  const leaving = await serverForTest();
   const client = await SessionTester.connect(leaving.url);
   const lock = { type: "lock", name: "l", lease: 0n, ttlSeconds: 60, waitMs: 0, keepPlace: false } as const;
   await client.response(lock);
@@ -590,7 +577,6 @@ test("a wait for a lock ends when its member stops, and its queue entry is kept 
   leaving.node.endWatches();
   expect(await waiting).toMatchObject({ code: "CONCORD_STOPPED" });
   expect(leaving.node.getLocal(Buffer.from("l/7"))).toMatchObject({ reply: { count: 1 } });
-  await leaving.close();
 });
 
 test("a stopping server completes requests in flight, rejects the rest, and closes the session cleanly", async () => {

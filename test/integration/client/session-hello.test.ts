@@ -1,10 +1,9 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startTestServer } from "../../support/test-server.ts";
 import { SessionTester } from "../../support/session-tester.ts";
+import { serverForTest } from "../fixtures.ts";
 
 test("a client has 15 seconds for its hello, as in the first release", async () => {
-  const server = await startTestServer();
-  onTestFinished(() => server.close());
+  const server = await serverForTest();
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   onTestFinished(() => void vi.useRealTimers());
   const late = await SessionTester.connect(server.url, { hello: false });

@@ -1,8 +1,7 @@
 import fc from "fast-check";
-import { afterAll, beforeAll, describe, expect, expectTypeOf, test } from "vitest";
-import { connect } from "../../../node/client/connect.ts";
+import { describe, expect, expectTypeOf, test } from "vitest";
 import { Concord, type KeyValueStore, op, type Row, type TextRow } from "../../../node/index.ts";
-import { openServer } from "../../conformance/apis/member.ts";
+import { STORE_APIS, storeForAll } from "../../conformance/apis/stores.ts";
 
 const VALUES: readonly (readonly [name: string, value: string | Uint8Array, text: string])[] = [
   ["empty", "", ""],
@@ -19,21 +18,10 @@ function textRowOf(row: Row): TextRow {
   return { key, value: row.text(), valueBytes, createRevision, modRevision, version, lease, ttlMs, contentType };
 }
 
-describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
+describe.each(STORE_APIS)("%s", (transport) => {
   let store: KeyValueStore;
-  let server: Awaited<ReturnType<typeof openServer>> | undefined;
 
-  beforeAll(async () => {
-    if (transport === "embedded") store = await Concord.open({ memory: true });
-    else {
-      server = await openServer();
-      store = await connect({ endpoints: [server.url], transport, timeoutMs: 60_000 });
-    }
-  });
-  afterAll(async () => {
-    await store.close();
-    await server?.close();
-  });
+  storeForAll(transport, (opened) => (store = opened));
 
   test.each(VALUES)("every method decodes a value as a row does: %s", async (key, value, text) => {
     for (const compress of [false, true]) {

@@ -4,10 +4,9 @@ import { Compile } from "typebox/compile";
 import { Compile as CompileSchema } from "typebox/schema";
 import { afterAll, beforeAll, describe, expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
-import { connect } from "../../../node/client/connect.ts";
 import { Concord, ConcordError, type KeyValueStore, op, type StandardSchema, when } from "../../../node/index.ts";
-import { openServer } from "../../conformance/apis/member.ts";
 import { collectWarnings } from "../../support/warnings.ts";
+import { STORE_APIS, storeForAll } from "../../conformance/apis/stores.ts";
 
 const Flag = z.object({ enabled: z.boolean(), rollout: z.number().max(100).default(100), note: z.string().optional() });
 type Flag = z.infer<typeof Flag>;
@@ -21,24 +20,13 @@ async function failure(call: Promise<unknown>): Promise<ConcordError> {
   throw new Error("Expected a ConcordError", { cause: error });
 }
 
-describe.each(["embedded", "session", "rest"] as const)("%s", (transport) => {
+describe.each(STORE_APIS)("%s", (transport) => {
   let store: KeyValueStore;
-  let server: Awaited<ReturnType<typeof openServer>> | undefined;
   let views = 0;
   const newPrefix = () => `v${(views += 1)}/`;
   const newFlags = () => store.json(newPrefix(), { schema: Flag });
 
-  beforeAll(async () => {
-    if (transport === "embedded") store = await Concord.open({ memory: true });
-    else {
-      server = await openServer();
-      store = await connect({ endpoints: [server.url], transport, timeoutMs: 60_000 });
-    }
-  });
-  afterAll(async () => {
-    await store.close();
-    await server?.close();
-  });
+  storeForAll(transport, (opened) => (store = opened));
 
   test("a view writes and reads objects under relative keys, with inferred types", async () => {
     const flags = newFlags();

@@ -1,20 +1,12 @@
-import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import type { NodeServer } from "../../../node/server.ts";
-import { freeUrl } from "../../support/free-port.ts";
 import { STEADY_LEADER } from "../../support/server-cluster.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
-import { createMember } from "../../support/member.ts";
+import { allocate, initialCluster, type MemberAddress, memberAt } from "../fixtures.ts";
 
 // These tests add and remove members in the way that runbooks and scripts for etcd do.
-
-interface MemberAddress {
-  readonly name: string;
-  readonly client: string;
-  readonly peer: string;
-}
 
 interface MemberMessage {
   readonly ID: string;
@@ -31,35 +23,14 @@ interface Reply {
 }
 
 let directory: string;
-const open: NodeServer[] = [];
 
 beforeEach(() => {
   directory = temporaryFolder();
 });
 
-afterEach(async () => {
-  await Promise.all(open.splice(0).map((server) => server.stop()));
-});
-
-async function allocate(name: string): Promise<MemberAddress> {
-  return { name, client: await freeUrl(), peer: await freeUrl() };
-}
-
-async function start(
-  { name, client, peer }: MemberAddress,
-  list: readonly MemberAddress[],
-  flags: readonly string[],
-): Promise<NodeServer> {
-  const all = [
-    `--name=${name}`,
-    `--data-dir=${join(directory, name)}`,
-    `--listen-client-urls=${client}`,
-    `--listen-peer-urls=${peer}`,
-    ...(list.length === 0 ? [] : [`--initial-cluster=${list.map((each) => `${each.name}=${each.peer}`).join(",")}`]),
-    ...flags,
-  ];
-  const server = createMember(all);
-  open.push(server);
+async function start(at: MemberAddress, list: readonly MemberAddress[], flags: readonly string[]): Promise<NodeServer> {
+  const server = memberAt(directory, at, list.length === 0 ? flags : [initialCluster(list), ...flags]);
+  onTestFinished(() => server.stop());
   await server.start();
   return server;
 }

@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { type Assembled, openMember } from "../../../node/assembly.ts";
 import { TcpTransport } from "../../../node/transport/tcp/transport.ts";
@@ -6,11 +6,6 @@ import { CLUSTER, close, identity, startMember } from "../../conformance/transpo
 
 // The member under test has been adopted by a cluster, but has not received any state yet. The cluster is a silent
 // transport, so that this phase lasts.
-
-const open: (() => Promise<void>)[] = [];
-afterEach(async () => {
-  for (const end of open.splice(0).reverse()) await end();
-});
 
 async function waitingMember(): Promise<Assembled> {
   const address = ["http://127.0.0.1:0"];
@@ -37,7 +32,7 @@ async function waitingMember(): Promise<Assembled> {
       throw error;
     },
   });
-  open.push(() => assembled.close());
+  onTestFinished(() => assembled.close());
   return assembled;
 }
 
@@ -46,7 +41,7 @@ test("a newly added member reports that it is a learner before it has received a
   expect(node.info()).toMatchObject({ state: "waiting", role: "follower", clusterId: "" });
   const create = (): TcpTransport => new TcpTransport({ listenUrls: [], identity: identity(1), logger: LOGGER_OFF });
   const cluster = await startMember({ create }, identity(1));
-  open.push(() => close(cluster.transport));
+  onTestFinished(() => close(cluster.transport));
   const { transport } = member;
   const urls = transport instanceof TcpTransport ? transport.urls : [];
   cluster.transport.setPeers([{ id: member.memberId, name: "m2", urls }]);

@@ -1,35 +1,25 @@
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { systemEnvironment } from "../../../node/runtime/system-environment.ts";
 import type { NodeServer } from "../../../node/server.ts";
 import { EtcdClient } from "../../chaos/etcd-client.ts";
-import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { createMember, startMember } from "../../support/member.ts";
+import { allocate, initialCluster, type MemberAddress, memberAt, memberForTest } from "../fixtures.ts";
 
 // These tests show how clients see a cluster that was bootstrapped for two members and has only one so far.
 
 const CLUSTER = { clusterId: "00000000000000ab", clusterUid: "", size: 2 };
 const WAIT_MS = 60_000;
 let directory: string;
-const open: NodeServer[] = [];
 
 beforeEach(() => {
   directory = temporaryFolder();
 });
 
-afterEach(async () => {
-  await Promise.all(open.splice(0).map((server) => server.stop()));
-});
-
-async function start(name: string) {
-  const member = await startMember(join(directory, name), `--name=${name}`, "--start-mode=wait");
-  open.push(member.server);
-  return member;
-}
+const start = (name: string) => memberForTest(join(directory, name), `--name=${name}`, "--start-mode=wait");
 
 test("a write waits for the bootstrap to complete, on every API", async () => {
   const [first, second] = [await start("a"), await start("b")];
@@ -70,42 +60,37 @@ test("a write waits for the bootstrap to complete, on every API", async () => {
 });
 
 test("a member that stops ends the requests that are waiting for the bootstrap", async () => {
-  const { client } = await start("a");
+  const { client, server } = await start("a");
   await using admin = new AdminClient(client);
   await admin.grant({ memberName: "a", ...CLUSTER });
   await using store = await connect({ endpoints: [client] });
   const written = fetch(`${client}/api/v1/kv/k`, { method: "PUT", body: "v" }).then((response) => response.json());
   expect(await store.read("k")).toBeUndefined();
-  await open[0]?.drain();
+  await server.drain();
   expect(await written).toMatchObject({ code: "CONCORD_STOPPED", outcome: "failed" });
 });
 
 test("with two of three members running, the log names the missing one once and suggests a list without it", async () => {
-  const list: Record<string, string> = {};
-  for (const name of ["a", "b", "c"]) list[name] = await freeUrl();
-  const initialCluster = (names: readonly string[]): string =>
-    `--initial-cluster=${names.map((name) => `${name}=${list[name] ?? ""}`).join(",")}`;
+  const [a, b, c] = [await allocate("a"), await allocate("b"), await allocate("c")];
   const warnings: unknown[] = [];
-  const run = async (name: string, flag: string): Promise<NodeServer> => {
-    const warn = (_message: string, fields: object = {}): void => {
-      // On a slow machine, a and c may also briefly report each other as missing.
-      if ("missing" in fields && String(fields.missing) === "b") warnings.push(fields);
-    };
-    const own = [`--name=${name}`, `--data-dir=${join(directory, name)}`, `--listen-peer-urls=${list[name] ?? ""}`];
-    const all = [...own, `--listen-client-urls=${await freeUrl()}`, flag];
-    const server = createMember(all, { ...LOGGER_OFF, warn });
-    open.push(server);
+  const warn = (_message: string, fields: object = {}): void => {
+    // On a slow machine, a and c may also briefly report each other as missing.
+    if ("missing" in fields && String(fields.missing) === "b") warnings.push(fields);
+  };
+  const run = async (at: MemberAddress, flag: string): Promise<NodeServer> => {
+    const server = memberAt(directory, at, [flag], { ...LOGGER_OFF, warn });
+    onTestFinished(() => server.stop());
     await server.start();
     return server;
   };
-  for (const name of ["a", "c"]) await run(name, initialCluster(["a", "b", "c"]));
+  const first = [await run(a, initialCluster([a, b, c])), await run(c, initialCluster([a, b, c]))];
   await expect.poll(() => warnings).toHaveLength(2);
-  const withoutThem = initialCluster(["a", "c"]);
+  const withoutThem = initialCluster([a, c]);
   expect(warnings).toEqual([
     { event: "bootstrap.members_missing", missing: ["b"], withoutThem },
     { event: "bootstrap.members_missing", missing: ["b"], withoutThem },
   ]);
-  await Promise.all(open.splice(0).map((server) => server.stop()));
-  await Promise.all((await Promise.all(["a", "c"].map((name) => run(name, withoutThem)))).map((it) => it.ready()));
+  await Promise.all(first.map((server) => server.stop()));
+  await Promise.all((await Promise.all([a, c].map((at) => run(at, withoutThem)))).map((it) => it.ready()));
   expect(warnings).toHaveLength(2);
 });

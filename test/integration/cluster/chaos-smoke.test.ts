@@ -3,7 +3,15 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { ProcessCluster } from "../../chaos/cluster.ts";
 import { blackouts, keyedWrites, killLeaders } from "../../chaos/rounds.ts";
-import { balancedClient, etcd3Client, grpcClient, keepAliveClient, sessionClient, type SteadyClient, SteadyWriter } from "../../chaos/steady-writers.ts";
+import {
+  balancedClient,
+  etcd3Client,
+  grpcClient,
+  keepAliveClient,
+  sessionClient,
+  type SteadyClient,
+  SteadyWriter,
+} from "../../chaos/steady-writers.ts";
 import { sized } from "../../support/depth.ts";
 
 // This is a short version of `npm run chaos`, with real processes, disks and signals.

@@ -1,14 +1,13 @@
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Outcome } from "../../../node/machine/commands.ts";
 import { headerOf } from "../../../node/runtime/node-info.ts";
 import type { Settled } from "../../../node/runtime/settled.ts";
-import { authSetting, newUser, putting } from "../../../node/service/access/changes.ts";
 import { put } from "../../model/machine-fixture.ts";
-import { etcdClient, type EtcdTestClient } from "../../support/test-server.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 import { runningCluster } from "../../support/simulated/cluster.ts";
 import type { SimMember } from "../../support/simulated/member.ts";
+import { enableAuth } from "../fixtures.ts";
 
 const TIMEOUT_MS = 5_000;
 
@@ -55,15 +54,7 @@ describe("during an election", () => {
   const HAS_LEADER = { hasleader: "true" };
   const key = Buffer.from("k");
   const server = serverForEach();
-  let etcd: EtcdTestClient;
-
-  beforeEach(() => {
-    etcd = etcdClient(`127.0.0.1:${server.port}`);
-  });
-
-  afterEach(() => {
-    etcd.close();
-  });
+  const etcd = etcdForEach(server);
 
   test("calls and new streams that require a leader are served, until the member is cut off", async () => {
     server.node.situation.electing = true;
@@ -99,8 +90,7 @@ describe("during an election", () => {
   });
 
   test("a wrong password is reported as such", async () => {
-    await server.node.raiseVersion();
-    await server.node.propose({ type: "access", epoch: 0, ...putting(newUser("root", ["root"]), authSetting("on")) });
+    await enableAuth(server);
     server.node.situation.electing = true;
     await expect(etcd.call("Auth", "Authenticate", { name: "root", password: "x" })).rejects.toMatchObject({ code: 3 });
   });

@@ -13,39 +13,24 @@ import { ConcordNode } from "../../../node/runtime/node.ts";
 import { ValueCompression } from "../../../node/runtime/value-compression.ts";
 import { Services } from "../../../node/service/services.ts";
 import { add, count, put, txn } from "../../model/machine-fixture.ts";
-import { Prng } from "../../support/prng.ts";
-import { SimClock } from "../../support/simulated/clock.ts";
-import { SimMember } from "../../support/simulated/member.ts";
-import { SimNetwork } from "../../support/simulated/network.ts";
+import type { SimMember } from "../../support/simulated/member.ts";
+import { peerNamed, Simulated } from "../simulated.ts";
 
 // test/compat/upgrade.test.ts runs upgrades with the real older release.
 
 const RAISE: AdminRequest = { type: "raiseVersion", version: 2 };
-const FAULTS = { delayMinMs: 0.1, delayMeanMs: 0.2, lossProbability: 0, replayProbability: 0, corruptProbability: 0 };
 const urlOf = (name: string): string => `http://${name}:2380`;
-const peer = (name: string): { name: string; peerUrls: string[] } => ({ name, peerUrls: [urlOf(name)] });
-let clock: SimClock;
-let network: SimNetwork;
+let simulated: Simulated;
 /** `a` leads `b` and `c` at machine version 1, and `d` waits. */
 let a: SimMember, b: SimMember, c: SimMember, d: SimMember;
 
 beforeEach(() => {
-  const prng = new Prng(1);
-  clock = new SimClock();
-  network = new SimNetwork(clock, prng.fork("network"), FAULTS);
-  const start = (name: string): SimMember => new SimMember({ clock, network, prng, founding: [] }, peer(name));
-  [a, b, c, d] = [start("a"), start("b"), start("c"), start("d")];
-  const cluster = { clusterId: "00000000000000c1", clusterUid: "", size: 3, awaited: [peer("b"), peer("c")] };
-  a.member.bootstrap({ ...cluster, version: 1 }, () => undefined);
-  runFor(2_000);
-  expect(a.leads).toBe(true);
+  simulated = new Simulated();
+  [a, b, c] = simulated.three(1);
+  d = simulated.start("d");
 });
 
-function runFor(durationMs: number): void {
-  const end = clock.now + durationMs;
-  clock.schedule(durationMs, () => undefined);
-  while (clock.now < end) clock.step();
-}
+const runFor = (durationMs: number): void => simulated.runFor(durationMs);
 
 /** Sends a request, and returns a function that runs the simulation until the response arrives. */
 function query(member: SimMember, request: AdminRequest): () => string {
@@ -54,7 +39,7 @@ function query(member: SimMember, request: AdminRequest): () => string {
     response = result.ok ? "ok" : `${result.error.code}: ${result.error.message}`;
   });
   return () => {
-    while (response === undefined) clock.step();
+    while (response === undefined) simulated.clock.step();
     return response;
   };
 }
@@ -64,7 +49,7 @@ function expectVersion(version: 1 | 2, members: readonly SimMember[]): void {
   for (const { replica, member } of members) {
     expect(replica.machine.version).toBe(version);
     expect(replica.options.log.format).toBe(version);
-    expect(network.at(urlOf(member.options.name))?.identity.minimumVersion).toBe(version === 1 ? 1 : 3);
+    expect(simulated.network.at(urlOf(member.options.name))?.identity.minimumVersion).toBe(version === 1 ? 1 : 3);
   }
 }
 
@@ -145,7 +130,7 @@ test("a member explains how to raise the version, unless it merely has not appli
 });
 
 test("a learner that does not respond is named", () => {
-  expect(query(a, { type: "addLearner", ...peer("d") })()).toBe("ok");
+  expect(query(a, { type: "addLearner", ...peerNamed("d") })()).toBe("ok");
   runFor(1_000);
   d.pause(60_000);
   expect(query(b, RAISE)()).toMatch(/^CONCORD_MEMBERS_TOO_OLD: .* Member "d" is not responding/);
@@ -163,7 +148,7 @@ test.each(["applied", "only proposed"])(
     if (how === "only proposed") a.holds = () => true;
     c.pause(100);
     const raised = query(a, RAISE);
-    query(a, { type: "addLearner", ...peer("d") });
+    query(a, { type: "addLearner", ...peerNamed("d") });
     runFor(50);
     d.pause(60_000);
     runFor(100);
@@ -176,7 +161,7 @@ test("no member can be added while the version is being raised", () => {
   a.holds = () => true;
   const raised = query(a, RAISE);
   runFor(50);
-  const added = query(a, { type: "addLearner", ...peer("d") });
+  const added = query(a, { type: "addLearner", ...peerNamed("d") });
   runFor(50);
   expect(a.replica.status.configurationPending).toBe(false);
   a.release();

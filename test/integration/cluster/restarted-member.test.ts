@@ -5,50 +5,24 @@ import { ConcordNode } from "../../../node/runtime/node.ts";
 import type { Settled } from "../../../node/runtime/settled.ts";
 import { ValueCompression } from "../../../node/runtime/value-compression.ts";
 import { put, remove } from "../../model/machine-fixture.ts";
-import { Prng } from "../../support/prng.ts";
-import { SimClock } from "../../support/simulated/clock.ts";
-import { SimMember } from "../../support/simulated/member.ts";
-import { SimNetwork } from "../../support/simulated/network.ts";
+import type { SimMember } from "../../support/simulated/member.ts";
+import { runningCluster, type SimCluster } from "../../support/simulated/cluster.ts";
 
 // A member numbers its requests to the leader. Responses to a dead process can still be in flight when its successor
 // sends requests, and must not be mistaken for responses to those.
 
 const TIMEOUT_MS = 5_000;
-const NO_FAULTS = {
-  delayMinMs: 0.1,
-  delayMeanMs: 0.2,
-  lossProbability: 0,
-  replayProbability: 0,
-  corruptProbability: 0,
-};
 
-let clock: SimClock;
+let cluster: SimCluster;
 let leader: SimMember;
 let follower: SimMember;
 
 beforeEach(() => {
-  clock = new SimClock();
-  const prng = new Prng(1);
-  const network = new SimNetwork(clock, prng.fork("network"), NO_FAULTS);
-  const initialMembers = ["a", "b", "c"].map((name) => ({ name, peerUrls: [`http://${name}:2380`] }));
-  const world = { clock, network, prng, founding: initialMembers };
-  const members = initialMembers.map((peer) => new SimMember(world, peer));
-  runUntil("a leader is elected", () => members.every(({ isRunning }) => isRunning) && members.some((m) => m.leads));
+  cluster = runningCluster();
+  const { members } = cluster;
   leader = members.find(({ leads }) => leads)!;
   follower = members.find((member) => member !== leader)!;
 });
-
-/** Advances simulated time until the condition holds. */
-function runUntil(what: string, holds: () => boolean): void {
-  for (const end = clock.now + 60_000; !holds();)
-    if (!clock.step() || clock.now > end) throw new Error(`Timed out waiting until ${what}`);
-}
-
-function runFor(durationMs: number): void {
-  const end = clock.now + durationMs;
-  clock.schedule(durationMs, () => undefined);
-  runUntil("time passes", () => clock.now >= end);
-}
 
 /** The old process sends enough requests that the new one would reuse a number if it started counting the same way. */
 const REQUESTED = 5;
@@ -65,24 +39,22 @@ function withStaleResponses<T>(
   leader.holds = ({ type }, to) => type === kind.answer && to === follower.id;
   for (let requested = 1; requested <= REQUESTED; requested += 1) {
     request();
-    runUntil(`response ${requested} is in flight`, () => leader.held.length >= requested);
+    cluster.until(() => leader.held.length >= requested);
   }
   const { appliedIndex } = leader.replica.machine;
   follower.restart();
-  runUntil("the new process has caught up", () => {
-    return follower.isRunning && follower.replica.machine.appliedIndex >= appliedIndex;
-  });
+  cluster.until(() => follower.isRunning && follower.replica.machine.appliedIndex >= appliedIndex);
   follower.holds = ({ type }) => type === kind.request;
   let result: Settled<T> | undefined;
   retry((settled) => {
     result = settled;
   });
-  runUntil("the new process sends its request", () => follower.held.length > 0);
+  cluster.until(() => follower.held.length > 0);
   leader.release();
-  runFor(20);
+  cluster.runFor(20);
   const early = result;
   follower.release();
-  runUntil("the new process has its response", () => result !== undefined);
+  cluster.until(() => result !== undefined);
   return { early, result: result! };
 }
 

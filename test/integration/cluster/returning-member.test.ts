@@ -4,18 +4,11 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Logger } from "../../../common/observability/log.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import type { NodeServer } from "../../../node/server.ts";
-import { freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { createMember } from "../../support/member.ts";
 import { until } from "../../support/wait.ts";
+import { allocate, initialCluster, type MemberAddress, memberAt } from "../fixtures.ts";
 
 // These tests start a member with flags that do not match its data directory.
-
-interface MemberAddress {
-  readonly name: string;
-  readonly client: string;
-  readonly peer: string;
-}
 
 const directory = temporaryFolder();
 let addresses: readonly MemberAddress[];
@@ -23,25 +16,8 @@ const running = new Map<string, NodeServer>();
 const warnings: string[] = [];
 const logger: Logger = { ...SILENT_LOGGER, warn: (message) => void warnings.push(message) };
 
-const allocate = async (name: string): Promise<MemberAddress> => ({
-  name,
-  client: await freeUrl(),
-  peer: await freeUrl(),
-});
-
-function server({ name, client, peer }: MemberAddress, list: readonly MemberAddress[], folder = name): NodeServer {
-  const flags = [
-    `--name=${name}`,
-    `--data-dir=${join(directory, folder)}`,
-    `--listen-client-urls=${client}`,
-    `--listen-peer-urls=${peer}`,
-    `--initial-cluster=${list.map((each) => `${each.name}=${each.peer}`).join(",")}`,
-  ];
-  return createMember(flags, logger);
-}
-
 async function start(address: MemberAddress, list: readonly MemberAddress[] = addresses): Promise<void> {
-  const started = server(address, list);
+  const started = memberAt(directory, address, [initialCluster(list)], logger);
   running.set(address.name, started);
   await started.start();
 }
@@ -59,11 +35,12 @@ afterAll(async () => {
 test("a copy of a member's data directory does not start while the original is running", async () => {
   const [a] = addresses as [MemberAddress];
   await running.get("a")?.stop();
-  cpSync(join(directory, "a"), join(directory, "copy"), { recursive: true });
+  const other = temporaryFolder();
+  cpSync(join(directory, "a"), join(other, "a"), { recursive: true });
   await start(a);
   await running.get("a")?.ready();
   const elsewhere = await allocate("a");
-  const copy = server(elsewhere, [elsewhere, ...addresses.slice(1)], "copy");
+  const copy = memberAt(other, elsewhere, [initialCluster([elsewhere, ...addresses.slice(1)])], logger);
   await expect(copy.start()).rejects.toMatchObject({
     code: "CONCORD_DATA_DIR_LOCKED",
     message: expect.stringContaining(`"a" at ${a.peer} has the same member id`) as string,

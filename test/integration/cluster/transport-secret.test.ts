@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { connect as connectTls, type ConnectionOptions, createServer as createTlsServer } from "node:tls";
-import { afterEach, expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { createSelfSigned } from "../../../common/certificates/pki.ts";
 import type { Card } from "../../../node/codec/card.ts";
 import { encodeHelloResponse } from "../../../node/codec/handshake.ts";
@@ -45,11 +45,6 @@ function certificates(memberName: string | undefined, acceptsAnyone = false): Pe
   };
 }
 
-const open: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const end of open.splice(0).reverse()) await end();
-});
-
 function cardOf(number: number): Card {
   return {
     id: idOf(number),
@@ -88,7 +83,7 @@ async function start(number: number, tls: PeerTrust, listenUrl = "https://127.0.
   const create = (given: TransportIdentity): TcpTransport =>
     new TcpTransport({ listenUrls: [listenUrl], identity: given, tls, logger, limits: PATIENT });
   const member = await startMember({ create }, identity(number));
-  open.push(() => close(member.transport));
+  onTestFinished(() => close(member.transport));
   const onCard = (card: Card): Card => {
     cards.push(card);
     return cardOf(number);
@@ -104,7 +99,7 @@ async function listen(server: Server): Promise<string> {
   const sockets: Socket[] = [];
   server.on("connection", (socket: Socket) => sockets.push(socket.on("error", () => undefined)));
   await once(server.listen(0, "127.0.0.1"), "listening");
-  open.push(() => {
+  onTestFinished(() => {
     server.close();
     for (const socket of sockets) socket.destroy();
   });

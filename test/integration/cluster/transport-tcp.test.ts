@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { LOGGER_OFF } from "../../../node/api/embed/options.ts";
 import { encodeHello } from "../../../node/codec/handshake.ts";
 import { sessionHello } from "../../../node/transport/admission.ts";
@@ -22,11 +22,6 @@ import {
 import { Prng } from "../../support/prng.ts";
 import { until } from "../../support/wait.ts";
 
-const open: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const end of open.splice(0).reverse()) await end();
-});
-
 async function start(
   number: number,
   limits: Partial<TransportLimits> = {},
@@ -44,7 +39,7 @@ async function start(
     limits: { ...PATIENT, ...limits },
   });
   const member = await startMember({ create: () => transport }, identity(number));
-  open.push(() => close(member.transport));
+  onTestFinished(() => close(member.transport));
   return {
     ...member,
     log,
@@ -86,9 +81,9 @@ class Proxy {
   async listen(): Promise<string[]> {
     this.server.listen(0, "127.0.0.1");
     await once(this.server, "listening");
-    open.push(() => {
+    onTestFinished(async () => {
       this.cut();
-      return new Promise((resolve) => this.server.close(resolve));
+      await new Promise((resolve) => this.server.close(resolve));
     });
     return [`http://127.0.0.1:${(this.server.address() as AddressInfo).port}`];
   }
@@ -111,7 +106,7 @@ async function client(member: Member): Promise<{ socket: Socket; closed: Promise
   socket.on("data", (bytes: Buffer) => pieces.push(bytes));
   const closed = new Promise((resolve) => socket.once("close", resolve));
   await once(socket, "connect");
-  open.push(() => socket.destroy());
+  onTestFinished(() => void socket.destroy());
   return { socket, closed, received: () => Buffer.concat(pieces).toString("latin1") };
 }
 
@@ -347,7 +342,7 @@ describe("dialling", () => {
     const a = await start(1, { handshakeTimeoutMs: 50 });
     const server = createServer((socket) => socket.on("error", () => undefined)).listen(0, "127.0.0.1");
     await once(server, "listening");
-    open.push(() => server.close());
+    onTestFinished(() => void server.close());
     await expect(probe(a.transport, [`http://127.0.0.1:${(server.address() as AddressInfo).port}`])).rejects.toThrow(
       "did not finish the handshake within 50 ms",
     );
@@ -392,7 +387,7 @@ it("counts sent, received and dropped data, and connections, per peer", async ()
   await close(b.transport);
   const create = () => new TcpTransport({ listenUrls: b.urls, identity: identity(2), logger: LOGGER_OFF });
   const again = await startMember({ create }, identity(2));
-  open.push(() => close(again.transport));
+  onTestFinished(() => close(again.transport));
   await expect.poll(() => a.statistics()[0]?.connections).toBe(3);
   a.transport.setPeers([]);
   expect(a.statistics()).toEqual([]);

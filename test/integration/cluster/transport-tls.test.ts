@@ -1,12 +1,10 @@
-import { writeFileSync } from "node:fs";
 import { once } from "node:events";
 import { connect as connectPlain } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { afterEach, expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { certificateInfo } from "../../../common/certificates/certificate.ts";
 import { type CertificateOptions, createCa, issueCertificate, type KeyPair } from "../../../common/certificates/pki.ts";
 import { memberUri } from "../../../node/security/identity.ts";
-import { TlsSource } from "../../../node/security/tls.ts";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import type { PeerCredentials } from "../../../node/transport/credentials.ts";
 import type { TransportLimits } from "../../../node/transport/tcp/limits.ts";
@@ -23,6 +21,8 @@ import {
   text,
 } from "../../conformance/transport.suite.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { closeAfterTest } from "../fixtures.ts";
+import { openTls, writeTlsFiles } from "../tls-files.ts";
 
 const UID = "5f0c9d0e-0000-4000-8000-000000000001";
 const directory = temporaryFolder();
@@ -30,11 +30,6 @@ const peers = await createCa({ commonName: "peers", days: 10 });
 const clients = await createCa({ commonName: "clients", days: 10 });
 const long = new Date(Date.now() - 20 * 86_400_000);
 const expiredCa = await createCa({ commonName: "peers", days: 30, now: long });
-
-const open: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const end of open.splice(0).reverse()) await end();
-});
 
 const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 
@@ -49,21 +44,9 @@ function leaf(name: string, fields: Partial<CertificateOptions> = {}, ca: KeyPai
   });
 }
 
-let files = 0;
-function write(pair: KeyPair, trusted: string, at = `${directory}/${(files += 1)}`) {
-  const paths = { certificateFile: `${at}.crt`, privateKeyFile: `${at}.key`, trustedCaFile: `${at}.ca` };
-  writeFileSync(paths.trustedCaFile, trusted);
-  writeFileSync(paths.privateKeyFile, pair.privateKey, { mode: 0o600 });
-  writeFileSync(paths.certificateFile, pair.certificate);
-  return { paths, at };
-}
-
 function source(pair: KeyPair, trusted = peers.certificate) {
-  const { paths, at } = write(pair, trusted);
-  const tls = new TlsSource(paths, { logger });
-  tls.open();
-  open.push(() => tls.close());
-  return { tls, at };
+  const at = temporaryFolder();
+  return { tls: closeAfterTest(openTls(writeTlsFiles(pair, trusted, at))), at };
 }
 
 async function start(
@@ -81,7 +64,7 @@ async function start(
       limits: { ...PATIENT, ...limits },
     });
   const member = await startMember({ create }, identity(number));
-  open.push(() => close(member.transport));
+  onTestFinished(() => close(member.transport));
   return member;
 }
 
@@ -217,7 +200,7 @@ it("a client that connects to the peer address gets an error that says so, with 
   const create = (given: ReturnType<typeof identity>) =>
     new TcpTransport({ listenUrls: ["http://127.0.0.1:0"], identity: given, logger });
   const plain = await startMember({ create }, identity(3));
-  open.push(() => close(plain.transport));
+  onTestFinished(() => close(plain.transport));
   const secure = await start(1, tls);
   for (const url of [secure.urls[0]!, plain.urls[0]!]) {
     const client = new HttpConnection(url, { tls: { ca: peers.certificate } });
@@ -248,7 +231,7 @@ it("plain text on a TLS port, and TLS on a plain port, are rejected safely [C20]
   const create = (given: ReturnType<typeof identity>) =>
     new TcpTransport({ listenUrls: ["http://127.0.0.1:0"], identity: given, logger });
   const plain = await startMember({ create }, identity(3));
-  open.push(() => close(plain.transport));
+  onTestFinished(() => close(plain.transport));
   await expect(probe(a.transport, [plain.urls[0]!.replace("http:", "https:")])).rejects.toThrow(Error);
   await expect(probe(plain.transport, [a.urls[0]!.replace("https:", "http:")])).rejects.toThrow(Error);
   expect(await probe(plain.transport, a.urls)).toMatchObject({
@@ -273,7 +256,7 @@ it("renewed files are used for new connections, and existing ones stay open [C28
   a.transport.setPeers([peerOf(b)]);
   await connected(a, b);
   const before = one.tls.status.certificate;
-  write(await leaf("m1"), peers.certificate, one.at);
+  writeTlsFiles(await leaf("m1"), peers.certificate, one.at);
   await expect.poll(() => one.tls.status.certificate).not.toBe(before);
   const port = Number(new URL(a.urls[0]!).port);
   const socket = connectTls({ host: "127.0.0.1", port, ca: peers.certificate, checkServerIdentity: () => undefined });

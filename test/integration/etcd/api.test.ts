@@ -26,8 +26,6 @@ describe("KV", () => {
     expect([count, more, header.revision]).toEqual(["1", false, "2"]);
   });
 
-
-
   test("a txn returns the responses of the branch that ran, including nested ones", async () => {
     const response = await etcd.call("KV", "Txn", {
       compare: [{ key: bytes("k"), target: "CREATE", result: "EQUAL", create_revision: 0 }],
@@ -84,7 +82,6 @@ describe("KV", () => {
       details: "etcdserver: mvcc: required revision is a future revision",
     });
   });
-
 
   test("a message above the limit is rejected, and the connection stays usable", async () => {
     await expect(etcd.call("KV", "Put", { key: bytes("k"), value: Buffer.alloc(2_200_000) })).rejects.toMatchObject({
@@ -156,7 +153,6 @@ describe("without a leader, and on a learner", () => {
 });
 
 describe("Watch", () => {
-
   test("supports many watches on one stream, filters and client ids, and sends nothing after a cancel", async () => {
     const stream = etcd.watch();
     stream.send({ create_request: { key: bytes("a"), range_end: bytes("z"), watch_id: 7, filters: ["NODELETE"] } });
@@ -351,7 +347,6 @@ describe("Cluster, Maintenance, and unsupported methods", () => {
     });
     expect(Number(status.dbSize)).toBeGreaterThan(0);
   });
-
 
   test("an empty store reports a nonzero size, because etcdctl divides by it", async () => {
     expect((await etcd.call("Maintenance", "Status", {})).dbSize).toBe("1");

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import type { EtcdMessage } from "../../support/test-server.ts";
 import { RestTester } from "../../support/rest-tester.ts";
 import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
+import { closeAfterTest } from "../fixtures.ts";
 
 const server = serverForEach();
 const etcd = etcdForEach(server);
@@ -29,7 +30,6 @@ const below = async (prefix: string): Promise<string[]> => {
 const contender = (prefix: string, key: string): Promise<void> => expect.poll(() => below(prefix)).toContain(key);
 
 describe("etcd's lock service", () => {
-
   test("a caller leaves the queue when it cancels or its lease ends", async () => {
     expect((await lock("m", ANN)).key.toString()).toBe("m/1234");
     await expect(lock("m", BOB, { deadline: Date.now() + 300 })).rejects.toMatchObject({ code: 4 });
@@ -55,13 +55,9 @@ describe("etcd's lock service", () => {
   });
 
   test("is mutually exclusive with locks of the REST API", async () => {
-    const rest = new RestTester(server.url);
-    try {
-      await rest.post("/api/v1/locks/m", { leaseId: ANN.toString(16).padStart(16, "0") });
-      await expect(lock("m", BOB, { deadline: Date.now() + 100 })).rejects.toMatchObject({ code: 4 });
-    } finally {
-      await rest.close();
-    }
+    const rest = closeAfterTest(new RestTester(server.url));
+    await rest.post("/api/v1/locks/m", { leaseId: ANN.toString(16).padStart(16, "0") });
+    await expect(lock("m", BOB, { deadline: Date.now() + 100 })).rejects.toMatchObject({ code: 4 });
   });
 
   test("rejects invalid requests", async () => {

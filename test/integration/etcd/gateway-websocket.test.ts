@@ -2,19 +2,15 @@ import { randomBytes } from "node:crypto";
 import { on, once } from "node:events";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type ClientOptions, WebSocket } from "ws";
-import { authSetting, newToken, newUser, putting } from "../../../node/service/access/changes.ts";
 import { startTestServer, type TestServer } from "../../support/test-server.ts";
 import { put } from "../../support/session-tester.ts";
+import { enableAuth, serverForTest } from "../fixtures.ts";
 
 const K = "aw==";
 const WATCH_K = { create_request: { key: K } };
 const CREATED = { result: { created: true } };
 
-async function open(options: Parameters<typeof startTestServer>[0] = {}): Promise<TestServer> {
-  const server = await startTestServer({ clusterUid: "", ...options });
-  onTestFinished(() => server.close());
-  return server;
-}
+const open: typeof serverForTest = (options) => serverForTest({ clusterUid: "", ...options });
 
 /** Opens a socket and sends `first`. Rejects with the status if the handshake fails. */
 async function call(url: string, first: object | string, options: ClientOptions = {}, protocols: string[] = []) {
@@ -101,10 +97,7 @@ describe("methods", () => {
 describe("access and limits", () => {
   test("a token is accepted as a subprotocol, a cookie or a header", async () => {
     const server = await open();
-    const { token, text } = newToken("root");
-    await server.node.raiseVersion();
-    const change = putting(newUser("root", ["root"]), token, authSetting("on"));
-    await server.node.propose({ type: "access", epoch: 0, ...change });
+    const text = await enableAuth(server);
     const range = async (headers: Record<string, string>, protocols: string[] = []): Promise<unknown> =>
       (await call(`${server.url}/v3/kv/range`, { key: K }, { headers }, protocols)).next();
     expect(await range({}, ["Bearer", text])).toHaveProperty("header");

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { request as httpRequest, type ClientRequest, type IncomingMessage } from "node:http";
 import { connect, createServer, type AddressInfo, type Socket } from "node:net";
 import { createInterface } from "node:readline";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { EtcdApi } from "../../../node/api/etcd/api.ts";
 import { Gateway } from "../../../node/api/gateway/gateway.ts";
 import { ConsoleFiles } from "../../../node/api/http/console-files.ts";
@@ -12,16 +12,12 @@ import { RequestEvents } from "../../../node/api/request-events.ts";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
 import { Services } from "../../../node/service/services.ts";
 import { LocalNode } from "../../support/local-node.ts";
-import { etcdClient, startTestServer, rawExchange, type TestServer } from "../../support/test-server.ts";
+import { etcdClient, rawExchange } from "../../support/test-server.ts";
 import { ConcordError } from "../../../common/errors.ts";
+import { serverForEach } from "../../support/server-fixture.ts";
+import { serverForTest } from "../fixtures.ts";
 
-let apis: TestServer;
-
-beforeEach(async () => {
-  apis = await startTestServer({ maxRequestBytes: 100_000 });
-});
-
-afterEach(() => apis.close());
+const apis = serverForEach({ maxRequestBytes: 100_000 });
 
 interface Reply {
   readonly status: number;
@@ -287,7 +283,6 @@ describe("watch", () => {
       error: { code: 14, grpc_code: 14, message: "etcdserver: server stopped" },
     });
     expect(await stream.next()).toBeUndefined();
-    apis = await startTestServer();
   });
 
   test("a reader that falls behind receives everything once it resumes", async () => {
@@ -543,15 +538,11 @@ test("a body must arrive in time, unless it is a stream of requests [C71] [C88]"
 });
 
 test("the gateway can be disabled without affecting the other APIs", async () => {
-  const server = await startTestServer({ enableGrpcGateway: false });
-  try {
-    const response = await fetch(`${server.url}/v3/kv/range`, { method: "POST", body: '{"key":"Zm9v"}' });
-    expect(response.status).toBe(404);
-    expect((await fetch(`${server.url}/api/v1/kv/k`)).headers.get("content-type")).toContain("json");
-    expect(await (await fetch(`${server.metricsUrl}/metrics`)).text()).toContain(
-      'concord_requests_total{door="http",operation="other",status="404"} 1',
-    );
-  } finally {
-    await server.close();
-  }
+  const server = await serverForTest({ enableGrpcGateway: false });
+  const response = await fetch(`${server.url}/v3/kv/range`, { method: "POST", body: '{"key":"Zm9v"}' });
+  expect(response.status).toBe(404);
+  expect((await fetch(`${server.url}/api/v1/kv/k`)).headers.get("content-type")).toContain("json");
+  expect(await (await fetch(`${server.metricsUrl}/metrics`)).text()).toContain(
+    'concord_requests_total{door="http",operation="other",status="404"} 1',
+  );
 });

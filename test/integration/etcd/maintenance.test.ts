@@ -89,7 +89,10 @@ describe("Alarm", () => {
   test("an alarm for member 0 is raised for the member that receives the request", async () => {
     expect(await alarm("ACTIVATE", "NOSPACE")).toEqual([{ memberID: "0", alarm: "NOSPACE" }]);
     expect(await alarm("GET", "NONE")).toEqual(raised);
-    await expect(put("k", "v")).rejects.toMatchObject({ code: 8, details: "etcdserver: mvcc: database space exceeded" });
+    await expect(put("k", "v")).rejects.toMatchObject({
+      code: 8,
+      details: "etcdserver: mvcc: database space exceeded",
+    });
     expect(await alarm("DEACTIVATE", "NOSPACE")).toEqual(raised);
     await put("k", "v");
   });

@@ -1,40 +1,28 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { connect, type Client } from "../../../node/client/connect.ts";
 import { fileLocation } from "../../../common/objects/file-location.ts";
 import type { ImportedRow } from "../../../node/machine/pages/imported-store.ts";
 import { EtcdSource } from "../../../node/migration/etcd-source.ts";
 import { migrate as migrateFrom } from "../../../node/migration/migrate.ts";
-import type { NodeServer } from "../../../node/server.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort, freeUrl } from "../../support/free-port.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { createMember } from "../../support/member.ts";
+import { closeAfterTest, memberForTest } from "../fixtures.ts";
 
 // Concord serves etcd's API, so it can be the source of a migration. test/compat runs the same against etcd.
 
 let directory: string;
 let file: string;
 let url: string;
-let server: NodeServer;
 let store: Client;
 
 beforeEach(async () => {
   directory = temporaryFolder();
   file = join(directory, "backup.zst");
-  url = await freeUrl();
-  const flags = [`--data-dir=${directory}/data`, `--listen-client-urls=${url}`];
-  const peer = await freeUrl();
-  const peers = [`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`];
-  server = createMember([...flags, ...peers]);
-  await server.start();
-  store = await connect({ endpoints: [url] });
-});
-
-afterEach(async () => {
-  await store.close();
-  await server.stop();
+  ({ client: url } = await memberForTest(join(directory, "data")));
+  store = closeAfterTest(await connect({ endpoints: [url] }));
 });
 
 const migrate = (...argv: readonly string[]) => runCommand(["migrate", ...argv], { endpoints: url });

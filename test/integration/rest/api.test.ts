@@ -1,25 +1,21 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { connect } from "node:net";
 import { AdminClient } from "../../../node/client/admin-client.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { HttpConnection, type Call } from "../../../node/client/http-connection.ts";
 import { putOf } from "../../../node/machine/operations.ts";
-import { startTestServer, rawExchange, type TestServer } from "../../support/test-server.ts";
+import { rawExchange } from "../../support/test-server.ts";
 import { RestKv } from "../../support/rest-kv.ts";
+import { serverForEach } from "../../support/server-fixture.ts";
+import { closeAfterTest } from "../fixtures.ts";
 
-let server: TestServer;
+const server = serverForEach({ maxRequestBytes: 100_000 });
 let http: HttpConnection;
 let kv: RestKv;
 
-beforeEach(async () => {
-  server = await startTestServer({ maxRequestBytes: 100_000 });
-  http = new HttpConnection(server.url);
-  kv = new RestKv(server.url);
-});
-
-afterEach(async () => {
-  await Promise.all([http.close(), kv.close()]);
-  await server.close();
+beforeEach(() => {
+  http = closeAfterTest(new HttpConnection(server.url));
+  kv = closeAfterTest(new RestKv(server.url));
 });
 
 async function rejection(call: Call): Promise<ConcordError> {
@@ -194,29 +190,21 @@ describe("keys and values", () => {
 describe("invalid input is rejected with a one-line error and no effect", () => {
   test.each<[string, Call, string?]>([
     ["empty key", { method: "GET", path: "/api/v1/kv/" }, "CONCORD_KEY_EMPTY"],
-    [
-      "key of 1025 bytes",
-      { method: "PUT", path: `/api/v1/kv/${"k".repeat(1025)}`, body: "v" }],
+    ["key of 1025 bytes", { method: "PUT", path: `/api/v1/kv/${"k".repeat(1025)}`, body: "v" }],
     ["truncated escape", { method: "GET", path: "/api/v1/kv/%" }],
     ["invalid escape", { method: "GET", path: "/api/v1/kv/%zz" }],
     ["unknown parameter", { method: "GET", path: "/api/v1/kv?offset=1" }],
-    [
-      "parameter named after a prototype property",
-      { method: "GET", path: "/api/v1/kv?__proto__=1" }],
+    ["parameter named after a prototype property", { method: "GET", path: "/api/v1/kv?__proto__=1" }],
     ["parameter in brackets", { method: "GET", path: "/api/v1/kv?limit[]=1" }],
     ["repeated parameter", { method: "GET", path: "/api/v1/kv?limit=1&limit=2" }],
     ["a negative bound", { method: "GET", path: "/api/v1/kv/k?maxStalenessMs=-1" }],
     ["a non-numeric bound", { method: "GET", path: "/api/v1/kv?minRevision=new" }],
-    [
-      "consistency in uppercase",
-      { method: "GET", path: "/api/v1/kv/k?consistency=STRONG" }],
+    ["consistency in uppercase", { method: "GET", path: "/api/v1/kv/k?consistency=STRONG" }],
     ["limit below one", { method: "GET", path: "/api/v1/kv?limit=0" }],
     ["limit above the maximum", { method: "GET", path: "/api/v1/kv?limit=1000000000" }],
     ["negative revision", { method: "GET", path: "/api/v1/kv/k?revision=-1" }],
     ["forged cursor", { method: "GET", path: "/api/v1/kv?cursor=AAAA" }],
-    [
-      "parameter of another method",
-      { method: "PUT", path: "/api/v1/kv/k?ttl=1", body: "v" }],
+    ["parameter of another method", { method: "PUT", path: "/api/v1/kv/k?ttl=1", body: "v" }],
     ["unsupported method", { method: "POST", path: "/api/v1/kv/k" }, "CONCORD_METHOD_NOT_ALLOWED"],
     ["unknown path", { method: "GET", path: "/api/v2/kv" }, "CONCORD_NOT_FOUND"],
     ["path with a dot segment", { method: "GET", path: "/api/v1/../v1/kv/k" }, "CONCORD_NOT_FOUND"],
@@ -272,7 +260,6 @@ describe("invalid input is rejected with a one-line error and no effect", () => 
     expect(await raw("CONNECT example.org:443 HTTP/1.1")).not.toContain(" 200 ");
     expect((await http.call({ method: "GET", path: "/livez" })).body.toString()).toBe("ok");
   });
-
 
   test("a connection that sends only part of a method causes no busy loop, and others are served", async () => {
     const socket = connect(server.port, "127.0.0.1");
@@ -347,7 +334,6 @@ describe("admin API", () => {
     await using admin = new AdminClient(server.url);
     await expect(admin.status()).rejects.toMatchObject({ code: "CONCORD_UNREACHABLE", retryable: true });
     await expect(admin.transfer()).rejects.toMatchObject({ code: "CONCORD_UNREACHABLE", outcome: "failed" });
-    server = await startTestServer();
   });
 });
 

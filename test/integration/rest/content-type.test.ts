@@ -1,22 +1,14 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { History, Row, TxnAnswer } from "../../../node/contract/rest.ts";
 import { CONTENT_TYPE_MAX } from "../../../node/contract/rest-limits.ts";
-import { RestTester } from "../../support/rest-tester.ts";
-import { serverForEach } from "../../support/server-fixture.ts";
+import type { RestTester } from "../../support/rest-tester.ts";
+import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
 const PATH = "/api/v1/kv/k";
 
 describe("the content type of a value, over REST", () => {
   const server = serverForEach();
-  let rest: RestTester;
-
-  beforeEach(() => {
-    rest = new RestTester(server.url);
-  });
-
-  afterEach(async () => {
-    await rest.close();
-  });
+  const rest = restForEach(server);
 
   const put = (type: string | undefined, body = "v"): ReturnType<RestTester["connection"]["call"]> => {
     const headers = type === undefined ? {} : { "content-type": type };
@@ -77,4 +69,3 @@ describe("the content type of a value, over REST", () => {
     expect((await rest.rejection("GET", PATH)).code).toBe("CONCORD_KEY_NOT_FOUND");
   });
 });
-

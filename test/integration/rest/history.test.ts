@@ -62,5 +62,4 @@ describe("the history of a key, over REST", () => {
     expect((await rest.rejection("GET", "/api/v1/history/")).code).toBe("CONCORD_KEY_EMPTY");
     expect((await rest.rejection("DELETE", "/api/v1/history/k")).code).toBe("CONCORD_METHOD_NOT_ALLOWED");
   });
-
 });

@@ -6,11 +6,11 @@ import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { GATEWAY_PATHS } from "../../../node/api/gateway/routes.ts";
 import { ENDPOINT_GROUPS } from "../../../node/api/http/endpoints.ts";
 import { KEEPALIVE_INTERVAL_MS } from "../../../node/api/http2-server.ts";
-import { authSetting, newToken, newUser, putting } from "../../../node/service/access/changes.ts";
 import { Http2Client, readUntil, resultOf } from "../../support/network/http2-client.ts";
-import { startTestServer, type TestServer } from "../../support/test-server.ts";
+import type { TestServer } from "../../support/test-server.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { put } from "../../support/session-tester.ts";
+import { enableAuth, serverForTest } from "../fixtures.ts";
 
 const GRPC = { "content-type": "application/grpc" };
 const HEALTH_CHECK = "POST /grpc.health.v1.Health/Check";
@@ -18,10 +18,9 @@ const EMPTY_MESSAGE = Buffer.alloc(5);
 const WATCH_K = JSON.stringify({ create_request: { key: "aw==" } });
 
 async function open(
-  options: Parameters<typeof startTestServer>[0] = {},
+  options: Parameters<typeof serverForTest>[0] = {},
 ): Promise<{ member: TestServer; client: Http2Client }> {
-  const server = await startTestServer({ clusterUid: "", ...options });
-  onTestFinished(() => server.close());
+  const server = await serverForTest({ clusterUid: "", ...options });
   return { member: server, client: new Http2Client(server.url) };
 }
 
@@ -168,19 +167,15 @@ describe("bad requests", () => {
 
   test("each request on a connection is authenticated by its own token", async () => {
     const { member, client } = await open();
-    const root = newToken("root");
-    await member.node.raiseVersion();
-    const change = putting(newUser("root", ["root"]), root.token, authSetting("on"));
-    await member.node.propose({ type: "access", epoch: 0, ...change });
-    expect((await client.send("PUT /api/v1/kv/k", "v", { authorization: `Bearer ${root.text}` })).status).toBe(200);
+    const token = await enableAuth(member);
+    expect((await client.send("PUT /api/v1/kv/k", "v", { authorization: `Bearer ${token}` })).status).toBe(200);
     expect((await client.send("GET /api/v1/kv/k")).status).toBe(401);
   });
 });
 
 test("with TLS, a client that offers both protocols gets h2, and needs the same certificate", async () => {
   const { tls, ca, client: certificate } = await serverTls();
-  const server = await startTestServer({ tls });
-  onTestFinished(() => server.close());
+  const server = await serverForTest({ tls });
   const offeringBoth = (displayed: object): Http2Client => {
     const options = { host: "127.0.0.1", port: server.port, servername: "localhost", ca, ...displayed };
     const createConnection = () => connectTls({ ...options, ALPNProtocols: ["http/1.1", "h2"] });

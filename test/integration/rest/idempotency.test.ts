@@ -1,8 +1,9 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import { Concord } from "../../../node/index.ts";
 import { etcdForEach, serverForEach } from "../../support/server-fixture.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { closeAfterTest } from "../fixtures.ts";
 
 type Reply = Awaited<ReturnType<HttpConnection["call"]>>;
 
@@ -11,11 +12,7 @@ let http: HttpConnection;
 const etcd = etcdForEach(server);
 
 beforeEach(() => {
-  http = new HttpConnection(server.url);
-});
-
-afterEach(async () => {
-  await http.close();
+  http = closeAfterTest(new HttpConnection(server.url));
 });
 
 const put = (key: string, body: string, headers: Record<string, string>): Promise<Reply> =>
@@ -23,7 +20,6 @@ const put = (key: string, body: string, headers: Record<string, string>): Promis
 const json = ({ body }: Reply): unknown => JSON.parse(body.toString());
 
 describe("the Idempotency-Key header", () => {
-
   test("evaluates a condition once, so a retried create does not conflict with its first attempt", async () => {
     const headers = { "idempotency-key": "create-1", "if-none-match": "*" };
     const first = await put("a", "1", headers);

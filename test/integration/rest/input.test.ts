@@ -1,19 +1,16 @@
 import { connect } from "node:net";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { HttpConnection } from "../../../node/client/http-connection.ts";
 import { rawExchange } from "../../support/test-server.ts";
 import { RestKv } from "../../support/rest-kv.ts";
 import { serverForEach } from "../../support/server-fixture.ts";
+import { closeAfterTest } from "../fixtures.ts";
 
 const server = serverForEach({ maxRequestBytes: 1_000_000 });
 let kv: RestKv;
 
 beforeEach(() => {
-  kv = new RestKv(server.url);
-});
-
-afterEach(async () => {
-  await kv.close();
+  kv = closeAfterTest(new RestKv(server.url));
 });
 
 const LIVE = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
@@ -143,7 +140,6 @@ describe("JSON [C59] [C60] [C62] [C63] [C64]", () => {
     expect(statuses(response)).toEqual([400, 200]);
     expect(server.node.info().revision).toBe(1);
   });
-
 
   test.each([
     ["text", "text/plain"],
@@ -332,11 +328,8 @@ describe("URLs and headers [C68] [C69] [C70] [C74] [C75] [C76] [C77]", () => {
     const response = await thenLive("GET /api/v1/kv/k?revision=2 HTTP/1.1");
     expect(statuses(response)).toEqual([410, 200]);
     expect(response).toContain('"compactRevision":3');
-    await using http = {
-      connection: new HttpConnection(server.url),
-      [Symbol.asyncDispose]: () => http.connection.close(),
-    };
-    const { headers } = await http.connection.call({ method: "GET", path: "/api/v1/kv/k?revision=3" });
+    const http = closeAfterTest(new HttpConnection(server.url));
+    const { headers } = await http.call({ method: "GET", path: "/api/v1/kv/k?revision=3" });
     expect(headers["etag"]).toBe('"3"');
   });
 });

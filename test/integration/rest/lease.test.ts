@@ -41,7 +41,6 @@ describe("leases over REST", () => {
     expect((await rest.rejection("POST", "/api/v1/leases", { ttlSeconds: 1, id })).code).toBe("CONCORD_LEASE_EXISTS");
   });
 
-
   test.each<[string, "GET" | "POST" | "PUT" | "DELETE", string, unknown, string?]>([
     ["a missing TTL", "POST", "/api/v1/leases", {}],
     ["a TTL of zero", "POST", "/api/v1/leases", { ttlSeconds: 0 }],
@@ -54,11 +53,7 @@ describe("leases over REST", () => {
     ["a missing id", "GET", "/api/v1/leases/", undefined],
     ["an unknown action", "POST", "/api/v1/leases/00000000000000ff/renew", undefined, "CONCORD_NOT_FOUND"],
     ["a put to the list", "PUT", "/api/v1/leases", {}, "CONCORD_METHOD_NOT_ALLOWED"],
-    [
-      "a keys parameter that is not a boolean",
-      "GET",
-      "/api/v1/leases/00000000000000ff?keys=1",
-      undefined],
+    ["a keys parameter that is not a boolean", "GET", "/api/v1/leases/00000000000000ff?keys=1", undefined],
     ["a key with an invalid lease id", "PUT", "/api/v1/kv/k?lease=x", undefined],
   ])("%s is rejected", async (_what, method, path, body, code = "CONCORD_INVALID_ARGUMENT") => {
     const error = await rest.rejection(method, path, body);

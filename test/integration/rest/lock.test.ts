@@ -1,21 +1,11 @@
-import { credentials } from "@grpc/grpc-js";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { AcquiredLock, GrantedLease } from "../../../node/contract/rest.ts";
-import { etcdClient, startTestServer, type TestServer } from "../../support/test-server.ts";
-import { RestTester } from "../../support/rest-tester.ts";
+import { etcdClient } from "../../support/test-server.ts";
+import { restForEach, serverForEach } from "../../support/server-fixture.ts";
+import { closeAfterTest } from "../fixtures.ts";
 
-let server: TestServer;
-let rest: RestTester;
-
-beforeEach(async () => {
-  server = await startTestServer();
-  rest = new RestTester(server.url);
-});
-
-afterEach(async () => {
-  await rest.close();
-  await server.close();
-});
+const server = serverForEach();
+const rest = restForEach(server);
 
 const lock = (body: object, name = "l"): Promise<AcquiredLock> =>
   rest.post<AcquiredLock>(`/api/v1/locks/${name}`, body);
@@ -63,7 +53,6 @@ describe("locks over REST", () => {
     expect((await third).fencingToken).toBeGreaterThan(first.fencingToken);
   });
 
-
   test("a wait fails if its lease ends", async () => {
     const first = await lock({ ttlSeconds: 60 });
     const { id } = await rest.post<GrantedLease>("/api/v1/leases", { ttlSeconds: 60 });
@@ -98,23 +87,18 @@ describe("locks over REST", () => {
     await expect.poll(contenders).toBe(2);
     await server.close();
     expect(["CONCORD_STOPPED", "CONCORD_OUTCOME_UNKNOWN"]).toContain((await waiting).code);
-    server = await startTestServer();
   });
 
   test("an etcd client's mutex and a lock are mutually exclusive", async () => {
-    const client = etcdClient(`127.0.0.1:${server.port}`, credentials.createInsecure());
-    try {
-      // Like clientv3/concurrency, this puts a key under the lock's name with the session's lease.
-      await client.call("Lease", "LeaseGrant", { ID: "255", TTL: "60" });
-      await client.call("KV", "Put", { key: Buffer.from("l/ff"), lease: "255" });
-      expect((await rest.rejection("POST", "/api/v1/locks/l", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
-      const waiting = lock({ ttlSeconds: 60, waitMs: 10_000 });
-      await expect.poll(contenders).toBe(2);
-      await client.call("KV", "DeleteRange", { key: Buffer.from("l/ff") });
-      expect((await waiting).fencingToken).toBeGreaterThan(2);
-    } finally {
-      client.close();
-    }
+    const client = closeAfterTest(etcdClient(`127.0.0.1:${server.port}`));
+    // Like clientv3/concurrency, this puts a key under the lock's name with the session's lease.
+    await client.call("Lease", "LeaseGrant", { ID: "255", TTL: "60" });
+    await client.call("KV", "Put", { key: Buffer.from("l/ff"), lease: "255" });
+    expect((await rest.rejection("POST", "/api/v1/locks/l", { ttlSeconds: 60 })).code).toBe("CONCORD_LOCK_HELD");
+    const waiting = lock({ ttlSeconds: 60, waitMs: 10_000 });
+    await expect.poll(contenders).toBe(2);
+    await client.call("KV", "DeleteRange", { key: Buffer.from("l/ff") });
+    expect((await waiting).fencingToken).toBeGreaterThan(2);
   });
 
   test("locks whose names share a prefix are independent", async () => {

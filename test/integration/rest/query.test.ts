@@ -64,7 +64,6 @@ describe("queries over REST", () => {
     expect(keysOf(await list(`prefix=x+&${query.toString()}`))).toBe("x+1");
   });
 
-
   test("reject the cursor of another request [C76]", async () => {
     const { cursor } = await list(`${PROD}&limit=1`);
     for (const line of [
@@ -92,9 +91,7 @@ describe("queries over REST", () => {
     expect((await list(`${query}&cursor=${(await list(query)).cursor}`)).items).toHaveLength(1);
     await expect(list("&".repeat(URL_BYTES_MAX))).rejects.toMatchObject({ code: "CONCORD_URI_TOO_LONG" });
   });
-
 });
-
 
 describe("writes", () => {
   test("change only matching keys", async () => {

@@ -25,7 +25,6 @@ describe("the TTL of a key, over REST", () => {
     expect(await get("k")).toMatchObject({ modRevision: revision });
   });
 
-
   test("expires as a delete with its own revision", async () => {
     const { revision } = await rest.send<Written>("PUT", "/api/v1/kv/k?ttlSeconds=1", "v");
     server.node.pass(990);

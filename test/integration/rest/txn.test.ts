@@ -59,7 +59,6 @@ describe("txns over REST", () => {
     expect(response.results[0]?.get?.items[0]).not.toHaveProperty("value");
   });
 
-
   const put = { put: { keyText: "k", valueText: "v" } };
   const nested = (levels: number): object => (levels === 0 ? put : { txn: { success: [nested(levels - 1)] } });
   test.each<[string, unknown, string?]>([
@@ -72,29 +71,23 @@ describe("txns over REST", () => {
     ["invalid base64", { success: [{ put: { key: "a!", valueText: "v" } }] }],
     ["a lone surrogate", '{"success":[{"put":{"keyText":"\\ud800","valueText":""}}]}'],
     ["a key of 1025 bytes", { success: [{ get: { keyText: "k".repeat(1025) } }] }],
-    [
-      "both prefix and rangeEnd",
-      { success: [{ get: { keyText: "k", prefix: true, rangeEnd: "" } }] }],
+    ["both prefix and rangeEnd", { success: [{ get: { keyText: "k", prefix: true, rangeEnd: "" } }] }],
     ["one key put twice", { success: [put, put] }, "CONCORD_DUPLICATE_KEY"],
     ["501 operations", { success: Array.from({ length: 501 }, () => put) }],
     ["17 nested txns", { success: [nested(16)] }, "CONCORD_TOO_MANY_OPERATIONS"],
     ["a body that is all brackets", "[".repeat(100_000)],
-    [
-      "a compare without an operand",
-      { compare: [{ keyText: "k", target: "version" }], success: [put] }],
+    ["a compare without an operand", { compare: [{ keyText: "k", target: "version" }], success: [put] }],
     [
       "a compare with the operand of another target",
-      { compare: [{ keyText: "k", target: "version", version: 1, exists: true }], success: [put] }],
-    [
-      "an unknown target",
-      { compare: [{ keyText: "k", target: "ttl", version: 1 }], success: [put] }],
+      { compare: [{ keyText: "k", target: "version", version: 1, exists: true }], success: [put] },
+    ],
+    ["an unknown target", { compare: [{ keyText: "k", target: "ttl", version: 1 }], success: [put] }],
     [
       "an ordering comparison on existence",
-      { compare: [{ keyText: "k", target: "exists", result: "less", exists: true }], success: [put] }],
+      { compare: [{ keyText: "k", target: "exists", result: "less", exists: true }], success: [put] },
+    ],
     ["an unknown lease", { success: [{ put: { ...put.put, lease: "00000000000000ff" } }] }, "CONCORD_LEASE_NOT_FOUND"],
-    [
-      "a version out of range",
-      { compare: [{ keyText: "k", target: "version", version: 1e300 }], success: [put] }],
+    ["a version out of range", { compare: [{ keyText: "k", target: "version", version: 1e300 }], success: [put] }],
     ["an unknown field", { succes: [put] }],
     ["an array", []],
   ])("%s is rejected without effect", async (_what, body, code = "CONCORD_INVALID_ARGUMENT") => {
@@ -139,5 +132,4 @@ describe("bulk requests", () => {
     expect((await rest.rejection("POST", `/api/v1/bulk/${action}`, body)).code).toBe(code);
     expect(server.node.info().revision).toBe(1);
   });
-
 });

@@ -1,20 +1,10 @@
 import { connect } from "node:net";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { startTestServer, type TestServer } from "../../support/test-server.ts";
-import { RestTester } from "../../support/rest-tester.ts";
+import { type EventSourceMessage, EventSourceParserStream } from "eventsource-parser/stream";
+import { describe, expect, test } from "vitest";
+import { restForEach, serverForEach } from "../../support/server-fixture.ts";
 
-let server: TestServer;
-let rest: RestTester;
-
-beforeEach(async () => {
-  server = await startTestServer();
-  rest = new RestTester(server.url);
-});
-
-afterEach(async () => {
-  await rest.close();
-  await server.close();
-});
+const server = serverForEach();
+const rest = restForEach(server);
 
 interface Message {
   readonly event: string;
@@ -24,12 +14,11 @@ interface Message {
 
 /** Reads a stream as a browser's EventSource does. */
 class EventReader {
-  readonly #body: AsyncIterator<Uint8Array>;
+  readonly #events: AsyncIterator<EventSourceMessage, undefined>;
   readonly #abort: AbortController;
-  #text = "";
 
-  private constructor(body: AsyncIterable<Uint8Array>, abort: AbortController) {
-    this.#body = body[Symbol.asyncIterator]();
+  private constructor({ body }: Response, abort: AbortController) {
+    this.#events = body!.pipeThrough(new TextDecoderStream()).pipeThrough(new EventSourceParserStream()).values();
     this.#abort = abort;
   }
 
@@ -38,27 +27,13 @@ class EventReader {
     const headers: Record<string, string> = lastEventId === undefined ? {} : { "last-event-id": lastEventId };
     const response = await fetch(`${server.url}/api/v1/watch?${query}`, { headers, signal: abort.signal });
     expect(response.headers.get("content-type")).toBe("text/event-stream");
-    return new EventReader(response.body as AsyncIterable<Uint8Array>, abort);
+    return new EventReader(response, abort);
   }
 
   /** Returns undefined when the stream has ended. */
   async next(): Promise<Message | undefined> {
-    for (;;) {
-      const end = this.#text.indexOf("\n\n");
-      if (end >= 0) {
-        const lines = this.#text.slice(0, end).split("\n");
-        this.#text = this.#text.slice(end + 2);
-        const field = (name: string): string | undefined =>
-          lines.find((line) => line.startsWith(`${name}: `))?.slice(name.length + 2);
-        const data = field("data");
-        if (data !== undefined)
-          return { event: field("event") ?? "", id: field("id"), data: JSON.parse(data) as object };
-        continue;
-      }
-      const chunk = await this.#body.next();
-      if (chunk.done === true) return undefined;
-      this.#text += Buffer.from(chunk.value).toString("utf8");
-    }
+    const { value } = await this.#events.next();
+    return value && { event: value.event ?? "", id: value.id, data: JSON.parse(value.data) as object };
   }
 
   /** Returns the next message that is not a progress notification. */
@@ -133,7 +108,6 @@ describe("a watch over REST", () => {
     after.close();
   });
 
-
   test("reports progress past changes to other keys while it is idle", async () => {
     const reader = await EventReader.open("key=k");
     await put("other");
@@ -189,7 +163,6 @@ describe("a watch over REST", () => {
     const closed = server.close();
     expect(await reader.change()).toBeUndefined();
     await closed;
-    server = await startTestServer();
   });
 
   test("is released when its client disconnects", async () => {
