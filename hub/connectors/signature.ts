@@ -1,4 +1,4 @@
-import { createHmac } from "node:crypto";
+import { createHmac, createSecretKey } from "node:crypto";
 import { Webhook, WebhookVerificationError } from "standardwebhooks";
 import type { Hook } from "./connector.ts";
 
@@ -11,7 +11,7 @@ import type { Hook } from "./connector.ts";
 export function signedHeaders(secret: string, id: string, body: string): Record<string, string> {
   const timestamp = String(Math.floor(Date.now() / 1000));
   // The library computes SHA-256 in JavaScript, which takes several times as long.
-  const key = Buffer.from(secret.replace(/^whsec_/, ""), "base64");
+  const key = createSecretKey(secret.replace(/^whsec_/, ""), "base64");
   const signature = createHmac("sha256", key).update(`${id}.${timestamp}.${body}`).digest("base64");
   return {
     "content-type": "application/json",

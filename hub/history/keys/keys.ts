@@ -87,7 +87,9 @@ export class PersonKey {
   fileState: FileState | undefined;
   profile: Profile;
   readonly #secret: string;
-  #keys: { readonly cipher: KeyObject; readonly hashing: Uint8Array } | undefined;
+  /** These are created on first use, because the directory reads many entries without them, and they are expensive. */
+  #cipher: KeyObject | undefined;
+  #hashing: KeyObject | undefined;
 
   constructor({ name, id, secret, createdMs = 0, marks, profile = {} }: StoredKey, createRevision = 0) {
     this.fileState = marks;
@@ -100,25 +102,19 @@ export class PersonKey {
   }
 
   get cipher(): KeyObject {
-    return this.#opened().cipher;
+    return (this.#cipher ??= createSecretKey(Buffer.from(this.#secret, "base64").subarray(0, KEY_BYTES)));
   }
 
   /** Returns a digest that reveals nothing about the text without this key. */
   hash(text: string): string {
-    return createHmac("sha256", this.#opened().hashing).update(text).digest("base64url").slice(0, HASH_CHARACTERS);
+    // With bytes instead of a key object, `createHmac` takes five times as long.
+    this.#hashing ??= createSecretKey(Buffer.from(this.#secret, "base64").subarray(KEY_BYTES));
+    return createHmac("sha256", this.#hashing).update(text).digest("base64url").slice(0, HASH_CHARACTERS);
   }
 
   /** Returns the content of the key's entry. */
   storedWith(fileState: FileState | undefined, profile = this.profile): StoredKey {
     return { name: this.name, id: this.id, secret: this.#secret, createdMs: this.createdMs, marks: fileState, profile };
-  }
-
-  /** The directory reads many entries without their keys, and a key object is expensive to create and to collect. */
-  #opened(): { readonly cipher: KeyObject; readonly hashing: Uint8Array } {
-    if (this.#keys !== undefined) return this.#keys;
-    const bytes = Buffer.from(this.#secret, "base64");
-    const cipher = createSecretKey(bytes.subarray(0, KEY_BYTES));
-    return (this.#keys = { cipher, hashing: new Uint8Array(bytes.subarray(KEY_BYTES)) });
   }
 }
 
@@ -138,16 +134,16 @@ export class Keys {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #root: Uint8Array;
-  readonly #naming: Uint8Array;
+  readonly #naming: KeyObject;
   readonly #wrapping: KeyObject;
 
   constructor(store: KeyValueStore, prefix: string, root: Uint8Array) {
     this.#store = store;
     this.#prefix = `${prefix}people/`;
     this.#root = root;
-    this.#naming = this.derive("names").export();
+    this.#naming = this.derive("names");
     this.#wrapping = this.derive("keys");
-    this.optOuts = new KeptOptOuts(store, `${prefix}opt-outs/`, this.derive("opt-outs").export());
+    this.optOuts = new KeptOptOuts(store, `${prefix}opt-outs/`, this.derive("opt-outs"));
   }
 
   derive(purpose: string): KeyObject {

@@ -1,4 +1,4 @@
-import { createHmac } from "node:crypto";
+import { createHmac, type KeyObject } from "node:crypto";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { Compare, PutOperation } from "../../../node/contract/operations.ts";
@@ -19,9 +19,9 @@ interface Row {
 export class KeptOptOuts {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
-  readonly #secret: Uint8Array;
+  readonly #secret: KeyObject;
 
-  constructor(store: KeyValueStore, prefix: string, secret: Uint8Array) {
+  constructor(store: KeyValueStore, prefix: string, secret: KeyObject) {
     this.#store = store;
     this.#prefix = prefix;
     this.#secret = secret;
