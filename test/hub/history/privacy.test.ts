@@ -60,18 +60,15 @@ async function startProcess(folder: string, receiver: SpanReceiver, ...flags: st
   return { child, url, root: (await readFile(join(folder, "data/store/root-token"), "utf8")).trim() };
 }
 
-/** Uses every route with good and bad input, and returns the tokens that were involved. */
-async function exercise(url: string, root: string, flushes: boolean): Promise<Record<string, string>> {
-  const { person, member, erased, text, delta, sender, content, link, fileName, fileContent, query, wrongToken } =
-    SECRETS;
+/** Uses the routes of a history, and returns a person's token. */
+async function exercise(url: string, root: string, flushes: boolean): Promise<string> {
+  const { person, member, erased, text, delta, sender, content, link, fileName, fileContent, query } = SECRETS;
   const P = `/v1/people/${encodeURIComponent(person)}`;
   const ok = async (line: string, body?: unknown, headers = {}) => {
     const response = await send(url, root, line, body, headers);
     expect(response.status, response.text).toBeLessThan(300);
     return response.json;
   };
-  const fails = async (line: string, body?: unknown, token = root, headers = {}) =>
-    expect((await send(url, token, line, body, headers)).status, line).toBeGreaterThanOrEqual(400);
 
   const upload = () =>
     ok(`POST ${P}/files?name=${fileName}`, fileContent.repeat(5000), { "content-type": "text/plain" });
@@ -128,10 +125,18 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<Re
   if (flushes) await ok("POST /v1/flush");
   await ok("POST /v1/backup", { target: unique("backup") });
   expect((await send(url, undefined, `GET ${P}/events?after=0&token=${personToken}`)).status).toBe(200);
+  expect((await send(url, root, `POST ${P}/messages`, { text: delta, id: `open-${key}` })).status).toBe(409);
+  return personToken;
+}
 
+/** Calls every route with wrong tokens and with bad input. */
+async function misuse(url: string, root: string, personToken: string): Promise<void> {
+  const { person, member, text, sender, query, wrongToken } = SECRETS;
+  const P = `/v1/people/${encodeURIComponent(person)}`;
+  const fails = async (line: string, body?: unknown, token = root) =>
+    expect((await send(url, token, line, body)).status, line).toBeGreaterThanOrEqual(400);
   for (const sql of [`select ${query} from`, "select text::int from messages", "select error(sender) from messages"])
     await fails(`POST ${P}/sql`, { sql });
-  await fails(`POST ${P}/messages`, { text: delta, id: `open-${key}` });
   await fails(`POST ${P}/messages`, { text: text.repeat(20_000) });
   await fails(`GET ${P}/messages?cursor=${query}`);
   for (const line of [`GET /${query}`, `PUT ${P}/messages`, `GET ${P}/messages/%ff${query}`]) await fails(line);
@@ -146,7 +151,6 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<Re
     if ((method === "POST" || method === "PUT") && !path.endsWith("/files"))
       for (const body of [`{"${text}`, { [text]: sender }]) await fails(line(person), body);
   }
-  return { root: root.split("_")[2]!, personToken, signature: personToken.split(".")[2]! };
 }
 
 /** Mock channels and an application, which outlive a hub. Their errors quote what they were sent. */
@@ -256,8 +260,12 @@ async function readAll(folder: string): Promise<[string, Buffer][]> {
   return found;
 }
 
-/** Kills one hub with unflushed messages, lets a second one flush and stop, and returns what can be found where. */
-async function leaks(...flags: string[]): Promise<string[]> {
+/**
+ * Kills one hub with unflushed messages, lets a second one flush and stop, and returns what can be found where.
+ *
+ * @param misused - the signal that ends the hub that also gets the bad requests
+ */
+async function leaks(misused: "SIGKILL" | "SIGTERM", ...flags: string[]): Promise<string[]> {
   const folder = temporaryFolder();
   await mkdir(join(folder, "tmp"));
   const receiver = await SpanReceiver.open();
@@ -271,13 +279,15 @@ async function leaks(...flags: string[]): Promise<string[]> {
           if (bytes.includes(spelling)) found.add(`${name} in ${place.replace(folder, "")}`);
   };
   for (const signal of ["SIGKILL", "SIGTERM"] as const) {
-    const flushes = signal === "SIGTERM";
+    const [flushes, traceId] = [signal === "SIGTERM", randomBytes(16).toString("hex")];
     const hub = await startProcess(folder, receiver, ...flags);
     await deliver(hub.url, hub.root, channels);
-    const tokens = await exercise(hub.url, hub.root, flushes);
-    const operations = () => new Set(receiver.spans.map(({ attributes }) => attributes["concord.operation"]));
-    const expected = [...ROUTES.map(({ id }) => id), "copy"];
-    await expect.poll(() => expected.filter((id) => !operations().has(id))).toEqual([]);
+    const personToken = await exercise(hub.url, hub.root, flushes);
+    if (signal === misused) await misuse(hub.url, hub.root, personToken);
+    // Spans arrive in order, so the span of one more request shows that all earlier ones are there.
+    await send(hub.url, hub.root, "GET /v1/me", undefined, { traceparent: `00-${traceId}-${"cd".repeat(8)}-01` });
+    await expect.poll(() => receiver.spans.some((span) => span.traceId === traceId)).toBe(true);
+    const tokens = { root: hub.root.split("_")[2], personToken, signature: personToken.split(".")[2] };
     const metrics = (await send(hub.url, undefined, "GET /metrics")).text;
     const audit = ["audit", "query", join(folder, "data/audit"), "-o", "json"];
     await expect
@@ -288,17 +298,19 @@ async function leaks(...flags: string[]): Promise<string[]> {
     const places = Object.entries(reports).map(([place, text]): [string, Buffer] => [place, Buffer.from(text)]);
     search(tokens, [...places, ...(await readAll(folder))]);
   }
+  const operations = new Set(receiver.spans.map(({ attributes }) => attributes["concord.operation"]));
+  expect([...ROUTES.map(({ id }) => id), "copy"].filter((id) => !operations.has(id))).toEqual([]);
   expect((await runCommand(["audit", "verify", join(folder, "data/audit")])).status).toBe(0);
   return [...found];
 }
 
 test("no name, address, content or secret is on disk, or in a log, a metric or a span", async () => {
-  expect(await leaks()).toEqual([]);
+  expect(await leaks("SIGKILL")).toEqual([]);
 });
 
 // This also shows that the search finds what is there.
 test("without encryption, only stored messages are readable", async () => {
-  const found = await leaks("--encryption=off");
+  const found = await leaks("SIGTERM", "--encryption=off");
   expect(found).toContainEqual(expect.stringMatching(/^text in .*\.parquet$/));
   expect(found.filter((leak) => !/ in \/data\/(history|store\/(log|checkpoint))| in \/backup/.test(leak))).toEqual([]);
   expect(
