@@ -1,8 +1,11 @@
+import { DuckDBInstance } from "@duckdb/node-api";
 import { tableFromIPC } from "apache-arrow";
-import { afterAll, describe, expect, test, vi } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { ListSource } from "../../../test/support/message-source.ts";
 import type { SqlQuery, SqlResult } from "../model/schema.ts";
 import { SqlRunner } from "./runner.ts";
+import { LIMITS } from "../model/limits.ts";
+import { encodeResult } from "./result.ts";
 
 const runner = new SqlRunner();
 afterAll(() => runner.close());
@@ -129,5 +132,18 @@ describe("Arrow results, read by apache-arrow", () => {
     const long = await arrow("from range(5000)");
     expect([...long.getChild("range")!]).toEqual(Array.from({ length: 5000 }, (_, index) => BigInt(index)));
     expect((await arrow("from test_all_types()")).numRows).toBe((await json("from test_all_types()")).rows.length);
+  });
+});
+
+test.each(["json", "arrow"] as const)("a result in %s ends at its size limit, which is 256 MiB", async (format) => {
+  expect(LIMITS.sqlBytes).toBe(256 * 2 ** 20);
+  using _ = vi.spyOn(LIMITS, "sqlBytes", "get").mockReturnValue(2 ** 20);
+  const instance = await DuckDBInstance.create(":memory:", { threads: "1" });
+  const connection = await instance.connect();
+  onTestFinished(() => [connection, instance].forEach((each) => each.closeSync()));
+  const result = await connection.stream("select repeat('x', 300) from range(100000)");
+  await expect(Array.fromAsync(encodeResult(result, format))).rejects.toMatchObject({
+    code: "CONCORD_REQUEST_TOO_LARGE",
+    message: expect.stringContaining("more than 1 MiB") as string,
   });
 });

@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { globSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -103,9 +104,8 @@ test("the table of people follows every change of the directory, also of a link 
 
 test("a history of many pages is read once, with its edits, and a large file outside the period is skipped", async () => {
   await using rig = await TestHistory.open();
-  const random = new Prng(1);
+  const text = () => randomBytes(80_000).toString("base64");
   for (let day = 1; day <= 4; day++) {
-    const text = () => Array.from({ length: 18_000 }, () => random.below(1e9).toString(36)).join("");
     await rig.engine.append(
       "ann",
       Array.from({ length: 12 }, (_, at) => ({ ...on(day, text()), id: `${day}-${at}` })),

@@ -34,8 +34,8 @@ test.each([
     { content: 7, time: "1969-12-31T23:59:59.999Z" },
   ]);
   // This file is too large for the thread to read it by its path.
-  const many = Array.from({ length: 500 }, () => ({ text: randomBytes(90).toString("hex") }));
-  for (let batch = 0; batch < 6; batch++) await rig.engine.append("bob", many);
+  const many = Array.from({ length: 500 }, () => ({ text: randomBytes(180).toString("hex") }));
+  for (let batch = 0; batch < 3; batch++) await rig.engine.append("bob", many);
   await rig.engine.updatePerson("ann", { attributes: odd });
   await rig.restart();
   const { engine } = rig;
@@ -50,7 +50,7 @@ test.each([
   const counts = "select person, count(*) as n from messages group by all order by all";
   expect(await rowsOfAll(engine, counts, { since: "2020-01-01" })).toEqual([
     { person: "ann", n: 1 },
-    { person: "bob", n: 3000 },
+    { person: "bob", n: 1500 },
   ]);
   expect(await rowsOfAll(engine, "select attributes from people where name = 'ann'")).toEqual([{ attributes: odd }]);
   const page = await engine.across.exportPage({ people: [{ name: "ann" }] });

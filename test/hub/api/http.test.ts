@@ -61,7 +61,9 @@ async function fileOf(person: string, bytes: number) {
 test("the OpenAPI document is valid, and every route responds as documented", async () => {
   const document = (await (await fetch(`${hub.url}/openapi.json`)).json()) as Record<string, unknown>;
   expect(await new Validator().validate(structuredClone(document))).toEqual({ valid: true });
-  const ajv = new Ajv2020({ strict: false, formats: { binary: true, int64: true } }).addSchema(document, "api");
+  // Each schema is used once or twice, so compiling it is the main cost.
+  const quickly = { inlineRefs: false, code: { optimize: false } };
+  const ajv = new Ajv2020({ ...quickly, strict: false, formats: { binary: true, int64: true } }).addSchema(document, "api");
   const called = new Set<string>();
   const call = async (id: string, names: Record<string, string> = {}, request: TestRequest = {}, query = "") => {
     const { method, path } = ROUTES.find((route) => route.id === id)!;

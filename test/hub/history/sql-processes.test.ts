@@ -112,10 +112,11 @@ test("a query that needs too much memory is rejected, and the next one works", a
   const { query } = open({ queryMs: 120_000 });
   const ann = new ListSource("ann", ["one"]);
   for (const sql of [
-    "select count(distinct range) from range(1000000000)",
+    "select count(distinct repeat('x', 10000) || range) from range(1000000000)",
     "select length(repeat('x', 2000000000))",
     "select range(30000000)",
-    "select repeat('x', 3000) from range(100000)",
+    // This result ends at the limit of rows, after a part of it has been sent.
+    "select repeat('x', 20) from range(100001)",
   ]) {
     expect(await codeOf(query(ann, sql)), sql).toBe("CONCORD_REQUEST_TOO_LARGE");
     expect(await query(ann), sql).toEqual(["one"]);
