@@ -14,6 +14,7 @@ import { type CommandOptions, runCommand } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 import { textOf } from "../repository/documents.ts";
 import { programPath } from "../repository/programs.ts";
+import { grpcClient } from "./api/grpc-client.ts";
 
 const directory = temporaryFolder();
 
@@ -21,13 +22,26 @@ const directory = temporaryFolder();
 const run = (argv: readonly string[]) => Child.concord(argv, { cwd: directory, env: {} }).exited;
 const startHub = (flags: readonly string[] = [], env = {}) => startHubProcess(flags, { cwd: directory, env });
 
-test("a hub that npm started suggests a command that works in any folder, and downloads nothing", async () => {
-  const hub = await startHub([`--data-dir=${join(directory, "from npm")}`], { npm_command: "exec" });
-  const command = /Try it in another terminal: (.+)/.exec(hub.out)![1]!;
-  expect(command).toMatch(/^node /);
-  const options = { cwd: temporaryFolder(), env: { PATH: dirname(process.execPath) } };
-  expect(await new Child("/bin/sh", ["-c", command], options).exited).toMatchObject({ status: 0, err: "" });
-  expect(await hub.stop("SIGTERM")).toMatchObject({ status: 0 });
+describe("a hub that npm started", () => {
+  let hub: Awaited<ReturnType<typeof startHub>>;
+  beforeAll(async () => {
+    hub = await startHub([`--data-dir=${join(directory, "from npm")}`], { npm_command: "exec" });
+  });
+  afterAll(() => hub.stop());
+
+  test("suggests a command that works in any folder, and downloads nothing", async () => {
+    const command = /Try it in another terminal: (.+)/.exec(hub.out)![1]!;
+    expect(command).toMatch(/^node /);
+    const options = { cwd: temporaryFolder(), env: { PATH: dirname(process.execPath) } };
+    expect(await new Child("/bin/sh", ["-c", command], options).exited).toMatchObject({ status: 0, err: "" });
+  });
+
+  test.runIf(programPath("prlimit") !== undefined)("exits when its store cannot write", async () => {
+    await using history = await History.connect({ url: hub.url, tokenFile: hub.tokenFile, timeoutMs: 2000 });
+    execFileSync("prlimit", [`--pid=${hub.pid}`, "--fsize=0"]);
+    await expect(history.append("ann", { text: "lost" })).rejects.toThrow();
+    expect(await hub.exited).toMatchObject({ status: 74, err: expect.stringContaining("its store failed") });
+  });
 });
 
 describe("a hub with its default data directory", () => {
@@ -158,7 +172,7 @@ describe("a hub with its default data directory", () => {
   test("a second hub names the data directory or the port that is taken", async () => {
     const address = new URL(hub.url).host;
     const [locked, taken] = await Promise.all([
-      run(["hub", "--listen=127.0.0.1:0"]),
+      runHubCommand(["--listen=127.0.0.1:0", `--data-dir=${dataDir}`]),
       run(["hub", `--listen=${address}`, "--data-dir=second"]),
     ]);
     expect(locked).toMatchObject({
@@ -171,21 +185,23 @@ describe("a hub with its default data directory", () => {
     expect(users.out).toContain("root");
   });
 
-  test("acknowledged messages survive kill -9, and SIGTERM stops a hub that has a follower", async () => {
+  test("acknowledged messages survive kill -9, and SIGTERM stops a hub that has followers over HTTP and gRPC", async () => {
     await history.append("dee", { text: "last words" });
     await hub.stop("SIGKILL");
     expect(await atHub(["sql", "dee", "select 1"])).toMatchObject({
       status: 69,
       err: expect.stringContaining("--url"),
     });
-    hub = await startHub();
+    hub = await startHub(["--listen-grpc=127.0.0.1:0"]);
     await using restarted = await History.connect({ url: hub.url, tokenFile: hub.tokenFile });
     expect((await restarted.list("dee")).items).toMatchObject([{ text: "last words" }]);
     await restarted.follow("dee").started;
-    expect(await hub.stop("SIGTERM")).toMatchObject({
-      status: 0,
-      err: expect.not.stringContaining("shutdown was interrupted"),
-    });
+    using client = grpcClient((await hub.printed(/gRPC is at (.+)\n/))[1], readFileSync(hub.tokenFile!, "utf8").trim());
+    await client.ok("Send", { account: "sandbox", to: "dee", text: "a" });
+    const following = await client.follow({ person: "sandbox:dee" });
+    const err = expect.not.stringContaining("shutdown was interrupted") as string;
+    expect(await hub.stop("SIGTERM")).toMatchObject({ status: 0, err });
+    expect((await following.ended).code).toBe("CONCORD_STOPPED");
   });
 });
 
@@ -312,13 +328,5 @@ describe("other settings", () => {
     expect((await fetch(`${hub.url}/v1/people`)).status).toBe(200);
     expect(await hub.stop("SIGINT")).toMatchObject({ status: 0 });
     expect(existsSync(new URL("./", hub.storeUrl).pathname)).toBe(false);
-  });
-
-  test.runIf(programPath("prlimit") !== undefined)("the hub exits when its store cannot write", async () => {
-    const hub = await startHub(["--data-dir=failing"]);
-    await using history = await History.connect({ url: hub.url, tokenFile: hub.tokenFile, timeoutMs: 2000 });
-    execFileSync("prlimit", [`--pid=${hub.pid}`, "--fsize=0"]);
-    await expect(history.append("ann", { text: "lost" })).rejects.toThrow();
-    expect(await hub.exited).toMatchObject({ status: 74, err: expect.stringContaining("its store failed") });
   });
 });

@@ -9,8 +9,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { Overload } from "../../../hub/load/overload.ts";
 import type { ApiOptions } from "../../../hub/api/server.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { startHubProcess } from "../../support/hub/command.ts";
-import { temporaryFolder } from "../../support/folder.ts";
 import { until } from "../../support/wait.ts";
 import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
@@ -451,17 +449,6 @@ describe("the server", () => {
     const taken = { host: "127.0.0.1", port: hub.port };
     await expect(hub.serve({ grpc: taken })).rejects.toThrow("Choose another address with --listen-grpc");
     await expect(startTestHub({ listenGrpc: { host: "0.0.0.0", port: 0 } })).rejects.toThrow("needs TLS");
-  });
-
-  test("the built program serves gRPC, and ends its streams on SIGTERM", async () => {
-    const flags = ["--listen-grpc=127.0.0.1:0", "--auth=off", `--data-dir=${temporaryFolder()}`];
-    await using child = await startHubProcess(flags, { env: {} });
-    using other = grpcClient((await child.printed(/gRPC is at (.+)\n/))[1], "");
-    await other.ok("Send", { account: "sandbox", to: "ann", text: "a" });
-    const following = await other.follow({ person: "sandbox:ann" });
-    const exited = child.stop("SIGTERM");
-    expect((await following.ended).code).toBe("CONCORD_STOPPED");
-    expect(await exited).toMatchObject({ status: 0, signal: null });
   });
 
   test("both transports share one rate limit", async () => {
