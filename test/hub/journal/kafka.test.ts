@@ -9,6 +9,7 @@ import { freePort } from "../../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../../support/kafka.ts";
 import { bytes, journalSuite, numbers, P0, P1, type Subject, take, texts } from "./journal.suite.ts";
 import { limitVersions, type Relay, relay } from "./kafka-relay.ts";
+import { securitySuite } from "./kafka-security.suite.ts";
 
 const HAS_KAFKA = hasKafka();
 
@@ -21,7 +22,10 @@ beforeAll(async () => {
   if (!HAS_KAFKA) return;
   proxy = await FaultProxy.open(() => relayPort ?? kafka.brokers[0]!.port);
   const proxyPort = Number(new URL(proxy.url).port);
-  kafka = await KafkaCluster.start({ advertise: (port, _, listener) => (listener === "client" ? proxyPort : port) });
+  kafka = await KafkaCluster.start({
+    secure: true,
+    advertise: (port, _, listener) => (listener === "client" ? proxyPort : port),
+  });
 });
 afterAll(() => HAS_KAFKA && Promise.all([kafka.close(), proxy.close()]));
 
@@ -40,7 +44,8 @@ function inKafka(): Promise<Subject> {
   });
 }
 
-describe.runIf(HAS_KAFKA)("Kafka", () => journalSuite(inKafka, { restarts: true }));
+// A restart takes seconds too, so the outage in `securitySuite` serves as the only one.
+describe.runIf(HAS_KAFKA)("Kafka", () => journalSuite(inKafka, { restarts: false }));
 
 const [PRODUCE, FETCH, OFFSETS, METADATA, CREATE, PRODUCER_ID, CONFIGS, ENLARGE] = [0, 1, 2, 3, 19, 22, 32, 37];
 
@@ -211,3 +216,5 @@ describe.runIf(HAS_KAFKA)("only Kafka", () => {
     );
   });
 });
+
+describe.runIf(HAS_KAFKA)("a broker with TLS, SASL and ACLs", () => securitySuite(() => kafka));

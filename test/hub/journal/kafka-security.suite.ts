@@ -1,10 +1,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { AclOperations, AclPermissionTypes, ResourcePatternTypes, ResourceTypes } from "@platformatic/kafka";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { temporaryFolder } from "../../support/folder.ts";
-import { hasKafka, KAFKA_USERS, KafkaCluster } from "../../support/kafka.ts";
+import { KAFKA_USERS, type KafkaCluster } from "../../support/kafka.ts";
 import { opener } from "./flags.ts";
+import { bytes, P0, texts } from "./journal.suite.ts";
 
 const folder = temporaryFolder();
 
@@ -16,16 +17,16 @@ function file(name: string, text: string) {
 const signIn = (mechanism: string, user: keyof typeof KAFKA_USERS, password: string = KAFKA_USERS[user]) =>
   `--kafka-sasl=${mechanism} --kafka-user=${user} --kafka-password-file=${file(password, `${password}\r\n`)}`;
 
-describe.runIf(hasKafka())("a broker with TLS, SASL and ACLs", () => {
+/** Defines the tests of a broker with TLS, SASL and ACLs. The last one restarts the broker. */
+export function securitySuite(cluster: () => KafkaCluster): void {
   let kafka: KafkaCluster;
   let at: Record<"plain" | "mtls" | "sasl" | "saslTls", string>;
   let ca: string;
-  beforeAll(async () => {
-    kafka = await KafkaCluster.start({ secure: true });
-    at = { plain: kafka.addresses[0]!, ...kafka.brokers[0]!.secure };
+  beforeAll(() => {
+    kafka = cluster();
+    at = { plain: `127.0.0.1:${kafka.brokers[0]!.port}`, ...kafka.brokers[0]!.secure };
     ca = `--kafka-cacert=${kafka.files.ca}`;
   });
-  afterAll(() => kafka.close());
 
   async function write(address: string, flags: string, topic = "secure", partitions = 1) {
     const journal = await (await opener(`--kafka=${address} ${flags}`.trim()))!({ topic, partitions });
@@ -90,20 +91,25 @@ describe.runIf(hasKafka())("a broker with TLS, SASL and ACLs", () => {
     await failure(2).toContain("Have an administrator enlarge it, with 2 partitions");
   });
 
-  test("while the broker is down operations fail with a retryable error, and then the journal signs in again", async () => {
-    const flags = `--kafka=${at.saslTls} ${ca} ${signIn("scram-sha-512", "admin")}`;
-    const journal = await (await opener(flags))!({ topic: "outage", partitions: 1 });
-    onTestFinished(() => journal.close());
-    const append = (text: string) => journal.append("history-0", Buffer.from(text), 1);
-    const read = () => journal.read("history-0", 1, new AbortController().signal).next();
-    await journal.append("history-0", Buffer.from("before"), 0);
+  test("operations fail with a retryable error while the broker is down, and entries and ends survive that", async () => {
+    const open = async () => {
+      const flags = `--kafka=${at.saslTls} ${ca} ${signIn("scram-sha-512", "admin")}`;
+      const journal = await (await opener(flags))!({ topic: "outage", partitions: 1 });
+      onTestFinished(() => journal.close());
+      return journal;
+    };
+    const journal = await open();
+    for (const text of ["trimmed", "before"]) await journal.append(P0, bytes(text));
+    await journal.trim(P0, 1);
     await kafka.brokers[0]!.kill();
+    const calls = [journal.end(P0), journal.append(P0, bytes("during"), 2), texts(journal, P0, 2, 1)];
     const reason = { code: "CONCORD_UNREACHABLE", retryable: true };
-    expect(await Promise.allSettled([journal.end("history-0"), append("during"), read()])).toMatchObject(
-      Array(3).fill({ reason }),
-    );
+    expect(await Promise.allSettled(calls)).toMatchObject(Array(3).fill({ reason }));
+
     await kafka.brokers[0]!.start();
-    expect(await append("after")).toBe(1);
-    expect((await read()).value).toEqual({ at: 1, entry: Buffer.from("after") });
+    // The first journal signs in again by itself.
+    expect(await journal.append(P0, bytes("after"), 2)).toBe(2);
+    expect(await (await open()).append(P0, bytes("new"))).toBe(3);
+    expect(await texts(journal, P0, 1, 3)).toEqual(["1 before", "2 after", "3 new"]);
   });
-});
+}
