@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
-import { buffer } from "node:stream/consumers";
 
 export interface MockFile {
   readonly name: string;
@@ -158,7 +157,7 @@ export abstract class MockChannel implements AsyncDisposable {
 async function read(incoming: IncomingMessage, signal: AbortSignal): Promise<MockRequest> {
   const { method = "", headers } = incoming;
   const { pathname: path, searchParams: query } = new URL(incoming.url ?? "", "http://127.0.0.1");
-  const body = await buffer(incoming);
+  const body = Buffer.concat(await incoming.toArray());
   const type = headers["content-type"] ?? "";
   const fields = (type.includes("json") && body.length > 0 ? JSON.parse(body.toString()) : {}) as MockRequest["fields"];
   const files: MockRequest["files"] = {};

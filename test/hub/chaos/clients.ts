@@ -44,7 +44,7 @@ export class Clients implements Disposable {
     const repeatAt = async (hub: HubProcess, waitMs: number): Promise<void> => {
       await delay(waitMs);
       for (let pauseMs = RETRY_MS; !isDone && !this.#closed.signal.aborted; pauseMs *= 2) {
-        if (hub.isRunning && (await this.#attempt(hub, request))) return;
+        if (hub.isListening && (await this.#attempt(hub, request))) return;
         await delay(Math.min(pauseMs, RETRY_MAX_MS));
       }
     };
@@ -66,7 +66,7 @@ export class Clients implements Disposable {
   async confirmInTurn(request: Request): Promise<void> {
     for (;;) {
       const hub = this.#random.pick(this.#hubs);
-      if (hub.isRunning && (await this.#attempt(hub, request))) return;
+      if (hub.isListening && (await this.#attempt(hub, request))) return;
       if (!(await pause(RETRY_MS, this.#closed.signal))) return;
     }
   }
@@ -98,7 +98,8 @@ export class Clients implements Disposable {
   async follow(person: string, events: MessageEvent[], isRestless: boolean): Promise<void> {
     const closed = this.#closed.signal;
     while (await pause(RETRY_MS, closed)) {
-      const { url, authorization } = this.#random.pick(this.#hubs);
+      const { url, authorization, isListening } = this.#random.pick(this.#hubs);
+      if (!isListening) continue;
       const left = isRestless ? [AbortSignal.timeout(this.#random.between(200, 5000))] : [];
       try {
         const { ok, body } = await fetch(`${url}/v1/people/${person}/events`, {

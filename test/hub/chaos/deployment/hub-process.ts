@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
+import { connect } from "node:net";
 import { devNull } from "node:os";
 import { join } from "node:path";
 import { Child, EXECUTABLE } from "../../../support/child.ts";
@@ -26,6 +28,13 @@ export function startLogged(args: readonly string[], { log = devNull, env }: Pro
   return child;
 }
 
+function accepts(port: number): Promise<boolean> {
+  const socket = connect(port, "127.0.0.1");
+  return once(socket, "connect")
+    .then(Boolean, () => false)
+    .finally(() => socket.destroy());
+}
+
 /** Runs a `concord` server on loopback. It can be stopped and started again, with the same port and data. */
 export class ServerProcess implements AsyncDisposable {
   readonly port: number;
@@ -36,6 +45,7 @@ export class ServerProcess implements AsyncDisposable {
   command: string;
   readonly #options: ProcessOptions;
   #child: Child | undefined;
+  #hasListened = false;
 
   constructor(port: number, words: readonly string[], options: ProcessOptions) {
     this.port = port;
@@ -53,14 +63,22 @@ export class ServerProcess implements AsyncDisposable {
     return this.#child?.isRunning === true;
   }
 
+  /** Whether its port is open. A request before that would only be refused by the kernel, at a high cost in `fetch`. */
+  get isListening(): boolean {
+    return this.isRunning && this.#hasListened;
+  }
+
   async isReady(): Promise<boolean> {
     return (await fetch(`${this.url}/readyz`).catch(() => undefined))?.ok === true;
   }
 
   /** Resolves when the server is ready. */
   async start(): Promise<void> {
+    this.#hasListened = false;
     this.#child = startLogged([this.command, ...this.words], this.#options);
-    await until(() => !this.isRunning || this.isReady(), { intervalMs: 25, timeoutMs: START_MAX_MS });
+    const waiting = { intervalMs: 25, timeoutMs: START_MAX_MS };
+    this.#hasListened = await until(() => !this.isRunning || accepts(this.port), waiting);
+    await until(() => !this.isRunning || this.isReady(), waiting);
     assert.ok(this.isRunning, `concord ${this.words[0]} exited before it was ready`);
   }
 
