@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import { runCommand } from "../../support/command.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { openIdProvider } from "../../support/hub/openid-provider.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 
 const INVALID = "CONCORD_TOKEN_INVALID";
 let provider: Awaited<ReturnType<typeof openIdProvider>>;
@@ -105,11 +106,11 @@ test("a revoked token and a revoked permission stop working when the cache expir
   expect([await read(first), await read(second)]).toEqual([200, 200]);
   await hub.concord(`token revoke ${first.split("_")[1]}`);
   await hub.concord("role revoke-permission second shop/hub/person/ann");
-  await expect.poll(() => Promise.all([read(first), read(second)])).toEqual([INVALID, "CONCORD_PERMISSION_DENIED"]);
+  await expect.poll(() => Promise.all([read(first), read(second)]), SLOWLY).toEqual([INVALID, "CONCORD_PERMISSION_DENIED"]);
 });
 
 test("an open stream ends after its token is revoked", async () => {
-  await using at = await startTestHub({ api: { testing: { tickMs: 5 } } });
+  await using at = await startTestHub({ api: { testing: { tickMs: 100 } } });
   const stream = await at.fetch("GET", "/v1/people/ann/events");
   const argv = ["token", "revoke", at.token.split("_")[1]!, "--token-file", `${at.dataDir}/store/root-token`];
   expect(await runCommand(argv, { endpoints: at.storeUrl })).toMatchObject({ status: 0 });

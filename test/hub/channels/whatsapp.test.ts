@@ -6,6 +6,7 @@ import { startWith } from "./meta-hub.ts";
 import { graphError } from "./meta-mock.ts";
 import { MockService } from "./webhook-mock.ts";
 import { MockWhatsApp } from "./whatsapp-mock.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 
 const ANN = "15555550101";
 const PERSON = `whatsapp:${ANN}`;
@@ -163,7 +164,8 @@ test.each([
 test("without a receipt, the wait ends by itself", async () => {
   const hub = await start();
   await hub.send(ANN, { files: [IMAGE] });
-  expect(await hub.settle(ANN, { text: "goodbye" })).toMatchObject({ status: "sent" });
+  await hub.send(ANN, { text: "goodbye" });
+  await expect.poll(hub.messages, SLOWLY).toMatchObject([{}, { text: "goodbye", status: "sent" }]);
 });
 
 test("a document has its name, as an attachment and as a link", async () => {

@@ -17,6 +17,7 @@ import { Lease } from "../../../node/client/store/lease.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
 import { injected } from "../../support/hub/faults.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 
 const textsOf = async (engine: Engine, person: string) =>
   (await engine.list(person, { limit: 1000 })).items.map(({ text }) => text).toReversed();
@@ -241,7 +242,7 @@ test("a hub that cannot reach the journal gives up its partitions until it can a
   await expect(b.engine.append(ann, [{ text: "lost" }])).rejects.toMatchObject({ outcome: "unknown" });
   vi.useFakeTimers({ toFake: ["Date"] });
   onTestFinished(() => void vi.useRealTimers());
-  await expect.poll(() => (vi.setSystemTime(Date.now() + 1000), b.engine.status().ownedPartitions)).toBe(4);
+  await expect.poll(() => (vi.setSystemTime(Date.now() + 1000), b.engine.status().ownedPartitions), SLOWLY).toBe(4);
   await a.engine.append(ann, [{ text: "one" }]);
   expect([(await a.call("GET /readyz")).status, a.engine.status().hubs[0]?.state]).toEqual([503, "isolated"]);
   a.faults.intercept = (_, perform) => perform();

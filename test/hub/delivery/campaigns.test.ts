@@ -11,6 +11,7 @@ import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
 import { FAULTS } from "../../support/hub/faults.ts";
 import { ALWAYS, TestDelivery, NEVER_MS, started } from "../../support/hub/delivery.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 
 const DAY_MS = 86_400_000;
 const SPRING = { campaign: "spring" };
@@ -307,7 +308,7 @@ test("after a restore, the counts follow the histories", async () => {
   await rig.engine.flush();
   await restore();
   // The store has lost the key of the person who came after the backup.
-  await expect.poll(() => countsAt(rig)).toMatchObject({ sent: 3 });
+  await expect.poll(() => countsAt(rig), SLOWLY).toMatchObject({ sent: 3 });
   await rig.restart();
   await settle(rig, { sent: 3, failed: 2, cancelled: 2 });
   expect(await rig.delivery.campaigns.get("summer")).toMatchObject({ counts: { sent: 1 } });

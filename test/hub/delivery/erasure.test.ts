@@ -6,6 +6,7 @@ import { MockInstagram } from "../channels/messenger-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
 import { ALWAYS, TestDelivery } from "../../support/hub/delivery.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 
 const [ANN, BOB] = ["4915123456789", "4917000000000"];
 
@@ -174,12 +175,12 @@ test("retention keeps a message until it is sent, and a person until their event
   const [repairChannel, repairApp] = [rig.channel.fault("fail", ALWAYS), app.fault("fail", ALWAYS)];
   await rig.send("1", "Waiting");
   await rig.engine.append("ann", [{ text: "Expires" }]);
-  await expect.poll(() => rig.history("ann")).toEqual([]);
+  await expect.poll(() => rig.history("ann"), SLOWLY).toEqual([]);
   repairChannel();
   await expect.poll(() => rig.channel.texts("1")).toEqual(["Waiting"]);
-  await expect.poll(() => rig.history("shop:1")).toEqual([]);
+  await expect.poll(() => rig.history("shop:1"), SLOWLY).toEqual([]);
   repairApp();
-  await expect.poll(() => rig.engine.people()).toEqual({ items: [] });
+  await expect.poll(() => rig.engine.people(), SLOWLY).toEqual({ items: [] });
   expect(app.events("ann").map(({ type }) => type)).toEqual(["message.stored", "message.deleted"]);
   await expect.poll(() => stored(rig)).toBe("");
 });

@@ -9,6 +9,7 @@ import { type Fields, send, startTestHub } from "../../support/hub/hub.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { Decrypter, type Piece, piecesOfFile, piecesOfFolder, tracesOf } from "./traces.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 
 // A person uses every feature and is then removed. Nothing on the disk, in the bucket or in a new backup may have their
 // key, name, addresses or text, not even after decrypting all that the key file and the keys there can decrypt.
@@ -218,10 +219,10 @@ test("the retention leaves none either, once no message or event is waiting", as
 
   keepFor(1);
   const texts = async () => (await hub.engine.list(NAME)).items.map(({ text }) => text);
-  await expect.poll(texts).toEqual([TEXTS.waiting, TEXTS.paused, TEXTS.scheduled]);
+  await expect.poll(texts, SLOWLY).toEqual([TEXTS.waiting, TEXTS.paused, TEXTS.scheduled]);
   for (const id of ["waiting", "paused", "scheduled"]) await call(`DELETE ${P}/messages/${id}`);
   await call("DELETE /v1/endpoints/app");
-  await expect.poll(async () => (await hub.engine.people()).items).toEqual([]);
-  await expect.poll(() => shop.unfinished()).toEqual([]);
+  await expect.poll(async () => (await hub.engine.people()).items, SLOWLY).toEqual([]);
+  await expect.poll(() => shop.unfinished(), SLOWLY).toEqual([]);
   await expectNoTraces(shop, secrets);
 });

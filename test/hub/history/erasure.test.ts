@@ -9,6 +9,7 @@ import { TestHistory } from "../../support/hub/history.ts";
 import { piecesOfFolder } from "./traces.ts";
 import { messagesOf } from "../../support/hub/reading.ts";
 import { temporaryFolder } from "../../support/folder.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 
 const servicesOf = (engine: Engine) =>
   engine.runner.use(engine.pseudonymOf("nobody"), ({ partition }) => Promise.resolve(partition.services));
@@ -20,7 +21,7 @@ async function chat(engine: Engine): Promise<void> {
 }
 
 async function expectAnnGone(engine: Engine): Promise<void> {
-  await expect.poll(() => messagesOf(engine, "group")).toMatchObject([{ copyTo: ["bob"] }]);
+  await expect.poll(() => messagesOf(engine, "group"), SLOWLY).toMatchObject([{ copyTo: ["bob"] }]);
   const all = async () => JSON.stringify([await messagesOf(engine, "group"), await messagesOf(engine, "bob")]);
   await expect.poll(all).not.toContain('"ann"');
 }

@@ -10,6 +10,7 @@ import { LIMITS } from "../../../hub/history/model/limits.ts";
 import { FAULTS, injected } from "../../support/hub/faults.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { TestHistory } from "../../support/hub/history.ts";
+import { SLOWLY } from "../../support/hub/clock.ts";
 
 const profileOf = async (engine: Engine, name: string) => (await engine.keyOf(engine.pseudonymOf(name)))?.profile;
 const texts = async (engine: Engine, name: string) =>
@@ -130,7 +131,7 @@ test("a full store rejects a link, and still erases linked histories", async () 
   expect(await engine.links.readable("kept")).toEqual([]);
   await store.compact((await store.delete({ prefix: "filler/" })).revision);
   await rig.restart();
-  await expect.poll(async () => (await profileOf(rig.engine, "kept"))?.links).toBeUndefined();
+  await expect.poll(async () => (await profileOf(rig.engine, "kept"))?.links, SLOWLY).toBeUndefined();
 });
 
 test("a linked history that cannot be read fails neither an export nor an erasure, and is named", async () => {

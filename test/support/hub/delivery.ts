@@ -17,6 +17,8 @@ type Testing = DeliveryOptions["testing"];
 
 /** A pause that never ends within a test. */
 export const NEVER_MS = 3_600_000;
+/** A failed call is not tried again within a test. */
+export const NO_RETRIES = { retryMs: NEVER_MS, retryMaxMs: NEVER_MS };
 export const ALWAYS = { times: Infinity };
 export const QUICK = { retryMs: 2, retryMaxMs: 10, checkpointMs: 10, graceMs: 10 };
 
