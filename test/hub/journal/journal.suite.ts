@@ -8,8 +8,6 @@ export const [P0, P1, P10] = ["history-0", "history-1", "history-10"];
 export interface Subject {
   /** Returns a new client of the same journal. */
   connect(): Promise<Journal>;
-  /** Stops and starts the storage. Earlier clients are unusable afterwards. */
-  restart(): Promise<void>;
 }
 
 const writerOf = (journal: Journal, at: number, failed: (error: Error) => void) =>
@@ -28,7 +26,7 @@ export const texts = async (...args: Parameters<typeof take>) =>
   (await take(...args)).map(({ at, entry }) => `${at} ${entry.toString()}`);
 
 /** Defines the tests that every journal must pass. They assume only what `Journal` documents. */
-export function journalSuite(create: () => Promise<Subject>, { restarts }: { restarts: boolean }): void {
+export function journalSuite(create: () => Promise<Subject>): void {
   test("each partition numbers its entries from 0", async () => {
     const journal = await (await create()).connect();
     expect(await journal.end(P1)).toBe(0);
@@ -111,15 +109,6 @@ export function journalSuite(create: () => Promise<Subject>, { restarts }: { res
     expect(await journal.end(P1)).toBe(3);
     expect(await journal.append(P1, bytes("e3"), 3)).toBe(3);
     await expect(journal.append(P1, bytes("old"), 0)).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
-  });
-
-  test.runIf(restarts)("entries and ends survive a restart", async () => {
-    const subject = await create();
-    for (const each of numbers(3)) await (await subject.connect()).append(P0, bytes(`e${each}`));
-    await (await subject.connect()).trim(P0, 1);
-    await subject.restart();
-    expect(await (await subject.connect()).append(P0, bytes("e3"))).toBe(3);
-    expect(await texts(await subject.connect(), P0, 1, 3)).toEqual(["1 e1", "2 e2", "3 e3"]);
   });
 
   test("a writer keeps records in order, and splits them into entries that the journal accepts", async () => {

@@ -38,14 +38,10 @@ async function openKafka(options: Partial<KafkaJournalOptions> = {}): Promise<Ka
 
 function inKafka(): Promise<Subject> {
   const topic = randomUUID();
-  return Promise.resolve({
-    connect: () => openKafka({ topic, partitions: 11 }),
-    restart: () => kafka.brokers[0]!.restart(),
-  });
+  return Promise.resolve({ connect: () => openKafka({ topic, partitions: 11 }) });
 }
 
-// A restart takes seconds too, so the outage in `securitySuite` serves as the only one.
-describe.runIf(HAS_KAFKA)("Kafka", () => journalSuite(inKafka, { restarts: false }));
+describe.runIf(HAS_KAFKA)("Kafka", () => journalSuite(inKafka));
 
 const [PRODUCE, FETCH, OFFSETS, METADATA, CREATE, PRODUCER_ID, CONFIGS, ENLARGE] = [0, 1, 2, 3, 19, 22, 32, 37];
 
