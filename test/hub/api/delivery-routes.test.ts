@@ -1,11 +1,9 @@
 import { once } from "node:events";
 import { get, type IncomingMessage, request } from "node:http";
-import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { Overload } from "../../../hub/load/overload.ts";
 import { Shares } from "../../../hub/api/shares.ts";
-import { runCommand } from "../../support/command.ts";
 import { type Fields, startTestHub, type TestHub, type TestRequest } from "../../support/hub/hub.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
@@ -28,15 +26,6 @@ async function call(line: string, json?: unknown, more: TestRequest = {}) {
   const text = await response.text();
   const body = (response.headers.get("content-type")?.includes("json") ? JSON.parse(text) : {}) as Fields;
   return { status: response.status, headers: response.headers, text, body, items: body["items"] as Fields[] };
-}
-async function userWith(verb: string, key: string): Promise<string> {
-  const concord = async (line: string) => {
-    const argv = [...line.split(" "), "--token-file", join(hub.dataDir, "store/root-token")];
-    return (await runCommand(argv, { endpoints: hub.storeUrl })).out.trim();
-  };
-  for (const line of ["role add r", `role grant-permission r ${verb} ${key}`, "user add u --no-password --roles r"])
-    await concord(line);
-  return concord("token create u");
 }
 const to = (address: string, fields: object = {}) => ({ account: "sandbox", to: address, text: "hi", ...fields });
 const history = async (person: string) => (await hub.engine.list(person)).items.toReversed();
@@ -139,16 +128,20 @@ test("an endpoint returns its secret once, and its failed events can be retried"
   const isPoison = ({ body }: { body: Buffer }) => body.includes("poison");
   const repair = app.fault("fail", { times: Infinity, when: isPoison });
   const report = (from: string, text: string) => call("POST /v1/hooks/sandbox", { messages: [{ from, text }] });
-  await report("e1", "poison");
+  for (const from of ["e0", "e1"]) await report(from, "poison");
   const failed = async () => (await call("GET /v1/endpoints/app/failed")).items;
-  await expect.poll(() => report("e2", "fine").then(failed)).toMatchObject([{ data: { text: "poison" } }]);
-  expect((await call("GET /v1/status")).body).toMatchObject({ failedEvents: 1 });
-  const reader = await userWith("read", "hub/admin");
+  await expect.poll(() => report("e2", "fine").then(failed)).toMatchObject(Array(2).fill({ data: { text: "poison" } }));
+  expect((await call("GET /v1/status")).body).toMatchObject({ failedEvents: 2 });
+  const reader = await hub.user("reader", "read hub/admin");
   const hidden = await call("GET /v1/endpoints/app/failed", undefined, {
     headers: { authorization: `Bearer ${reader}` },
   });
-  expect([hidden.items.length, hidden.text.includes("poison")]).toEqual([1, false]);
+  expect([hidden.items.length, hidden.text.includes("poison")]).toEqual([2, false]);
+  const first = await call("GET /v1/endpoints/app/failed?limit=1");
+  const second = await call(`GET /v1/endpoints/app/failed?cursor=${String(first.body["cursor"])}`);
+  expect([first.items, second.items]).toEqual((await failed()).map((event) => [event]));
   repair();
+  expect((await call("POST /v1/endpoints/app/retry", { ids: [first.items[0]?.["id"]] })).body).toEqual({ retried: 1 });
   expect((await call("POST /v1/endpoints/app/retry")).body).toEqual({ retried: 1 });
   await expect.poll(() => app.seen("undefined").some(({ request }) => isPoison(request))).toBe(true);
   expect(await failed()).toEqual([]);

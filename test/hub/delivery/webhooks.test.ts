@@ -14,30 +14,85 @@ const poisoned = {
   ...ALWAYS,
   when: (request: MockRequest) => eventIn(request).data.text?.startsWith("poison") === true,
 };
+const infoOf = (rig: TestDelivery) => rig.delivery.endpoints.get("app");
+
+/** Lets other events get through until this many have been set aside. */
+async function setAside(rig: TestDelivery, count: number): Promise<void> {
+  const passOne = () => rig.engine.append("carol", [{ text: "Other events get through" }]);
+  await expect.poll(() => passOne().then(() => infoOf(rig))).toMatchObject({ failed: count });
+}
+
+test("an endpoint gets the events of a whole conversation in order, or only the types that it has chosen", async () => {
+  const rig = await TestDelivery.open();
+  const all = await rig.addEndpoint();
+  const some = await rig.addEndpoint("some", { types: ["message.received", "message.failed"] });
+  const [person, text] = ["sandbox:ann", 'Grüße 😀 "\u2028" </script>'];
+  await rig.receive({ headers: {}, body: JSON.stringify({ messages: [{ from: "ann", text }] }) }, "sandbox");
+  const { id } = await rig.reached("read", await rig.send("ann", "Hi", { account: "sandbox" }));
+  await expect.poll(() => all.events(person)).toHaveLength(4);
+  await rig.engine.update(person, id, { text: "Hello" });
+  await rig.engine.delete(person, id);
+  await expect
+    .poll(() => all.events(person).map(({ type, data }) => [type, data.changed, data.text]))
+    .toEqual([
+      ["message.received", 1, text],
+      ["message.accepted", 2, "Hi"],
+      ["message.sent", 3, "Hi"],
+      ["message.read", 4, "Hi"],
+      ["message.updated", 5, "Hello"],
+      ["message.deleted", 6, undefined],
+    ]);
+  expect(new Set(all.requests.map(idOf)).size).toBe(6);
+
+  await rig.send("unreachable", "Hi", { account: "sandbox" });
+  const types = () => some.requests.map((request) => eventIn(request).type).sort();
+  await expect.poll(types).toEqual(["message.failed", "message.received"]);
+});
+
+test("an open message has an event when it starts and when it ends, and none for its deltas", async () => {
+  const rig = await TestDelivery.open();
+  const app = await rig.addEndpoint();
+  await rig.engine.append("ai", [{ id: "a", status: "open", text: "One" }]);
+  await rig.engine.update("ai", "a", { delta: " two" });
+  await rig.engine.update("ai", "a", { delta: " three", status: "complete" });
+  const events = () => app.events("ai").map(({ type, data }) => `${type} ${data.text}`);
+  await expect.poll(events).toEqual(["message.stored One", "message.updated One two three"]);
+});
 
 test("a person's events wait for a failing one, which keeps its webhook-id", async () => {
   const rig = await TestDelivery.open({ webhookMs: NEVER_MS });
   const app = await rig.addEndpoint();
-  const redirect = { respond: { status: 307, headers: { location: `${app.url}/elsewhere` } } };
-  for (const fault of ["fail", redirect, { respond: { status: 404 } }, "drop"] as const) app.fault(fault);
+  const headers = { location: `${app.url}/elsewhere` };
+  for (const status of [500, 302, 307, 404, 429]) app.fault({ respond: { status, headers } });
+  app.fault("drop");
   await append(rig, "ann", "a", "b");
   await expect.poll(() => textsAt(app, "ann")).toEqual(["a", "a", "b"]);
-  expect(app.requests.map((request) => idOf(request) === idOf(app.requests[0]!))).toEqual([
-    true,
-    true,
-    true,
-    true,
-    true,
-    false,
-  ]);
-  expect(new Set(app.requests.map(({ path }) => path))).toEqual(new Set(["/events"]));
+  const calls = app.requests.map((request) => [request.path, idOf(request), request.body.toString()]);
+  expect(calls).toEqual([...Array<unknown>(7).fill(calls[0]), ["/events", expect.anything(), expect.anything()]]);
+  expect(calls[7]![1]).not.toBe(calls[0]![1]);
+  await expect.poll(() => infoOf(rig)).toMatchObject({ state: "active", waiting: 0, failed: 0 });
+  expect(await infoOf(rig)).not.toHaveProperty("problem");
+});
+
+test("a call that hangs delays neither other people nor other endpoints", async () => {
+  const rig = await TestDelivery.open({ webhookMs: NEVER_MS });
+  const [slow, quick] = [await rig.addEndpoint(), await rig.addEndpoint("quick")];
+  const release = slow.hold({ address: "ann" });
+  await append(rig, "ann", "hangs", "waits");
+  await append(rig, "bob", "passes");
+  await expect.poll(() => [textsAt(slow, "bob"), textsAt(quick, "ann")]).toEqual([["passes"], ["hangs", "waits"]]);
+  await expect.poll(() => slow.requests).toHaveLength(2);
+  release();
+  await expect.poll(() => textsAt(slow, "ann")).toEqual(["hangs", "waits"]);
 });
 
 test("an endpoint that does not respond in time gets the event again", async () => {
-  const rig = await TestDelivery.open({ webhookMs: 20 });
+  const rig = await TestDelivery.open({ webhookMs: 30 });
   const app = await rig.addEndpoint();
-  app.fault("hang");
+  const repair = app.fault("hang", ALWAYS);
   await append(rig, "ann", "a");
+  await expect.poll(async () => (await infoOf(rig)).problem).toContain("did not respond within 0.03 s");
+  repair();
   await expect.poll(() => textsAt(app, "ann")).toContain("a");
 });
 
@@ -73,39 +128,85 @@ test("an event that fails while others get through is set aside, listed, and can
   const rig = await TestDelivery.open({ setAsideMs: 1 });
   const app = await rig.addEndpoint();
   const repair = app.fault("fail", poisoned);
-  await append(rig, "ann", "poison 1", "after");
-  await append(rig, "bob", "poison 2");
-  await expect
-    .poll(async () => {
-      await rig.engine.append("carol", [{ text: "Other events get through" }]);
-      return (await rig.delivery.endpoints.get("app")).failed;
-    })
-    .toBe(2);
+  await append(rig, "ann", "poison 1", "poison 2", "poison 3", "after");
+  await setAside(rig, 3);
   await expect.poll(() => textsAt(app, "ann")).toEqual(["after"]);
-  await rig.engine.delete("bob", "poison 2");
+  await expect.poll(() => infoOf(rig)).toMatchObject({ waiting: 0 });
   await rig.restart(repair);
 
-  const { items } = await rig.delivery.webhooks.failed("app");
-  const [anns, bobs] = items.toSorted((a, b) => a.data.person.localeCompare(b.data.person));
-  expect(anns).toMatchObject({ type: "message.stored", data: { text: "poison 1" } });
-  expect(anns!.problem).toContain("status 500");
-  expect([bobs!.data.status, bobs!.data.text]).toEqual(["deleted", undefined]);
-  expect(await rig.delivery.webhooks.retry("app", { ids: [anns!.id, "unknown"] })).toEqual({ retried: 1 });
-  await expect.poll(() => app.seen("ann").map(({ request }) => idOf(request))).toContain(anns!.id);
-  expect(await rig.delivery.endpoints.get("app")).toMatchObject({ failed: 1 });
-  await rig.delivery.endpoints.remove("app");
-  await expect.poll(() => rig.delivery.webhooks.countFailed("app")).toBe(0);
+  const { webhooks } = rig.delivery;
+  const first = await webhooks.failed("app", { limit: 2 });
+  const failed = [...first.items, ...(await webhooks.failed("app", { cursor: first.cursor })).items];
+  const times = failed.map(({ timestamp }) => timestamp);
+  expect(times).toEqual(times.toSorted().reverse());
+  failed.sort((a, b) => a.data.changed - b.data.changed);
+  expect(failed.map(({ data }) => data.text)).toEqual(["poison 1", "poison 2", "poison 3"]);
+  const attempt = app.requests.find(poisoned.when)!;
+  expect(failed[0]).toMatchObject({ ...eventIn(attempt), id: idOf(attempt) });
+  expect(failed[0]!.problem).toContain("status 500");
+
+  expect(await webhooks.retry("app", { ids: [failed[1]!.id, "unknown"] })).toEqual({ retried: 1 });
+  await expect.poll(() => app.seen("ann").map(({ request }) => idOf(request))).toContain(failed[1]!.id);
+  expect(await infoOf(rig)).toMatchObject({ failed: 2 });
+  expect(await webhooks.retry("app", {})).toEqual({ retried: 2 });
+  await expect.poll(() => textsAt(app, "ann")).toEqual(["after", "poison 2", "poison 1", "poison 3"]);
+  await expect.poll(() => infoOf(rig)).toMatchObject({ waiting: 0, failed: 0 });
 });
 
-test("an endpoint that is down pauses and sets nothing aside", async () => {
+test("an event that was set aside does not bring back content that was deleted or erased meanwhile", async () => {
   const rig = await TestDelivery.open({ setAsideMs: 1 });
   const app = await rig.addEndpoint();
-  const repair = app.fault("fail", ALWAYS);
+  const repair = app.fault("fail", poisoned);
+  for (const person of ["ann", "bob"]) await append(rig, person, "poison");
+  await setAside(rig, 2);
+  await rig.engine.delete("ann", "poison");
+  await rig.engine.erase("bob");
+  const { items } = await rig.delivery.webhooks.failed("app");
+  expect(items.map(({ data }) => [data.person, data.status, data.text])).toEqual([["ann", "deleted", undefined]]);
+  expect(await infoOf(rig)).toMatchObject({ failed: 1 });
+  repair();
+  await rig.delivery.webhooks.retry("app", {});
+  await expect.poll(() => infoOf(rig)).toMatchObject({ waiting: 0, failed: 0 });
+  expect([...textsAt(app, "ann"), ...textsAt(app, "bob")]).not.toContain("poison");
+});
+
+test("an endpoint that is removed and added again has none of its waiting and failed events", async () => {
+  const rig = await TestDelivery.open({ setAsideMs: 1 });
+  (await rig.addEndpoint()).fault("fail", poisoned);
+  await append(rig, "ann", "poison 1");
+  await setAside(rig, 1);
+  await append(rig, "ann", "poison 2");
+  await rig.delivery.endpoints.remove("app");
+  await expect.poll(() => rig.delivery.webhooks.countFailed("app")).toBe(0);
+  (await rig.addEndpoint()).fault("fail", ALWAYS);
+  await expect.poll(() => infoOf(rig)).toMatchObject({ waiting: 0, failed: 0 });
+});
+
+test("an event is dropped if its call fails after the endpoint has been removed and added again", async () => {
+  const rig = await TestDelivery.open({ webhookMs: NEVER_MS });
+  const app = await rig.addEndpoint();
+  const response = Promise.withResolvers<undefined>();
+  app.fault({ hold: response.promise, respond: { status: 500 } });
+  await append(rig, "ann", "in flight");
+  await expect.poll(() => app.requests).toHaveLength(1);
+  await rig.delivery.endpoints.remove("app");
+  (await rig.addEndpoint()).fault("fail", ALWAYS);
+  response.resolve(undefined);
+  await expect.poll(() => infoOf(rig)).toMatchObject({ waiting: 0, failed: 0 });
+});
+
+test.each([false, true])("an endpoint that is down pauses and sets nothing aside (restart: %s)", async (restarts) => {
+  const rig = await TestDelivery.open({ setAsideMs: 1 });
+  const app = await rig.addEndpoint();
+  const repair = app.fault({ respond: { status: 503 } }, ALWAYS);
   for (const person of ["ann", "bob"]) await append(rig, person, "a", "b");
-  await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ state: "paused", waiting: 4, failed: 0 });
-  await rig.restart(repair);
-  await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ state: "active", waiting: 0, failed: 0 });
-  expect(textsAt(app, "bob")).toEqual(["a", "b"]);
+  await expect.poll(() => app.requests.length).toBeGreaterThan(30);
+  const problem = expect.stringContaining("503") as string;
+  expect(await infoOf(rig)).toMatchObject({ state: "paused", waiting: 4, failed: 0, problem });
+  if (restarts) await rig.restart(repair);
+  else repair();
+  await expect.poll(() => infoOf(rig)).toMatchObject({ state: "active", waiting: 0, failed: 0 });
+  expect([...textsAt(app, "ann"), ...textsAt(app, "bob")]).toEqual(["a", "b", "a", "b"]);
 });
 
 test.each(["put", "retry"])("a 410 stops the calls across a restart, and %s sends the waiting events", async (way) => {
@@ -114,15 +215,15 @@ test.each(["put", "retry"])("a 410 stops the calls across a restart, and %s send
   const repair = app.fault({ respond: { status: 410 } }, ALWAYS);
   const stopped = { state: "paused", problem: expect.stringContaining("410") as string, failed: 0 };
   await append(rig, "ann", "a", "b");
-  await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ ...stopped, waiting: 2 });
+  await expect.poll(() => infoOf(rig)).toMatchObject({ ...stopped, waiting: 2 });
   await rig.restart(repair);
   await append(rig, "bob", "c");
   await expect.poll(() => textsAt(other, "bob")).toEqual(["c"]);
-  expect(await rig.delivery.endpoints.get("app")).toMatchObject({ ...stopped, waiting: 3 });
+  expect(await infoOf(rig)).toMatchObject({ ...stopped, waiting: 3 });
   expect(app.requests).toHaveLength(1);
 
   await (way === "put" ? rig.delivery.endpoints.put("app", app.endpoint) : rig.delivery.webhooks.retry("app", {}));
-  await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ state: "active", waiting: 0 });
+  await expect.poll(() => infoOf(rig)).toMatchObject({ state: "active", waiting: 0 });
   expect([textsAt(app, "ann"), textsAt(app, "bob")]).toEqual([["a", "b"], ["c"]]);
 });
 
@@ -138,7 +239,7 @@ test("an endpoint gets neither changes from before its time, nor waiting events 
   await rig.engine.erase("bob");
   await rig.crash(repair);
   for (const person of ["ann", "bob"]) await append(rig, person, "after");
-  await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ waiting: 0 });
+  await expect.poll(() => infoOf(rig)).toMatchObject({ waiting: 0 });
   expect([textsAt(app, "ann"), textsAt(app, "bob")]).toEqual([["after"], ["after"]]);
 });
 
@@ -147,11 +248,13 @@ test("an endpoint with too many waiting events is disabled until it is saved aga
   const app = await rig.addEndpoint();
   const repair = app.fault("fail", ALWAYS);
   await rig.engine.append("ann", [{ text: "x".repeat(600) }, { text: "y".repeat(600) }]);
-  await expect.poll(() => rig.delivery.endpoints.get("app")).toMatchObject({ state: "disabled", waiting: 0 });
+  await expect.poll(() => infoOf(rig)).toMatchObject({ state: "disabled", waiting: 0 });
   expect(rig.errors).toEqual([expect.stringContaining("endpoint was disabled")]);
   await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/tasks/" })).toBe(0);
+  await append(rig, "ann", "missed");
+  expect(await infoOf(rig)).toMatchObject({ waiting: 0 });
   repair();
-  await rig.delivery.endpoints.put("app", app.endpoint);
+  expect(await rig.delivery.endpoints.put("app", app.endpoint)).toMatchObject({ state: "active" });
   await append(rig, "ann", "after");
   await expect.poll(() => textsAt(app, "ann")).toEqual(["after"]);
 });

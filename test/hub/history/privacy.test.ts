@@ -184,7 +184,7 @@ async function deliver(url: string, root: string, channels: Awaited<ReturnType<t
   const newest = async (person: string) =>
     ((await expectStatus(200, `GET /v1/people/${person}/messages`))["items"] as Fields[])[0];
 
-  await expectStatus(200, "PUT /v1/endpoints/app", { url: `${app.url}/${urlPath}`, secret: app.secret });
+  await expectStatus(200, "PUT /v1/endpoints/app", { url: `${app.url}/${urlPath}?key=${urlPath}`, secret: app.secret });
   await expectStatus(200, "PUT /v1/accounts/bot", telegram.account);
   await expectStatus(200, "PUT /v1/accounts/wa", whatsApp.account);
   await expectStatus(200, "PUT /v1/accounts/sms", {
