@@ -8,13 +8,13 @@ import { startHubProcess } from "../support/hub/command.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { Child, killChildren } from "../support/child.ts";
 import { IS_DEEP } from "../support/depth.ts";
-import { FakeBucket } from "../support/aws/fake-bucket.ts";
 import { freePort } from "../support/free-port.ts";
 import { hasKafka, KafkaCluster } from "../support/kafka.ts";
 import { MockService } from "./channels/webhook-mock.ts";
 import { MockEndpoint } from "./delivery/endpoint-mock.ts";
 import { ALWAYS, started } from "../support/hub/delivery.ts";
 import { send } from "../support/hub/hub.ts";
+import { newBucket } from "../support/hub/servers.ts";
 
 // Takes one hub's data directory to a cluster and a bucket, and then to Kafka, with real processes.
 
@@ -61,8 +61,7 @@ async function startCluster({ start, run, path }: ReturnType<typeof shell>, stor
 test.runIf(IS_DEEP && hasKafka()).for(["new", "restored"])(
   "a single hub moves to a %s cluster and then to Kafka, with equal exports",
   async (route) => {
-    const bucket = await FakeBucket.open();
-    onTestFinished(() => bucket.close());
+    const bucket = await newBucket();
     const [channel, endpoint] = await Promise.all([started(new MockService()), started(new MockEndpoint())]);
     const sh = shell({ ...bucket.env, AWS_EC2_METADATA_DISABLED: "true" });
     let hubs = [await sh.hub("--data-dir=single")];

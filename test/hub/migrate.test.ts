@@ -1,21 +1,13 @@
 import { cpSync, existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { History } from "../../hub/history/index.ts";
-import { Concord } from "../../node/index.ts";
+import type { Concord } from "../../node/index.ts";
 import { runHubCommand } from "../support/hub/command.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { runCommand } from "../support/command.ts";
-import { FakeBucket } from "../support/aws/fake-bucket.ts";
-
-const listenClientUrls = ["http://127.0.0.1:0"];
-
-async function newCluster(dataDir?: string) {
-  const cluster = await Concord.open({ ...(dataDir === undefined ? { memory: true } : { dataDir }), listenClientUrls });
-  onTestFinished(() => cluster.close());
-  return cluster;
-}
+import { newBucket, newCluster } from "../support/hub/servers.ts";
 
 /** Returns a stopped history with a file and an attachment. */
 async function newSource() {
@@ -40,8 +32,7 @@ async function newSource() {
 }
 
 test("an interrupted migration opens neither copy, and a repeated one finishes without touching a used target", async () => {
-  const [source, cluster, bucket] = await Promise.all([newSource(), newCluster(), FakeBucket.open()]);
-  onTestFinished(() => bucket.close());
+  const [source, cluster, bucket] = await Promise.all([newSource(), newCluster(), newBucket()]);
   const migrate = () => source.migrate(cluster, ["--history=s3://bucket/hub"], bucket.env);
   bucket.answers = (request) => (/^PUT .*parquet/.test(request) ? [403] : undefined);
   expect((await migrate()).status).not.toBe(0);

@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { ExportPage } from "../../../hub/history/model/schema.ts";
 import { rowsOfAll } from "../../support/hub/reading.ts";
-import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { useFormat1 } from "../../support/hub/file-formats.ts";
 import { TestDelivery } from "../../support/hub/delivery.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { TestHistory } from "../../support/hub/history.ts";
+import { newBucket } from "../../support/hub/servers.ts";
 
 const TEXTS = "select person, text from messages order by all";
 
@@ -17,8 +17,7 @@ test.each([
   { format: 2, encryption: true, inBucket: true },
   { format: 2, encryption: false },
 ])("queries and the export read unusual values from %j", async (options) => {
-  const bucket = await FakeBucket.open();
-  onTestFinished(() => bucket.close());
+  const bucket = await newBucket();
   const place = options.inBucket && { history: "s3://bucket/chats", env: bucket.env };
   await using rig = await TestHistory.open({
     encryption: options.encryption,

@@ -4,14 +4,11 @@ import { expect, test } from "vitest";
 import { runCommand } from "../../support/command.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { type Fields, startTestHub } from "../../support/hub/hub.ts";
+import { auditLines } from "../../support/hub/command.ts";
 
 test("concord audit finds a person's tokens, exports, erasure and denials by pseudonym", async () => {
   await using hub = await startTestHub();
   const directory = join(hub.dataDir, "audit");
-  const query = async (...flags: string[]) => {
-    const { out } = await runCommand(["audit", "query", directory, ...flags, "-o", "json"]);
-    return (JSON.parse(out) as { lines: Fields[] }).lines;
-  };
   const token = await hub.personToken("ann");
   await hub.call(hub.token, "POST /v1/people/ann/messages", { text: "hi" });
   await hub.call(token, "GET /v1/people/ann/export");
@@ -23,7 +20,7 @@ test("concord audit finds a person's tokens, exports, erasure and denials by pse
   await hub.call(hub.token, "POST /v1/backup", { target });
   await hub.close();
 
-  const lines = await query("--for-key", pseudonym);
+  const lines = await auditLines(hub, "--for-key", pseudonym);
   const denied = { operation: "erase", outcome: "denied", code: "CONCORD_CREDENTIALS_MISSING", from: "127.0.0.1" };
   expect(lines).toMatchObject([
     { operation: "createToken", user: "root", outcome: "ok", target: { verbs: ["read"] } },
@@ -33,8 +30,8 @@ test("concord audit finds a person's tokens, exports, erasure and denials by pse
     { operation: "pseudonym", user: "root" },
     { ...denied, count: 2 },
   ]);
-  expect((await query("--by", pseudonym)).map(({ outcome }) => outcome)).toEqual(["ok", "denied"]);
-  const actions = await query("--event", "admin");
+  expect((await auditLines(hub, "--by", pseudonym)).map(({ outcome }) => outcome)).toEqual(["ok", "denied"]);
+  const actions = await auditLines(hub, "--event", "admin");
   expect(actions[0]).toMatchObject({ operation: "start", target: { auth: "on" } });
   expect(actions.at(-1)).toMatchObject({ operation: "backup", outcome: "ok", target: { location: target } });
 
@@ -56,9 +53,8 @@ test("changes to accounts and endpoints are audited without secrets, and forged 
   for (const path of ["endpoints/app", "accounts/sms"]) await hub.call(hub.token, `DELETE /v1/${path}`);
   await hub.close();
 
-  const { out } = await runCommand(["audit", "query", join(hub.dataDir, "audit"), "-o", "json"]);
+  const lines = await auditLines(hub);
   const forged = { operation: "receiveHook", code: "CONCORD_TOKEN_INVALID", target: { name: "sms" } };
-  const { lines } = JSON.parse(out) as { lines: Fields[] };
   expect(lines.filter(({ operation }) => operation !== "start" && operation !== "stop")).toMatchObject([
     { operation: "putAccount", user: "root", target: { name: "sms", type: "webhook", origin: service.url } },
     { operation: "putAccount", outcome: "failed", target: { name: "sms" } },
@@ -70,5 +66,5 @@ test("changes to accounts and endpoints are audited without secrets, and forged 
     { operation: "deleteAccount", target: { name: "sms" } },
     { ...forged, count: 2 },
   ]);
-  expect([out.includes("hidden"), out.includes(service.secret)]).toEqual([false, false]);
+  for (const secret of ["hidden", service.secret]) expect(JSON.stringify(lines)).not.toContain(secret);
 });

@@ -1,9 +1,7 @@
-import { join } from "node:path";
 import { expect, test } from "vitest";
-import { runAtHub } from "../../support/hub/command.ts";
-import { runCommand } from "../../support/command.ts";
+import { auditLines, runAtHub } from "../../support/hub/command.ts";
 import { MockService } from "../channels/webhook-mock.ts";
-import { type Fields, startTestHub } from "../../support/hub/hub.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
 
 const rejection = { respond: { status: 400, json: { reason: "template", detail: "No\u001b[2J template" } } };
 
@@ -33,9 +31,7 @@ test("a campaign needs permission on all of its accounts, and its changes are au
     expect(statuses, line).toEqual([403, 403, line.startsWith("GET") ? 200 : 403, 200]);
   }
   await hub.close();
-  const { out } = await runCommand(["audit", "query", join(hub.dataDir, "audit"), "-o", "json"]);
-  const lines = (JSON.parse(out) as { lines: Fields[] }).lines.filter(({ user }) => user === "shop");
-  expect(lines).toMatchObject([
+  expect((await auditLines(hub)).filter(({ user }) => user === "shop")).toMatchObject([
     { operation: "pauseCampaign", outcome: "ok", target: { name: "spring" } },
     { operation: "retryCampaign", target: { name: "spring", retried: 1 } },
     { operation: "resumeCampaign" },

@@ -1,7 +1,8 @@
 import { SignJWT } from "jose";
-import { expect, onTestFinished, test, vi } from "vitest";
-import { send, startTestHub } from "../../support/hub/hub.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { startTestHub } from "../../support/hub/hub.ts";
 import { openIdProvider } from "../../support/hub/openid-provider.ts";
+import { skipTime } from "../../support/hub/clock.ts";
 
 const P = "/v1/people/ann";
 const DAY_MS = 86_400_000;
@@ -11,16 +12,13 @@ async function start() {
   const provider = await openIdProvider();
   const personIssuer = { url: provider.url, audience: "people", env: {} };
   const hub = await startTestHub({ access: { personIssuer } });
-  onTestFinished(async () => {
-    vi.useRealTimers();
-    await Promise.all([hub[Symbol.asyncDispose](), provider[Symbol.asyncDispose]()]);
-  });
+  for (const part of [provider, hub]) onTestFinished(part[Symbol.asyncDispose]);
   return {
     hub,
-    own: async () => (await send(hub.url, hub.token, `POST ${P}/tokens`)).json["token"] as string,
+    own: () => hub.personToken("ann"),
     provided: (claims: object) => provider.sign({ aud: "people", sub: "ann", ...claims }),
     statuses: (tokens: readonly string[]) =>
-      Promise.all(tokens.map(async (token) => (await send(hub.url, token, `GET ${P}/messages`)).status)),
+      Promise.all(tokens.map(async (token) => (await hub.call(token, `GET ${P}/messages`)).status)),
   };
 }
 
@@ -52,7 +50,7 @@ test("the record of an erasure is dropped after a week, and a provider's longer 
   await hub.engine.append("ann", [{ text: "I am Bob" }]);
   const next = await provided({ iat: seconds(2000), exp });
 
-  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 8 * DAY_MS, shouldAdvanceTime: true });
+  skipTime(8 * DAY_MS);
   await hub.engine.revocations.dropExpired();
   expect(await hub.engine.revocations.lastErasureOf("ann")(true)).toBe(0);
   await expect.poll(() => statuses([old, next])).toEqual([401, 200]);

@@ -5,19 +5,14 @@ import { type ClientOptions, WebSocket } from "ws";
 import type { HistoryEvent } from "../../../hub/history/model/schema.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { Child } from "../../support/child.ts";
-import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { proxyOf } from "../../support/hub/servers.ts";
 
 let hub: TestHub;
 beforeAll(async () => void (hub = await startTestHub({ api: { allowOrigins: ["https://app.example.org"] } })));
 afterAll(() => hub[Symbol.asyncDispose]());
 
 const report = (person: string, text: string) => hub.engine.append(person, [{ text }]);
-
-async function tokenOf(person: string, ttlSeconds = 3600) {
-  const response = await hub.fetch("POST", `/v1/people/${person}/tokens`, { json: { ttlSeconds } });
-  return ((await response.json()) as { token: string }).token;
-}
 
 async function eventStream(url: string, headers = {}) {
   const request = get(url, { agent: false, headers: { authorization: `Bearer ${hub.token}`, ...headers } });
@@ -44,14 +39,13 @@ async function webSocket(url: string, options: ClientOptions = {}) {
 // EventSource waits three seconds before it reconnects.
 test("Node's EventSource misses nothing when it is disconnected before its first event", async () => {
   await report("browser", "before");
-  const proxy = await FaultProxy.open(() => hub.port);
-  onTestFinished(() => proxy.close());
+  const proxy = await proxyOf(hub);
   const script = `
     process.stdin.resume();
     const source = new EventSource(process.argv[1]);
     source.onopen = () => setImmediate(() => console.log("open"));
     source.onmessage = ({ data, lastEventId }) => console.log(lastEventId, JSON.parse(data).data.text);`;
-  const url = `${proxy.url}/v1/people/browser/events?token=${await tokenOf("browser")}`;
+  const url = `${proxy.url}/v1/people/browser/events?token=${await hub.personToken("browser")}`;
   await using child = Child.node(["--experimental-eventsource", "--no-warnings", "-e", script, url]);
   const lines = () => child.out.split("\n").slice(0, -1);
   await expect.poll(lines).toEqual(["open"]);
@@ -75,7 +69,7 @@ test("Last-Event-ID overrides after, and a quiet stream has heartbeats", async (
 
 test("a WebSocket catches up, goes on live, and is closed when it sends data", async () => {
   await report("socket", "a");
-  const url = `${hub.url}/v1/people/socket/events?after=0&token=${await tokenOf("socket")}`;
+  const url = `${hub.url}/v1/people/socket/events?after=0&token=${await hub.personToken("socket")}`;
   const { socket, next, closed } = await webSocket(url, {
     headers: { "x-request-id": "socket" },
     origin: "https://app.example.org",
@@ -113,7 +107,7 @@ test("followers that stop reading are disconnected", async () => {
 
 test("streams end when their token expires", async () => {
   const { url } = await hub.serve({ testing: { tickMs: 20 } });
-  const authorization = `Bearer ${await tokenOf("expiring", 600)}`;
+  const authorization = `Bearer ${await hub.personToken("expiring", { ttlSeconds: 600 })}`;
   const stream = await eventStream(`${url}/v1/people/expiring/events`, { authorization });
   const { closed } = await webSocket(`${url}/v1/people/expiring/events`, { headers: { authorization } });
   const now = vi.spyOn(Date, "now").mockReturnValue(Date.now() + 602_000);

@@ -10,10 +10,10 @@ import { Overload } from "../../../hub/load/overload.ts";
 import type { ApiOptions } from "../../../hub/api/server.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { until } from "../../support/wait.ts";
-import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { serverTls } from "../../support/server-tls.ts";
 import { type Fields, type GrpcClient, grpcClient, HUB_METHODS, struct, value } from "./grpc-client.ts";
+import { proxyOf } from "../../support/hub/servers.ts";
 
 const LOOPBACK = { host: "127.0.0.1", port: 0 };
 /** Only the hub knows of a deadline that is set this way, so it cannot pass before the call is sent. */
@@ -224,8 +224,7 @@ describe("files", () => {
   });
 
   test.each(["cancel", "deadline", "disconnect"])("an upload that ends by %s stores nothing", async (how) => {
-    const proxy = await FaultProxy.open(() => Number(address.split(":")[1]));
-    onTestFinished(() => proxy.close());
+    const proxy = await proxyOf({ port: Number(address.split(":")[1]) });
     using other = grpcClient(new URL(proxy.url).host, hub.token);
     await other.ok("Check");
     const upload = vi.spyOn(hub.engine, "upload");

@@ -63,7 +63,10 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   expect(await new Validator().validate(structuredClone(document))).toEqual({ valid: true });
   // Each schema is used once or twice, so compiling it is the main cost.
   const quickly = { inlineRefs: false, code: { optimize: false } };
-  const ajv = new Ajv2020({ ...quickly, strict: false, formats: { binary: true, int64: true } }).addSchema(document, "api");
+  const ajv = new Ajv2020({ ...quickly, strict: false, formats: { binary: true, int64: true } }).addSchema(
+    document,
+    "api",
+  );
   const called = new Set<string>();
   const call = async (id: string, names: Record<string, string> = {}, request: TestRequest = {}, query = "") => {
     const { method, path } = ROUTES.find((route) => route.id === id)!;

@@ -6,24 +6,27 @@ import { Observer } from "../../../hub/api/observability/observer.ts";
 import { OPERATIONS } from "../../../hub/history/model/telemetry.ts";
 import { jsonLogger } from "../../../common/observability/log.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
-import { SpanReceiver } from "../../support/network/span-receiver.ts";
 import { textOf } from "../../repository/documents.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
+import { newSpanReceiver } from "../../support/hub/servers.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 
+/** Makes the hubs of this test send their spans to the returned receiver. */
+async function receiveSpans() {
+  const receiver = await newSpanReceiver();
+  vi.stubEnv("OTEL_EXPORTER_OTLP_ENDPOINT", receiver.url);
+  vi.stubEnv("OTEL_BSP_SCHEDULE_DELAY", "10");
+  return receiver;
+}
+
 test("a request has one log line, one event and one span, which continues the caller's trace", async () => {
-  const receiver = await SpanReceiver.open();
+  const receiver = await receiveSpans();
   const events: unknown[] = [];
   const collect = (event: unknown) => events.push(event);
   OPERATIONS.subscribe(collect);
-  onTestFinished(() => {
-    OPERATIONS.unsubscribe(collect);
-    return receiver.close();
-  });
-  vi.stubEnv("OTEL_EXPORTER_OTLP_ENDPOINT", receiver.url);
-  vi.stubEnv("OTEL_BSP_SCHEDULE_DELAY", "10");
+  onTestFinished(() => OPERATIONS.unsubscribe(collect));
   await using hub = await startTestHub({ flushAfter: 20 });
   const [traceId, parentSpanId] = ["ab".repeat(16), "cd".repeat(8)];
   const headers = { "x-request-id": "order-17", traceparent: `00-${traceId}-${parentSpanId}-01` };
@@ -78,10 +81,7 @@ test("metrics count requests, background work and followers, with labels that ca
 });
 
 test("one trace leads from the request through a retry to the receipt and its webhook", async () => {
-  const receiver = await SpanReceiver.open();
-  onTestFinished(() => receiver.close());
-  vi.stubEnv("OTEL_EXPORTER_OTLP_ENDPOINT", receiver.url);
-  vi.stubEnv("OTEL_BSP_SCHEDULE_DELAY", "10");
+  const receiver = await receiveSpans();
   await using service = await new MockService().start();
   await using app = await new MockService().start();
   await using hub = await startTestHub({ delivery: { testing: { retryMs: 5 } } });

@@ -1,10 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { decodeJwt, SignJWT, UnsecuredJWT } from "jose";
-import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
-import { runCommand } from "../../support/command.ts";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { openIdProvider } from "../../support/hub/openid-provider.ts";
-import { SLOWLY } from "../../support/hub/clock.ts";
+import { skipTime, SLOWLY } from "../../support/hub/clock.ts";
 
 const INVALID = "CONCORD_TOKEN_INVALID";
 let provider: Awaited<ReturnType<typeof openIdProvider>>;
@@ -18,14 +17,11 @@ afterAll(async () => {
   await hub[Symbol.asyncDispose]();
   await provider[Symbol.asyncDispose]();
 });
-afterEach(() => vi.useRealTimers());
 
 async function read(token: string, person = "ann", at = hub) {
   const { status, code } = await at.call(token, `GET /v1/people/${person}/messages`);
   return code ?? status;
 }
-const advanceDate = (ms: number) =>
-  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + ms, shouldAdvanceTime: true });
 
 test("a person's token that is changed, unsigned, signed by another key or expired is invalid", async () => {
   const token = await hub.personToken("ann", { ttlSeconds: 60 });
@@ -46,7 +42,7 @@ test("a person's token that is changed, unsigned, signed by another key or expir
     "eyJ.eyJ.",
   ])
     expect(await read(wrong)).toBe(INVALID);
-  advanceDate(62_000);
+  skipTime(62_000);
   expect(await read(token)).toBe(INVALID);
 });
 
@@ -81,10 +77,10 @@ test("the provider's keys are cached, follow a rotation, and outlast an outage",
   own.state.isDown = false;
   expect([await read(token, "ann", at), await read(token, "ann", at), own.state.downloads]).toEqual([200, 200, 1]);
   const rotated = await (await own.newKey("second"))(good);
-  advanceDate(6_000);
+  skipTime(6_000);
   expect(await read(rotated, "ann", at)).toBe(200);
   own.state.isDown = true;
-  vi.setSystemTime(Date.now() + 11 * 60_000);
+  skipTime(11 * 60_000);
   expect(await read(token, "ann", at)).toBe(200);
 });
 
@@ -106,14 +102,15 @@ test("a revoked token and a revoked permission stop working when the cache expir
   expect([await read(first), await read(second)]).toEqual([200, 200]);
   await hub.concord(`token revoke ${first.split("_")[1]}`);
   await hub.concord("role revoke-permission second shop/hub/person/ann");
-  await expect.poll(() => Promise.all([read(first), read(second)]), SLOWLY).toEqual([INVALID, "CONCORD_PERMISSION_DENIED"]);
+  await expect
+    .poll(() => Promise.all([read(first), read(second)]), SLOWLY)
+    .toEqual([INVALID, "CONCORD_PERMISSION_DENIED"]);
 });
 
 test("an open stream ends after its token is revoked", async () => {
   await using at = await startTestHub({ api: { testing: { tickMs: 100 } } });
   const stream = await at.fetch("GET", "/v1/people/ann/events");
-  const argv = ["token", "revoke", at.token.split("_")[1]!, "--token-file", `${at.dataDir}/store/root-token`];
-  expect(await runCommand(argv, { endpoints: at.storeUrl })).toMatchObject({ status: 0 });
+  await at.concord(`token revoke ${at.token.split("_")[1]}`);
   expect(await stream.text()).toMatch(/event: problem\ndata: .*CONCORD_TOKEN_INVALID/);
 });
 

@@ -12,8 +12,8 @@ import { runHubCommand } from "../../support/hub/command.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
 import { restoreByHand, temporaryPaths } from "../../support/hub/backups.ts";
 import { textsOf } from "../../support/hub/reading.ts";
-import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
+import { newBucket, newCluster } from "../../support/hub/servers.ts";
 
 /** Returns the files below a directory that contain these bytes. */
 const filesWith = (directory: string, bytes: Uint8Array): string[] =>
@@ -22,18 +22,6 @@ const filesWith = (directory: string, bytes: Uint8Array): string[] =>
   );
 
 const nothing = () => Promise.resolve();
-
-async function newCluster(): Promise<Concord> {
-  const cluster = await Concord.open({ memory: true, listenClientUrls: ["http://127.0.0.1:0"] });
-  onTestFinished(() => cluster.close());
-  return cluster;
-}
-
-async function newBucket(): Promise<FakeBucket> {
-  const bucket = await FakeBucket.open();
-  onTestFinished(() => bucket.close());
-  return bucket;
-}
 
 /** Returns a history whose backup has Ann in a file, and Bob in the journal. */
 async function backedUp() {

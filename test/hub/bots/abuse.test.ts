@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { connect } from "../../../hub/client/index.ts";
-import { TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
+import { NEVER_MS, NO_RETRIES, TestDelivery } from "../../support/hub/delivery.ts";
 import { Shop } from "./shop.ts";
 
 // Turns against other people's secrets, greedy visitors and long failures.
@@ -133,7 +133,7 @@ describe("a visitor of a web chat", () => {
 
 describe("while turns wait for their retry", () => {
   async function open() {
-    const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS, checkpointMs: NEVER_MS });
+    const rig = await TestDelivery.open({ ...NO_RETRIES, checkpointMs: NEVER_MS });
     await rig.delivery.endpoints.put("bot", { pull: true });
     const say = (from: string, text: string) => rig.receive(rig.channel.hook({ messages: [{ from, text }] }));
     const next = async () => (await rig.delivery.turns.next("bot", { quietMs: 0 })).items[0]!;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type Chat, type ChatOptions, type ConnectOptions, connect, type Hub } from "../../../hub/client/index.ts";
-import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
+import { proxyOf } from "../../support/hub/servers.ts";
 
 const conversation = "support";
 
@@ -98,8 +98,7 @@ test("a message shows at once, is sent again after an outage, and is stored once
 });
 
 test("a lost response adds no second message", async () => {
-  const proxy = await FaultProxy.open(() => server.port);
-  onTestFinished(() => proxy.close());
+  const proxy = await proxyOf(server);
   const chat = await open("dee", { url: proxy.url });
   await chat.send("one");
   proxy.answersToPass = 0;

@@ -5,7 +5,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { ConcordError, type Hub } from "../../../hub/client/index.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { rewritingProxy } from "../../support/network/rewriting-proxy.ts";
-import { CONNECTS, proxyOf, requestsOf, serverWith, TRANSPORTS } from "./clients.ts";
+import { CONNECTS, requestsOf, TRANSPORTS } from "./clients.ts";
+import { skipTime } from "../../support/hub/clock.ts";
+import { losingResponse, proxyOf, serverWith } from "../../support/hub/servers.ts";
 
 let hub: TestHub;
 beforeAll(async () => void (hub = await startTestHub()));
@@ -13,11 +15,6 @@ afterAll(() => hub[Symbol.asyncDispose]());
 
 const texts = async (person: string) => (await hub.engine.list(person)).items.map((message) => message.text);
 const failure = (code: string, message: RegExp = /./) => ({ code, message: expect.stringMatching(message) as string });
-
-function setClockAhead(ms: number): void {
-  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + ms, shouldAdvanceTime: true });
-  onTestFinished(() => void vi.useRealTimers());
-}
 
 describe.each(TRANSPORTS)("%s", (transport, connect) => {
   const root = (url = hub.url): Promise<Hub> => connect({ url, token: hub.token });
@@ -54,21 +51,14 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
   test("after a lost response, a send, an append and a hook take effect once, and other writes are unknown", async () => {
     const proxy = await proxyOf(hub);
     const client = await root(proxy.url);
-    const losing = async <Result>(call: () => Promise<Result>) => {
-      proxy.answersToPass = proxy.answersLost = 0;
-      const result = call();
-      result.catch(() => undefined);
-      await expect.poll(() => proxy.answersLost).toBeGreaterThan(0);
-      proxy.cut();
-      proxy.answersToPass = Infinity;
-      return result;
-    };
     const to = named("lost");
-    const { person } = await losing(() => client.send({ account: "sandbox", to, text: "sent" }));
-    await losing(() => client.append(person, { text: "appended" }));
-    await losing(() => client.receiveHook("sandbox", { messages: [{ from: to, text: "received" }] }));
+    const { person } = await losingResponse(proxy, () => client.send({ account: "sandbox", to, text: "sent" }));
+    await losingResponse(proxy, () => client.append(person, { text: "appended" }));
+    await losingResponse(proxy, () => client.receiveHook("sandbox", { messages: [{ from: to, text: "received" }] }));
     expect(await texts(person)).toEqual(["received", "appended", "sent"]);
-    await expect(losing(() => client.erase(person))).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
+    await expect(losingResponse(proxy, () => client.erase(person))).rejects.toMatchObject({
+      code: "CONCORD_OUTCOME_UNKNOWN",
+    });
   });
 
   test("a caller's idempotency key can be any text", async () => {
@@ -152,7 +142,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
       [100_000, 2],
       [3_600_000, 3],
     ] as const) {
-      setClockAhead(aheadMs);
+      skipTime(aheadMs);
       await client.list("early");
       await expect.poll(() => token).toHaveResolvedTimes(calls);
     }
@@ -196,7 +186,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     for await (const { data } of following) {
       if (seen.push(data.text) === 3) break;
       if (seen.length === 1) proxy.cut();
-      else setClockAhead(700_000);
+      else skipTime(700_000);
       await server.append(person, { text: String(seen.length) });
     }
     expect([seen, states]).toEqual([

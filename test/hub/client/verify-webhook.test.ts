@@ -3,7 +3,8 @@ import { Webhook } from "standardwebhooks";
 import { expect, test } from "vitest";
 import { verifyWebhook } from "../../../hub/client/index.ts";
 import { startTestHub } from "../../support/hub/hub.ts";
-import { CONNECTS, serverWith } from "./clients.ts";
+import { CONNECTS } from "./clients.ts";
+import { serverWith } from "../../support/hub/servers.ts";
 
 const secretOf = (bytes: number): string => `whsec_${Buffer.alloc(bytes, 250 - bytes).toString("base64")}`;
 const [SECRET, OTHER] = [secretOf(32), secretOf(33)];

@@ -1,7 +1,8 @@
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { MockService } from "../channels/webhook-mock.ts";
 import { ALWAYS, started } from "../../support/hub/delivery.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
+import { skipTime } from "../../support/hub/clock.ts";
 
 test.each(["leave", "expire"] as const)(
   "scheduled messages and uncertain attempts move on when a hub has to %s",
@@ -29,8 +30,7 @@ test.each(["leave", "expire"] as const)(
     expect([await cancel("tried"), await cancel("waits"), await cancel("late")]).toEqual([412, 200, 200]);
     repair();
     await expect.poll(() => channel.texts(to)).toEqual(["tried"]);
-    vi.useFakeTimers({ toFake: ["Date"], now: Date.parse(sendAt), shouldAdvanceTime: true });
-    onTestFinished(() => void vi.useRealTimers());
+    skipTime(3_600_000);
     await expect.poll(() => cluster.store.count({ prefix: "hub/data/tasks" })).toBe(0);
     expect(channel.texts(to)).toEqual(["tried", "kept"]);
   },

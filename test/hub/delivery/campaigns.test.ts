@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { CAMPAIGNS_FOR_ACCOUNT } from "../../../hub/delivery/registry/campaign-states.ts";
 import { DELIVERY_LIMITS } from "../../../hub/delivery/schema.ts";
@@ -10,8 +9,8 @@ import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
 import { FAULTS } from "../../support/hub/faults.ts";
-import { ALWAYS, TestDelivery, NEVER_MS, started } from "../../support/hub/delivery.ts";
-import { SLOWLY } from "../../support/hub/clock.ts";
+import { ALWAYS, NEVER_MS, NO_RETRIES, started, TestDelivery } from "../../support/hub/delivery.ts";
+import { skipTime, SLOWLY } from "../../support/hub/clock.ts";
 
 const DAY_MS = 86_400_000;
 const SPRING = { campaign: "spring" };
@@ -39,11 +38,6 @@ const offer = (rig: TestDelivery, count: number) => rig.sendMany(count, (at) => 
 
 const receipt = (rig: TestDelivery, { address, id }: Message, status: string, error?: object) =>
   rig.receive(rig.channel.hook({ receipts: [{ to: address, id, status, error }] }));
-
-function skip(ms: number): void {
-  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + ms, shouldAdvanceTime: true });
-  onTestFinished(() => void vi.useRealTimers());
-}
 
 const campaignRows = async (rig: TestDelivery) => rig.storage.store.list({ prefix: "hub/data/campaign" });
 
@@ -85,7 +79,7 @@ test.each([1, 2])("a rejected batch to %i people creates no campaign", async (pe
 test("a campaign that was paused for a week, across a restart, still reaches everyone once", async () => {
   const rig = await pausedRig({ graceMs: NEVER_MS });
   await offer(rig, 20);
-  await rig.crash(() => skip(7 * DAY_MS));
+  await rig.crash(() => skipTime(7 * DAY_MS));
   await rig.reached("sent", await rig.send("p0", "Reply"));
   expect(await countsAt(rig)).toEqual({ accepted: 20, sent: 1, failed: 0 });
   await rig.delivery.campaigns.setState("spring", "active");
@@ -155,7 +149,7 @@ test("failed recipients can be listed and retried, and nobody else gets a second
   expect([...first.items, ...second.items].map(({ address }) => address).sort()).toEqual(["p1", "p2", "p3", "p4"]);
   await expect(campaigns.retry("spring", { reasons: ["templates"] })).rejects.toThrow("reasons[0] must be one of");
 
-  skip(2 * DAY_MS);
+  skipTime(2 * DAY_MS);
   const reports = await Promise.all([1, 2].map(() => campaigns.retry("spring", { reasons: ["template"] })));
   expect(reports[0]!.retried + reports[1]!.retried).toBe(2);
   expect(await campaigns.retry("spring")).toEqual({ retried: 1 });
@@ -269,7 +263,7 @@ test("a message that expired while its hub was down for weeks is counted", async
   const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
   rig.channel.fault("hang");
   const message = await rig.send("ann", "Offer", SPRING);
-  await rig.crash(() => skip(14 * DAY_MS));
+  await rig.crash(() => skipTime(14 * DAY_MS));
   await rig.reached("failed", message);
   expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 0, failed: 1, expired: 1 });
 });
@@ -315,7 +309,7 @@ test("after a restore, the counts follow the histories", async () => {
 });
 
 test("a restore pauses the campaigns that have waiting messages, and no others", async () => {
-  const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+  const rig = await TestDelivery.open(NO_RETRIES);
   const stateOf = async (name: string) => (await rig.delivery.campaigns.get(name)).state;
   await rig.reached("sent", await rig.send("ann", "Offer", { campaign: "winter" }));
   const repair = rig.channel.fault({ respond: { status: 429 } }, ALWAYS);
@@ -342,9 +336,8 @@ test("cancelling a campaign after a restore sends nothing, and calls only certai
   const rig = await pausedRig();
   await offer(rig, 2);
   await rig.send("bob", "Offer", { ...SPRING, sendAt: new Date(Date.now() + DAY_MS).toISOString() });
-  await (
-    await rig.backUpStore()
-  )();
+  const restore = await rig.backUpStore();
+  await restore();
   await rig.send("eve", "Offer", SPRING);
   await rig.delivery.campaigns.setState("spring", "cancelled");
   await settle(rig, { sent: 1, failed: 4, cancelled: 2, expired: 2 });
@@ -372,10 +365,7 @@ test("with a full store, the counts can be read and a recipient can be erased", 
   await settle(rig, { sent: 2 });
   await rig.checkpoint();
   const { id } = (await rig.engine.keyOf(rig.engine.pseudonymOf("shop:p0")))!;
-  const fill = async (): Promise<never> => {
-    for (let at = 0; ; at++) await rig.storage.store.put(`filler/${at}`, randomBytes(100_000));
-  };
-  await expect(fill()).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  await rig.storage.fillStore();
   await rig.engine.erase("shop:p0");
   expect((await campaignRows(rig)).filter(({ key }) => key.includes(id))).toEqual([]);
   expect(await countsAt(rig)).toEqual({ accepted: 0, sent: 2, failed: 0 });
@@ -386,10 +376,10 @@ test("a finished campaign goes away after 30 days, and its name starts anew", as
   rig.channel.fault(rejection("content"), { address: "p0" });
   const [, old] = await offer(rig, 2);
   await settle(rig, { sent: 1, failed: 1, content: 1 });
-  skip(29 * DAY_MS);
+  skipTime(29 * DAY_MS);
   await rig.delivery.campaigns.prune(new AbortController().signal);
   await settle(rig, { sent: 1, failed: 1, content: 1 });
-  skip(2 * DAY_MS);
+  skipTime(2 * DAY_MS);
   await rig.delivery.campaigns.prune(new AbortController().signal);
   expect((await campaignRows(rig)).map(({ key }) => key)).toEqual(["hub/data/campaigns"]);
   await rig.send("ann", "Offer", SPRING);
@@ -401,7 +391,7 @@ test("a campaign with a waiting message stays, and the rows of its finished mess
   const rig = await pausedRig();
   await offer(rig, 1);
   await countsAt(rig);
-  skip(60 * DAY_MS);
+  skipTime(60 * DAY_MS);
   await rig.delivery.campaigns.prune(new AbortController().signal);
   expect((await campaignRows(rig)).filter(({ key }) => key.includes("messages"))).toHaveLength(1);
   await receipt(rig, (await rig.history("shop:first"))[0]!, "read");

@@ -7,9 +7,8 @@ import { Prng } from "../../support/prng.ts";
 import type { Fault } from "../channels/mock.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { FAULTS } from "../../support/hub/faults.ts";
-import { ALWAYS, TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
+import { ALWAYS, NEVER_MS, NO_RETRIES, TestDelivery } from "../../support/hub/delivery.ts";
 
-const NO_RETRIES = { retryMs: NEVER_MS, retryMaxMs: NEVER_MS };
 const CANCELLED = { status: "failed", error: { reason: "cancelled" } };
 const TOO_MANY: Fault = { respond: { status: 429 } };
 const KINDS = [
@@ -90,9 +89,8 @@ test("after a restore, only a message that is not due yet can be cancelled", asy
   const later = await rig.send("ann", "Later", { sendAt: new Date(Date.now() + NEVER_MS).toISOString() });
   await expect.poll(() => rig.channel.requests.length).toBe(1);
   await rig.restart();
-  await (
-    await rig.backUpStore()
-  )();
+  const restore = await rig.backUpStore();
+  await restore();
   expect(await settled(rig, due)).toEqual(UNCERTAIN);
   expect(await settled(rig, later)).toMatchObject(CANCELLED);
   expect(await settled(rig, await rig.send("ann", "New"))).toMatchObject(CANCELLED);

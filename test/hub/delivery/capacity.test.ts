@@ -1,11 +1,8 @@
-import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { ALWAYS, TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
+import { ALWAYS, NO_RETRIES, TestDelivery } from "../../support/hub/delivery.ts";
 
 const MIB = 1024 * 1024;
-/** A dead channel or endpoint is not tried again, which would only cost time. */
-const NO_RETRIES = { retryMs: NEVER_MS, retryMaxMs: NEVER_MS };
 
 async function write(rig: TestDelivery, mebibytes: number): Promise<void> {
   const messages = Array.from({ length: 8 * mebibytes }, () => ({ text: "x".repeat(MIB / 8) }));
@@ -38,8 +35,7 @@ describe("the queues stay within the store", () => {
     (await rig.addEndpoint()).fault("fail", ALWAYS);
     await write(rig, 2);
     await rig.checkpoint();
-    const fill = () => store.put(crypto.randomUUID(), randomBytes(MIB / 4)).catch((error: unknown) => error);
-    await expect.poll(fill).toMatchObject({ code: "CONCORD_NO_SPACE" });
+    await rig.storage.fillStore();
     rig.space = { quotaBytes: 8 * MIB, usedBytes: 8 * MIB };
     await expect.poll(() => store.count({ prefix: "hub/data/tasks/" })).toBe(0);
     await store.compact(store.status().revision);
@@ -51,14 +47,10 @@ describe("the queues stay within the store", () => {
     const rig = await TestDelivery.open({}, {}, {}, { quotaBytes: 2 * MIB });
     const { store } = rig.storage;
     await rig.reached("sent", await rig.send("1", "Before"));
-    await rig.restart(async () => {
-      const fill = () =>
-        store.put(`other/${crypto.randomUUID()}`, randomBytes(MIB / 4)).catch((error: unknown) => error);
-      await expect.poll(fill).toMatchObject({ code: "CONCORD_NO_SPACE" });
-    });
+    let freeSpace!: () => Promise<unknown>;
+    await rig.restart(async () => (freeSpace = await rig.storage.fillStore()));
     expect(await rig.history("shop:1")).toMatchObject([{ text: "Before" }]);
-    await store.delete({ prefix: "other/" });
-    await store.compact(store.status().revision);
+    await freeSpace();
     await expect.poll(() => store.status().alarms).toEqual([]);
     await rig.reached("sent", await rig.send("1", "After"));
   });

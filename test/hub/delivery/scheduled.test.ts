@@ -1,17 +1,10 @@
 import { randomBytes, randomUUID } from "node:crypto";
-import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { ALWAYS, TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
+import { describe, expect, test } from "vitest";
+import { ALWAYS, NO_RETRIES, TestDelivery } from "../../support/hub/delivery.ts";
+import { skipTime } from "../../support/hub/clock.ts";
 
 const [HOUR_MS, DAY_MS, MIB] = [3_600_000, 86_400_000, 1024 * 1024];
 const inMs = (ms: number): string => new Date(Date.now() + ms).toISOString();
-
-/** Moves the wall clock forward. It keeps running. */
-function skip(ms: number): void {
-  const now = Date.now() + ms;
-  vi.useRealTimers();
-  vi.useFakeTimers({ toFake: ["Date"], now, shouldAdvanceTime: true });
-  onTestFinished(() => void vi.useRealTimers());
-}
 
 async function rowsOf(rig: TestDelivery): Promise<number> {
   await rig.checkpoint();
@@ -22,7 +15,7 @@ async function rowsOf(rig: TestDelivery): Promise<number> {
 async function schedulerHasRun(rig: TestDelivery): Promise<void> {
   const probe = await rig.send("probe", "Probe", { sendAt: inMs(5000) });
   await rig.checkpoint();
-  skip(5000);
+  skipTime(5000);
   await rig.reached("sent", probe);
 }
 
@@ -34,10 +27,10 @@ test("a message 60 days ahead neither fires early nor expires, and holds up no o
   expect(Date.parse(reminder.expires!) - Date.parse(sendAt)).toBe(2 * HOUR_MS);
   await rig.reached("sent", await rig.send("ann", "Reply"));
   await rig.drained();
-  skip(60 * DAY_MS - HOUR_MS);
+  skipTime(60 * DAY_MS - HOUR_MS);
   await schedulerHasRun(rig);
   expect(rig.channel.texts("ann")).toEqual(["Reply"]);
-  skip(2 * HOUR_MS);
+  skipTime(2 * HOUR_MS);
   await rig.reached("sent", reminder);
   expect(rig.channel.texts("ann")).toEqual(["Reply", "Reminder"]);
   await expect.poll(() => rowsOf(rig)).toBe(0);
@@ -58,7 +51,7 @@ test("a repeat returns the same message, also after its time has passed", async 
   const rig = await TestDelivery.open();
   const fields = { sendAt: inMs(DAY_MS) };
   const first = await rig.send("ann", "Once", fields, "key");
-  skip(DAY_MS);
+  skipTime(DAY_MS);
   await rig.reached("sent", first);
   expect(await rig.send("ann", "Once", fields, "key")).toMatchObject({ id: first.id, status: "sent" });
   await expect(rig.send("ann", "Once", { sendAt: inMs(DAY_MS) }, "key")).rejects.toThrow("already used");
@@ -69,7 +62,7 @@ test("due messages go out in the order of their times, behind those that wait in
   await rig.sendMany(3, (at) => ({ to: "ann", sendAt: inMs((3 - at) * HOUR_MS) }));
   const release = rig.channel.hold();
   await rig.sendMany(2, (at) => ({ to: "ann", text: `Reply ${at}` }));
-  skip(4 * HOUR_MS);
+  skipTime(4 * HOUR_MS);
   await expect.poll(async () => (await rig.delivery.accounts.get("shop")).waiting).toBe(5);
   release();
   await expect.poll(() => rig.channel.texts("ann")).toEqual(["Reply 0", "Reply 1", "2", "1", "0"]);
@@ -89,7 +82,7 @@ test.each(["restart", "crash", "restore"] as const)(
     await rig.engine.flush();
     await (kind === "restore" ? restore() : rig[kind]());
     await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/tasks-parked/" })).toBe(2);
-    await rig.restart(() => skip(9 * DAY_MS + HOUR_MS));
+    await rig.restart(() => skipTime(9 * DAY_MS + HOUR_MS));
     await rig.reached("sent", kept!);
     expect(await rig.reached("failed", late!)).toMatchObject({ error: { reason: "expired" } });
     expect(rig.channel.texts("ann")).toEqual(["Welcome", "0"]);
@@ -97,7 +90,7 @@ test.each(["restart", "crash", "restore"] as const)(
 );
 
 test("parked rows and marks that were saved with another number of partitions move to their partition", async () => {
-  const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+  const rig = await TestDelivery.open(NO_RETRIES);
   const { store } = rig.storage;
   const keys = async () => (await store.list({ prefix: "hub/data/tasks-" })).map(({ key }) => key);
   rig.channel.fault("fail", { address: "bob", ...ALWAYS });
@@ -110,7 +103,7 @@ test("parked rows and marks that were saved with another number of partitions mo
       await store.put(key.replace("/1/0/", "/16/11/"), value).then(() => store.delete(key));
   });
   expect(await keys()).toEqual(before);
-  skip(HOUR_MS);
+  skipTime(HOUR_MS);
   await rig.reached("sent", reminder);
 });
 
@@ -140,7 +133,7 @@ describe("with many messages or much time", () => {
     await rig.checkpoint();
     for (const bytes of [MIB / 4, 1024, 1])
       while (await store.put(`other/${randomUUID()}`, randomBytes(bytes)).catch(() => false));
-    skip(HOUR_MS);
+    skipTime(HOUR_MS);
     await expect.poll(() => rig.errors).toContain("A task failed and will be retried");
     expect(rig.channel.requests).toEqual([]);
     await store.delete({ prefix: "other/" });
@@ -153,16 +146,16 @@ describe("with many messages or much time", () => {
     const rig = await TestDelivery.open({}, {}, { keepHistoryMs: 10 * DAY_MS });
     await rig.reached("sent", await rig.send("ann", "Old"));
     const reminder = await rig.send("ann", "Reminder", { sendAt: inMs(30 * DAY_MS) });
-    skip(30 * DAY_MS);
+    skipTime(30 * DAY_MS);
     await rig.reached("sent", reminder);
     await rig.restart();
     await expect.poll(() => rig.history("shop:ann")).toMatchObject([{ text: "Reminder" }]);
-    await rig.restart(() => skip(11 * DAY_MS));
+    await rig.restart(() => skipTime(11 * DAY_MS));
     await expect.poll(() => rig.history("shop:ann")).toEqual([]);
   });
 
   test("scheduled messages stop at their share of the store, and leave room for replies even when all are due", async () => {
-    const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+    const rig = await TestDelivery.open(NO_RETRIES);
     rig.space = { quotaBytes: 2 * MIB, usedBytes: MIB };
     const fill = () =>
       rig.sendMany(500, (at) => ({ to: `p${at % 50}`, sendAt: inMs(HOUR_MS) })).catch((error: unknown) => error);
@@ -172,7 +165,7 @@ describe("with many messages or much time", () => {
     });
     await rig.reached("sent", await rig.send("ann", "Before"));
     const repair = rig.channel.fault("fail", ALWAYS);
-    await rig.restart(() => skip(2 * HOUR_MS));
+    await rig.restart(() => skipTime(2 * HOUR_MS));
     await expect.poll(async () => (await rig.delivery.accounts.get("shop")).state).toBe("paused");
     await rig.send("ann", "Meanwhile");
     const total = await rig.storage.store.count({ prefix: "hub/data/tasks-parked/" });

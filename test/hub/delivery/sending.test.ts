@@ -3,7 +3,7 @@ import { rowFor } from "../../../hub/delivery/context.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { ALWAYS, TestDelivery, NEVER_MS } from "../../support/hub/delivery.ts";
+import { ALWAYS, NEVER_MS, NO_RETRIES, TestDelivery } from "../../support/hub/delivery.ts";
 
 const UNAUTHORIZED = { respond: { status: 401 } };
 const code = (name: string) => ({ code: `CONCORD_${name}` });
@@ -63,7 +63,7 @@ test("an account's own send rate and a message's bulk flag reach the queue", asy
 });
 
 test("an account whose token has expired keeps its messages until it gets a new one", async () => {
-  const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+  const rig = await TestDelivery.open(NO_RETRIES);
   const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
   const old = whatsapp.token;
   whatsapp.token = "EAAanother-token";
@@ -91,7 +91,7 @@ describe("a message expires", () => {
   });
 
   test("on a paused account after a day, and names the problem", async () => {
-    const rig = await TestDelivery.open({ retryMs: NEVER_MS, retryMaxMs: NEVER_MS });
+    const rig = await TestDelivery.open(NO_RETRIES);
     rig.channel.fault(UNAUTHORIZED, ALWAYS);
     const first = await rig.send("ann", "first");
     await expect.poll(async () => (await rig.delivery.accounts.get("shop")).state).toBe("attention");

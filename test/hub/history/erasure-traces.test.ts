@@ -3,13 +3,14 @@ import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { History } from "../../../hub/history/index.ts";
-import { FakeBucket } from "../../support/aws/fake-bucket.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { type Fields, send, startTestHub } from "../../support/hub/hub.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { Decrypter, type Piece, piecesOfFile, piecesOfFolder, tracesOf } from "./traces.ts";
 import { SLOWLY } from "../../support/hub/clock.ts";
+import { newBucket } from "../../support/hub/servers.ts";
+import { started } from "../../support/hub/delivery.ts";
 
 // A person uses every feature and is then removed. Nothing on the disk, in the bucket or in a new backup may have their
 // key, name, addresses or text, not even after decrypting all that the key file and the keys there can decrypt.
@@ -42,10 +43,8 @@ const P = `/v1/people/${NAME}`;
 const ROWS = ["tasks-parked/", "campaign-messages/", "campaign-failed/"];
 
 async function startShop(keepHistoryMs?: number) {
-  const bucket = await FakeBucket.open();
-  const [whatsApp, app] = [await new MockWhatsApp().start(), await new MockService().start()];
-  onTestFinished(() => bucket.close());
-  for (const mock of [whatsApp, app]) onTestFinished(() => mock[Symbol.asyncDispose]());
+  const bucket = await newBucket();
+  const [whatsApp, app] = [await started(new MockWhatsApp()), await started(new MockService())];
   const place = { dataDir: temporaryFolder(), history: "s3://bucket/history", env: bucket.env };
   const hub = await startTestHub({ ...place, engine: { keepHistoryMs } });
   const watching = new AbortController();

@@ -3,18 +3,20 @@ import { mkdir, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { ROUTES } from "../../../hub/api/routes.ts";
 import { decompress } from "../../../node/audit/decompress.ts";
 import { Child } from "../../support/child.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { runCommand } from "../../support/command.ts";
-import { SpanReceiver } from "../../support/network/span-receiver.ts";
+import type { SpanReceiver } from "../../support/network/span-receiver.ts";
 import { MockTelegram, telegramError } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { type Fields, send } from "../../support/hub/hub.ts";
 import { rowsOfParquet, withoutFinalZeros } from "./traces.ts";
+import { newSpanReceiver } from "../../support/hub/servers.ts";
+import { started } from "../../support/hub/delivery.ts";
 
 // Names, addresses, content and secrets are never stored, logged or traced in plain text.
 
@@ -155,10 +157,9 @@ async function misuse(url: string, root: string, personToken: string): Promise<v
 
 /** Mock channels and an application, which outlive a hub. Their errors quote what they were sent. */
 async function startChannels() {
-  const telegram = await new MockTelegram(`123456:${unique("bot")}`).start();
-  const whatsApp = await new MockWhatsApp().start();
-  const [service, app] = [await new MockService().start(), await new MockService().start()];
-  for (const mock of [telegram, whatsApp, service, app]) onTestFinished(() => mock[Symbol.asyncDispose]());
+  const telegram = await started(new MockTelegram(`123456:${unique("bot")}`));
+  const whatsApp = await started(new MockWhatsApp());
+  const [service, app] = [await started(new MockService()), await started(new MockService())];
   const { chat, handle, text } = SECRETS;
   telegram.chooseFault = (_, { body }) =>
     body.includes("reject")
@@ -268,8 +269,7 @@ async function readAll(folder: string): Promise<[string, Buffer][]> {
 async function leaks(misused: "SIGKILL" | "SIGTERM", ...flags: string[]): Promise<string[]> {
   const folder = temporaryFolder();
   await mkdir(join(folder, "tmp"));
-  const receiver = await SpanReceiver.open();
-  onTestFinished(() => receiver.close());
+  const receiver = await newSpanReceiver();
   const channels = await startChannels();
   const found = new Set<string>();
   const search = (secrets: object, places: [string, Buffer][]) => {

@@ -1,16 +1,14 @@
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { checkedRemote } from "../../../hub/history/client/remote-checks.ts";
 import type { ConnectOptions } from "../../../hub/history/client/remote-connection.ts";
 import { ConcordError } from "../../../common/errors.ts";
-import { FaultProxy } from "../../support/network/fault-proxy.ts";
 import { startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { PATH_REWRITES, rewritingProxy } from "../../support/network/rewriting-proxy.ts";
+import { losingResponse, proxyOf, serverWith } from "../../support/hub/servers.ts";
+import { skipTime } from "../../support/hub/clock.ts";
 
 let hub: TestHub;
 beforeAll(async () => void (hub = await startTestHub()));
@@ -24,49 +22,32 @@ function connect(options: Partial<ConnectOptions> = {}) {
 
 const texts = async (person: string) => (await hub.engine.list(person)).items.map((message) => message.text);
 
-/** `losing` runs a call that the hub handles, but whose first response never arrives. */
-async function lossyConnection() {
-  const proxy = await FaultProxy.open(() => hub.port);
-  onTestFinished(() => proxy.close());
-  const losing = async <Result>(call: () => Promise<Result>) => {
-    const requests = () => hub.log.filter((line) => "route" in line).length;
-    const before = requests();
-    proxy.answersToPass = 0;
-    const result = call();
-    result.catch(() => undefined);
-    await expect.poll(requests).toBeGreaterThan(before);
-    proxy.cut();
-    proxy.answersToPass = Infinity;
-    return result;
-  };
-  return { remote: connect({ url: proxy.url }), losing };
-}
-
-async function foreignServer(listener: RequestListener) {
-  const server = createServer(listener);
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => server.close().closeAllConnections());
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
-
 test("after a lost response, appends, deltas and deletions take effect once", async () => {
-  const { remote, losing } = await lossyConnection();
-  const { messages, added } = await losing(() => remote.append("lost", [{ text: "a", status: "open" }]));
+  const proxy = await proxyOf(hub);
+  const remote = connect({ url: proxy.url });
+  const { messages, added } = await losingResponse(proxy, () => remote.append("lost", [{ text: "a", status: "open" }]));
   const { id } = messages[0]!;
-  await losing(() => remote.update("lost", id, { delta: "b", offset: 1 }));
-  await losing(() => remote.update("lost", id, { status: "complete" }));
-  expect([added, (await losing(() => remote.list("lost"))).changed, await texts("lost")]).toEqual([1, 3, ["ab"]]);
-  await losing(() => remote.delete("lost", id));
+  await losingResponse(proxy, () => remote.update("lost", id, { delta: "b", offset: 1 }));
+  await losingResponse(proxy, () => remote.update("lost", id, { status: "complete" }));
+  expect([added, (await losingResponse(proxy, () => remote.list("lost"))).changed, await texts("lost")]).toEqual([
+    1,
+    3,
+    ["ab"],
+  ]);
+  await losingResponse(proxy, () => remote.delete("lost", id));
   expect(await texts("lost")).toEqual([]);
 });
 
 test("after a lost response, other writes have an unknown outcome", async () => {
-  const { remote, losing } = await lossyConnection();
+  const proxy = await proxyOf(hub);
+  const remote = connect({ url: proxy.url });
   await remote.append("unknown", [{ id: "m", text: "a", status: "open" }]);
   const unknown = { code: "CONCORD_OUTCOME_UNKNOWN" };
-  await expect(losing(() => remote.update("unknown", "m", { delta: "b" }))).rejects.toMatchObject(unknown);
+  await expect(losingResponse(proxy, () => remote.update("unknown", "m", { delta: "b" }))).rejects.toMatchObject(
+    unknown,
+  );
   expect(await texts("unknown")).toEqual(["ab"]);
-  await expect(losing(() => remote.erase("unknown"))).rejects.toMatchObject(unknown);
+  await expect(losingResponse(proxy, () => remote.erase("unknown"))).rejects.toMatchObject(unknown);
 });
 
 test("a request to a busy hub is retried until the time limit, and an upload keeps its content meanwhile", async () => {
@@ -97,12 +78,7 @@ test("follow and append go on across restarts without a gap or a repeat", async 
 });
 
 test("follow takes a new token from its file when the old one expires, and fails without one", async () => {
-  const tokenOf = async (ttlSeconds: number) =>
-    (
-      (await (await hub.fetch("POST", "/v1/people/renewed/tokens", { json: { ttlSeconds } })).json()) as {
-        token: string;
-      }
-    ).token;
+  const tokenOf = (ttlSeconds: number) => hub.personToken("renewed", { ttlSeconds });
   const [short, long] = [await tokenOf(600), await tokenOf(7200)];
   const tokenFile = join(hub.dataDir, "token");
   writeFileSync(tokenFile, short);
@@ -111,8 +87,7 @@ test("follow takes a new token from its file when the old one expires, and fails
   );
   await Promise.all(followings.map(({ started }) => started));
   writeFileSync(tokenFile, long);
-  vi.useFakeTimers({ toFake: ["Date"], now: Date.now() + 700_000 });
-  onTestFinished(() => void vi.useRealTimers());
+  skipTime(700_000);
   await hub.engine.append("renewed", [{ text: "a" }]);
   expect(await Promise.allSettled(followings.map((each) => each[Symbol.asyncIterator]().next()))).toMatchObject([
     { value: { value: { data: { text: "a" } } } },
@@ -136,7 +111,7 @@ test("names survive a proxy that rewrites paths and adds a prefix", async () => 
 
 test("a wrong address fails immediately, and is never mistaken for an empty history", async () => {
   await expect(connect({ url: `${hub.url}/v1` }).get("ann", "m")).rejects.toThrow("There is no route");
-  const page = await foreignServer((_, response) => response.end("<html>"));
+  const page = await serverWith((_, response) => response.end("<html>"));
   await expect(connect({ url: page }).erase("ann")).rejects.toThrow("not as a hub");
   const api = await hub.serve({});
   await api.close();
@@ -145,10 +120,10 @@ test("a wrong address fails immediately, and is never mistaken for an empty hist
 });
 
 test("a silent hub makes a read time out, and leaves a write unknown", async () => {
-  const remote = connect({ url: await foreignServer(() => undefined), timeoutMs: 100 });
+  const remote = connect({ url: await serverWith(() => undefined), timeoutMs: 100 });
   await expect(remote.list("ann")).rejects.toMatchObject({ code: "CONCORD_TIMEOUT" });
   let received = 0;
-  const closing = connect({ url: await foreignServer(() => (received += 1)) });
+  const closing = connect({ url: await serverWith(() => (received += 1)) });
   const append = closing.append("ann", [{ text: "a" }]);
   await expect.poll(() => received).toBe(1);
   await closing.close();

@@ -15,7 +15,7 @@ import { Concord } from "../../../node/index.ts";
 import { restoreByHand } from "../../support/hub/backups.ts";
 import { allPages, textsOf } from "../../support/hub/reading.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { FakeBucket } from "../../support/aws/fake-bucket.ts";
+import { newBucket } from "../../support/hub/servers.ts";
 
 let root: string;
 let dataDir: string;
@@ -468,8 +468,7 @@ describe("opening", () => {
 
 describe("a bucket", () => {
   test("has the files and attachments, and a retry needs only the footers", async () => {
-    const bucket = await FakeBucket.open();
-    onTestFinished(() => bucket.close());
+    const bucket = await newBucket();
     const options = { history: "s3://bucket/chats", env: bucket.env };
     const first = await open(options);
     const file = await first.upload("ann", bytesOf("content"), { name: "a" });
@@ -490,8 +489,7 @@ describe("a bucket", () => {
   });
 
   test("while it rejects writes, changes wait in the journal up to a limit, and are flushed afterwards", async () => {
-    const bucket = await FakeBucket.open();
-    onTestFinished(() => bucket.close());
+    const bucket = await newBucket();
     // With this many partitions, each has a limit of only 256 KiB.
     const engine = await open({ history: "s3://bucket/chats", env: bucket.env, partitions: 1024 });
     bucket.answers = (request) =>

@@ -99,8 +99,7 @@ export function securitySuite(cluster: () => KafkaCluster): void {
       return journal;
     };
     const journal = await open();
-    for (const text of ["trimmed", "before"]) await journal.append(P0, bytes(text));
-    await journal.trim(P0, 1);
+    for (const text of ["first", "before"]) await journal.append(P0, bytes(text));
     await kafka.brokers[0]!.kill();
     const calls = [journal.end(P0), journal.append(P0, bytes("during"), 2), texts(journal, P0, 2, 1)];
     const reason = { code: "CONCORD_UNREACHABLE", retryable: true };
@@ -110,6 +109,6 @@ export function securitySuite(cluster: () => KafkaCluster): void {
     // The first journal signs in again by itself.
     expect(await journal.append(P0, bytes("after"), 2)).toBe(2);
     expect(await (await open()).append(P0, bytes("new"))).toBe(3);
-    expect(await texts(journal, P0, 1, 3)).toEqual(["1 before", "2 after", "3 new"]);
+    expect(await texts(journal, P0, 0, 4)).toEqual(["0 first", "1 before", "2 after", "3 new"]);
   });
 }

@@ -4,9 +4,9 @@ import { unzipSync } from "fflate";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Message } from "../../../hub/history/index.ts";
 import type { TurnContext, TurnPage } from "../../../hub/delivery/turn-schema.ts";
-import { runCommand } from "../../support/command.ts";
 import { ALL_VERBS, of, openShop, type Shop } from "../../support/hub/shop.ts";
 import type { Fields } from "../../support/hub/hub.ts";
+import { auditLines } from "../../support/hub/command.ts";
 
 let shop: Shop;
 beforeAll(async () => void (shop = await openShop()));
@@ -51,14 +51,10 @@ test("a link grants no permission, and the audit log has each link and each hist
   const pseudonymOf = async (name: string) =>
     (await shop.root(`GET ${of(name)}/pseudonym`)).json["pseudonym"] as string;
   const [first, middle] = [await pseudonymOf("web:1"), await pseudonymOf("crm:1")];
-  const linesFor = async (pseudonym: string) => {
-    const argv = ["audit", "query", join(shop.hub.dataDir, "audit"), "--for-key", pseudonym, "-o", "json"];
-    const { lines } = JSON.parse((await runCommand(argv)).out) as { lines: Fields[] };
-    return lines.filter(({ operation, outcome }) => operation !== "pseudonym" && outcome === "ok");
-  };
   const last = await pseudonymOf("web:2");
+  const isAction = ({ operation, outcome }: Fields) => operation !== "pseudonym" && outcome === "ok";
   await expect
-    .poll(() => linesFor(last))
+    .poll(async () => (await auditLines(shop.hub, "--for-key", last)).filter(isAction))
     .toMatchObject([
       { operation: "link", target: { other: middle } },
       { operation: "export", user: "web", target: { linkedTo: first } },

@@ -1,4 +1,3 @@
-import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
@@ -120,16 +119,14 @@ test("a restored store does not bring back the link to an erased history", async
 
 test("a full store rejects a link, and still erases linked histories", async () => {
   await using rig = await open(["a", "b", "kept", "d"], { quotaBytes: 2 ** 21 });
-  const { engine, store } = rig;
+  const { engine } = rig;
   await chain(engine, "a", "b", "kept");
-  await expect(async () => {
-    for (let at = 0; at < 100; at++) await store.put(`filler/${at}`, randomBytes(2 ** 18));
-  }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  const freeSpace = await rig.fillStore();
   await expect(engine.link("a", "d")).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
   const report = await engine.erase("a", {}, { may: (name) => name === "b" });
   expect(report).toMatchObject({ messages: 2, linked: ["b"], others: ["kept"] });
   expect(await engine.links.readable("kept")).toEqual([]);
-  await store.compact((await store.delete({ prefix: "filler/" })).revision);
+  await freeSpace();
   await rig.restart();
   await expect.poll(async () => (await profileOf(rig.engine, "kept"))?.links, SLOWLY).toBeUndefined();
 });

@@ -4,12 +4,11 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { History } from "../../../hub/history/index.ts";
-import { runCommand } from "../../support/command.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
 import { TestDelivery, started } from "../../support/hub/delivery.ts";
-import type { Fields } from "../../support/hub/hub.ts";
 import { of, openShop, type Shop } from "../../support/hub/shop.ts";
+import { auditLines } from "../../support/hub/command.ts";
 
 const ANN = "whatsapp:4915123456789";
 const changedTo = (number: string) => ({ type: "system", system: { type: "user_changed_number", wa_id: number } });
@@ -142,8 +141,7 @@ describe("an erasure", () => {
     expect(await shop.texts(person)).toEqual([]);
 
     const { pseudonym } = (await shop.root(`GET ${of(person)}/pseudonym`)).json;
-    const query = ["audit", "query", join(shop.hub.dataDir, "audit"), "--for-key", String(pseudonym), "-o", "json"];
-    const lines = async () => (JSON.parse((await runCommand(query)).out) as { lines: Fields[] }).lines;
+    const lines = () => auditLines(shop.hub, "--for-key", String(pseudonym));
     await expect.poll(async () => (await lines())[0]).toMatchObject({ operation: "erase", target: { found: true } });
 
     await shop.fromWhatsApp("15555550121", "next owner");

@@ -1,6 +1,8 @@
+import { join } from "node:path";
 import { HUB_COMMANDS, hubAdviceFor } from "../../../hub/cli/hub.ts";
 import { Child, type ChildOptions } from "../child.ts";
 import { type CommandOptions, type CommandResult, runCommand } from "../command.ts";
+import type { Fields } from "./hub.ts";
 
 /** Runs a command of `concord hub` in this process. */
 export const runHubCommand = (argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> =>
@@ -13,6 +15,12 @@ export const runAtHub = (
   options: CommandOptions = {},
 ): Promise<CommandResult> =>
   runHubCommand(argv, { ...options, env: { CONCORD_HUB_URL: url, CONCORD_HUB_DATA_DIR: dataDir, ...options.env } });
+
+/** Returns the lines of a hub's audit log that `concord audit query` finds with these flags. */
+export async function auditLines({ dataDir }: { readonly dataDir: string }, ...flags: string[]): Promise<Fields[]> {
+  const { out } = await runCommand(["audit", "query", join(dataDir, "audit"), ...flags, "-o", "json"]);
+  return (JSON.parse(out) as { lines: Fields[] }).lines;
+}
 
 /** Starts the built `concord hub`, and waits until it is ready. `startTestHub` is much cheaper. */
 export async function startHubProcess(flags: readonly string[], options: ChildOptions) {

@@ -52,7 +52,7 @@ export class TestHistory extends StorageFaults implements AsyncDisposable {
     await this.recover();
   }
 
-  /** Fills a store that has a quota of 2 MiB, and returns the function that frees the space again. */
+  /** Fills a store that has a quota of a few MiB, and returns the function that frees the space again. */
   async fillStore(): Promise<() => Promise<unknown>> {
     const { store } = this;
     await expect(async () => {

@@ -104,7 +104,10 @@ function startBots(run: Run): Child[] {
     const hub = run.hubs[at % run.hubs.length]!;
     const args = [join(import.meta.dirname, "bot.ts"), hub.url, hub.authorization.replace("Bearer ", "")];
     // A bot would exit at once while its hub is down.
-    while ((await run.waitFor("a bot's hub", () => run.parts.disposed || (hub.isListening && hub.isReady()))) && !run.parts.disposed)
+    while (
+      (await run.waitFor("a bot's hub", () => run.parts.disposed || (hub.isListening && hub.isReady()))) &&
+      !run.parts.disposed
+    )
       await (workers[at] = startLogged(args, { log: join(run.options.directory, "bots.log") })).exited;
   };
   run.parts.defer(async () => {
