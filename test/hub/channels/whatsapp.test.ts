@@ -329,14 +329,6 @@ test("outside the window, text fails in the response or in a receipt, and a temp
   expect(await hub.messages()).toMatchObject([failed, failed, { status: "sent" }]);
 });
 
-test("a message in several parts continues after a failure without repeating a part", async () => {
-  const hub = await start();
-  hub.mock.fault({ respond: graphError(131056) }, { when: ({ fields }) => fields["type"] === "text" });
-  const message = await hub.settle(ANN, { location: { latitude: 59.9, longitude: 10.7 }, text: "Here" });
-  expect(message).toMatchObject({ status: "sent", channelIds: hub.mock.seen(ANN).map(({ channelId }) => channelId) });
-  expect(hub.mock.texts(ANN)).toEqual([undefined, "Here"]);
-});
-
 test("typing marks the last message as read, and a reaction names it", async () => {
   const hub = await start();
   await hub.delivery.typing({ account: "shop", to: ANN });

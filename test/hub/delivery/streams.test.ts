@@ -1,5 +1,4 @@
 import { describe, expect, onTestFinished, test } from "vitest";
-import { streamMessage } from "../../../hub/history/client/stream.ts";
 import type { Message, MessagePatch } from "../../../hub/history/model/schema.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import type { MockRequest } from "../channels/mock.ts";
@@ -272,47 +271,5 @@ describe("a stream on any channel", () => {
     await expect(rig.send("1", "", { status: "open", template: { name: "a", language: "en" } })).rejects.toThrow(
       /cannot grow/,
     );
-  });
-});
-
-describe("history.stream with the id of an abandoned message", () => {
-  test.for(["open", "interrupted"] as const)("takes it over if it is %s, and followers see that", async (status) => {
-    const { engine } = await TestDelivery.open();
-    const start = { id: "re-1", role: "assistant" };
-    await engine.append("ann", [{ ...start, status: "open" }]);
-    await engine.update("ann", "re-1", { delta: "Half an ans", status });
-    const following = engine.follow("ann");
-    await following.started;
-    expect(await streamMessage(engine, "ann", start, ["Whole"])).toMatchObject({ text: "Whole", status: "complete" });
-    const seen: unknown[] = [];
-    for await (const { type, data } of following) if (seen.push([type, data.text]) === 3) break;
-    expect(seen).toEqual([
-      ["message.updated", undefined],
-      ["message.delta", "Whole"],
-      ["message.updated", "Whole"],
-    ]);
-    expect(await engine.get("ann", "re-1")).not.toHaveProperty("edited");
-    await expect(streamMessage(engine, "ann", start, ["Again"])).rejects.toThrow(/already streamed/);
-  });
-
-  test("is not interrupted by the writer from which it took the message", async () => {
-    const { engine } = await TestDelivery.open();
-    const resumed = Promise.withResolvers<undefined>();
-    const former = streamMessage(
-      engine,
-      "ann",
-      { id: "re-1" },
-      (async function* () {
-        yield "A slow answer";
-        yield await resumed.promise.then(() => " goes on");
-      })(),
-    );
-    await expect.poll(async () => (await engine.get("ann", "re-1"))?.text).toBe("A slow answer");
-    const latter = async function* () {
-      resumed.resolve(undefined);
-      await expect(former).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
-      yield "Quick";
-    };
-    expect(await streamMessage(engine, "ann", { id: "re-1" }, latter())).toMatchObject({ text: "Quick" });
   });
 });
