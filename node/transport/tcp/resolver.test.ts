@@ -47,13 +47,14 @@ describe("resolving", () => {
       { host: "m2.peers.ns.svc.test", port: 2381 },
     ],
   };
+  const failing = ["m1.peers.ns.svc.test.svc.test", "_peer._tcp.peers.ns.svc.ns.svc.test", "m9.svc.test"];
   let server: NameServer;
   let resolver: NameResolver;
 
   beforeAll(async () => {
     writeFileSync(files.hosts, "10.2.2.2 listed\n");
     writeFileSync(files.resolv, KUBERNETES);
-    server = await NameServer.start({ addresses: zone, services });
+    server = await NameServer.start({ addresses: zone, services, failing });
     resolver = new NameResolver({ files, servers: [server.address] });
   });
   afterAll(() => server.close());
@@ -93,6 +94,11 @@ describe("resolving", () => {
         { host: "m2.peers.ns.svc.test", port: 2381 },
       ]);
     await expect(found("_other._tcp.peers.ns.svc")).rejects.toThrow(Error);
+  });
+
+  it("continues after a search domain that fails, and reports that failure if it finds nothing", async () => {
+    expect(await resolve("m1.peers.ns.svc.test")).toEqual([{ address: zone["m1.peers.ns.svc.test"], family: 4 }]);
+    await expect(resolve("m9")).rejects.toMatchObject({ code: "ESERVFAIL" });
   });
 
   it("fails for an unknown name", async () => {

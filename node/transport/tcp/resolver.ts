@@ -1,4 +1,4 @@
-import { lookup, type LookupAddress, Resolver } from "node:dns";
+import { lookup, type LookupAddress, Resolver, SERVFAIL } from "node:dns";
 import { readFile } from "node:fs";
 import { isIP } from "node:net";
 
@@ -45,12 +45,11 @@ export class NameResolver {
       }
       readText(this.#files.resolv, (resolv) => {
         const candidates = candidateNames(host, parseResolvConf(resolv));
-        this.#query(candidates, (error, addresses) => {
-          if (addresses.length > 0) {
-            done(undefined, addresses);
-            return;
-          }
-          this.#lastResort(host, error, done);
+        const resolver = this.#resolver();
+        const query: Query<LookupAddress> = (name, found) => queryBoth(resolver, name, found);
+        search(candidates, query, (error, addresses) => {
+          if (addresses.length > 0) done(undefined, addresses);
+          else this.#lastResort(host, error, done);
         });
       });
     });
@@ -60,20 +59,13 @@ export class NameResolver {
   resolveService(name: string, done: (error: Error | undefined, targets: readonly ServiceTarget[]) => void): void {
     readText(this.#files.resolv, (resolv) => {
       const resolver = this.#resolver();
-      const candidates = candidateNames(name, parseResolvConf(resolv));
-      const next = (at: number, error: DnsError): void => {
-        const candidate = candidates[at];
-        if (candidate === undefined) {
-          done(error, []);
-          return;
-        }
-        resolver.resolveSrv(candidate, (failure: DnsError | null, records) => {
-          if (failure === null && records.length > 0) done(undefined, targetsOf(records));
-          else if (failure === null || NAME_UNKNOWN.has(failure.code ?? "")) next(at + 1, failure ?? error);
-          else done(failure, []);
-        });
-      };
-      next(0, new Error(`The service ${name} was not found`));
+      const query: Query<ServiceTarget> = (candidate, found) =>
+        resolver.resolveSrv(candidate, (failure, records) =>
+          found(failure ?? new Error(`The service ${name} was not found`), failure === null ? targetsOf(records) : []),
+        );
+      search(candidateNames(name, parseResolvConf(resolv)), query, (error, targets) =>
+        done(targets.length > 0 ? undefined : error, targets),
+      );
     });
   }
 
@@ -81,25 +73,6 @@ export class NameResolver {
     const resolver = new Resolver({ timeout: QUERY_TIMEOUT_MS, tries: QUERY_TRIES });
     if (this.#servers !== undefined) resolver.setServers(this.#servers);
     return resolver;
-  }
-
-  /** Queries the candidates in order, and uses the first that has an address. */
-  #query(candidates: readonly string[], done: (error: DnsError, addresses: readonly LookupAddress[]) => void): void {
-    const resolver = this.#resolver();
-    const next = (at: number, error: DnsError): void => {
-      const name = candidates[at];
-      if (name === undefined) {
-        done(error, []);
-        return;
-      }
-      queryBoth(resolver, name, (failure, addresses) => {
-        if (addresses.length > 0) done(failure, addresses);
-        // Stop on other errors: the server would fail again, and a wrong candidate must not win because of it.
-        else if (failure.code !== undefined && NAME_UNKNOWN.has(failure.code)) next(at + 1, failure);
-        else done(failure, []);
-      });
-    };
-    next(0, new Error("No candidate names"));
   }
 
   /**
@@ -196,11 +169,29 @@ export function hostsAddresses(text: string, host: string): readonly LookupAddre
   return found;
 }
 
-function queryBoth(
-  resolver: Resolver,
-  name: string,
-  done: (error: DnsError, addresses: readonly LookupAddress[]) => void,
-): void {
+/** Receives the records of a name. The error says why there are none, and has no meaning otherwise. */
+type Found<T> = (error: DnsError, records: readonly T[]) => void;
+type Query<T> = (name: string, found: Found<T>) => void;
+
+/**
+ * Queries the names in order until one has records. As in glibc, the search continues after SERVFAIL, which concerns
+ * one domain, and stops when the name servers do not respond. If nothing is found, SERVFAIL is the error.
+ */
+function search<T>(names: readonly string[], query: Query<T>, done: Found<T>): void {
+  const next = (at: number, error: DnsError): void => {
+    const name = names[at];
+    if (name === undefined) done(error, []);
+    else
+      query(name, (failure, records) => {
+        const mayContinue = failure.code === undefined || failure.code === SERVFAIL || isUnknownName(failure);
+        if (records.length > 0 || !mayContinue) done(failure, records);
+        else next(at + 1, error.code === SERVFAIL ? error : failure);
+      });
+  };
+  next(0, new Error("No candidate names"));
+}
+
+function queryBoth(resolver: Resolver, name: string, done: Found<LookupAddress>): void {
   const addresses: LookupAddress[][] = [[], []];
   let waiting = 2;
   let failure: DnsError = new Error("No address");
