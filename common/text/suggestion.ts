@@ -6,7 +6,8 @@ export function suggestion(name: string, known: readonly string[]): string {
   return closest.candidate === "" ? "" : `; did you mean ${closest.candidate}?`;
 }
 
-function editDistance(left: string, right: string): number {
+/** Counts the insertions, deletions and replacements of characters that turn one text into the other. */
+export function editDistance(left: string, right: string): number {
   let row = Array.from({ length: right.length + 1 }, (_, index) => index);
   for (let i = 1; i <= left.length; i += 1) {
     const next = [i];

@@ -1,22 +1,12 @@
-import { createHash } from "node:crypto";
 import { ErrorCode, OpenFeatureEventEmitter, ProviderEvents } from "@openfeature/server-sdk";
-import type { EvaluationContext, FlagMetadata, JsonValue, Provider, ResolutionDetails } from "@openfeature/server-sdk";
+import type { EvaluationContext, JsonValue, Provider, ResolutionDetails } from "@openfeature/server-sdk";
 import { ConcordError } from "../../common/errors.ts";
 import { pause } from "../../common/timers.ts";
 import { optionsOf, textOf } from "../client/store/checks.ts";
 import type { KeyValueStore, LiveMap, LiveStatus, Row } from "../client/store/index.ts";
+import { type Flag, flagOf, variantOf } from "./flag.ts";
 
-type Fields = Readonly<Record<string, unknown>>;
 type Resolver<T> = (key: string, fallback: T, context: EvaluationContext) => Promise<ResolutionDetails<T>>;
-
-/** docs/develop/libraries.md describes this format and its short forms. */
-interface Flag {
-  readonly variants: Fields;
-  readonly defaultVariant?: string | null;
-  readonly disabled?: boolean;
-  readonly rules?: readonly { readonly variant: string; readonly when?: Fields; readonly rollout?: number }[];
-  readonly flagMetadata?: FlagMetadata;
-}
 
 /** A provider for OpenFeature's server SDK. It evaluates flags in memory, from a live map. */
 export class ConcordProvider implements Provider {
@@ -102,48 +92,10 @@ export class ConcordProvider implements Provider {
   }
 }
 
-const isObject = (value: unknown): value is Fields => typeof value === "object" && !!value && !Array.isArray(value);
-const isPercent = (value: unknown): boolean => typeof value === "number" && value >= 0 && value <= 100;
-
 function decode(row: Row): Flag | string {
   try {
     return flagOf(row.json());
   } catch {
     return "is not JSON";
   }
-}
-
-/** Returns a stored flag in its full form, or the reason why it is invalid. */
-function flagOf(value: unknown): Flag | string {
-  if (!isObject(value)) return { variants: { value }, defaultVariant: "value" };
-  const { enabled, rollout = 100, variants, defaultVariant = null, disabled = false, rules = [] } = value;
-  if (variants === undefined && !("rules" in value)) {
-    if (typeof enabled !== "boolean" || !isPercent(rollout)) return 'needs a boolean "enabled" and a valid "rollout"';
-    const split = enabled ? [{ variant: "on", rollout: rollout as number }] : [];
-    return { variants: { on: true, off: false }, defaultVariant: "off", rules: split };
-  }
-  if (!isObject(variants)) return 'needs an object "variants"';
-  const isVariant = (name: unknown): boolean => typeof name === "string" && Object.hasOwn(variants, name);
-  // A rule with a misspelled condition would apply to everyone, so unknown fields are rejected.
-  const isRule = ({ variant, when = {}, rollout: percent = 100, ...others }: Fields): boolean =>
-    isVariant(variant) && isObject(when) && isPercent(percent) && Object.keys(others).length === 0;
-  if ("enabled" in value || "rollout" in value) return 'has "variants", so it must use "disabled" and "rules"';
-  if (typeof disabled !== "boolean") return 'needs true or false in "disabled"';
-  if (defaultVariant !== null && !isVariant(defaultVariant)) return 'needs the name of a variant in "defaultVariant"';
-  const hasRules = Array.isArray(rules) && rules.every((rule) => isObject(rule) && isRule(rule));
-  return hasRules ? (value as unknown as Flag) : 'needs "rules" with a "variant", and optionally "when" and "rollout"';
-}
-
-/** Selects the variant of the first rule that applies. A user keeps the percentile, so a rollout only adds users. */
-function variantOf(name: string, flag: Flag, context: EvaluationContext): { variant?: string; reason: string } {
-  const [{ disabled = false, rules = [], defaultVariant }, user] = [flag, context.targetingKey];
-  if (disabled) return { reason: "DISABLED" };
-  const percentile = (): number => createHash("sha256").update(`${name}/${user}`).digest().readUInt32BE() % 100;
-  for (const { variant, when = {}, rollout = 100 } of rules) {
-    if (!Object.entries(when).every(([attribute, values]) => [values].flat().includes(context[attribute]))) continue;
-    if (rollout === 100) return { variant, reason: "TARGETING_MATCH" };
-    if (user !== undefined && percentile() < rollout) return { variant, reason: "SPLIT" };
-  }
-  if (typeof defaultVariant !== "string") return { reason: "DEFAULT" };
-  return { variant: defaultVariant, reason: rules.length === 0 ? "STATIC" : "DEFAULT" };
 }

@@ -95,6 +95,12 @@ test("an invalid flag gives the caller's default, and the error names the field"
     disabled: { variants, defaultVariant: "on", enabled: false },
     when: { variants, rules: [{ if: { plan: "pro" }, variant: "on" }] },
     variants: { enabled: true, rules: [] },
+    targeting: { variants, defaultVariant: "on", targeting: { if: [true, "off"] } },
+    rolout: { enabled: true, rolout: 0 },
+    disabeld: { variants, defaultVariant: "on", disabeld: true },
+    State: { variants, defaultVariant: "on", State: "DISABLED" },
+    default_variant: { variants, default_variant: "on" },
+    rule: { variants, defaultVariant: "on", rule: { variant: "on" } },
   };
   const client = await clientOf((await embedded()).store, invalid);
   for (const field of Object.keys(invalid))
@@ -103,6 +109,19 @@ test("an invalid flag gives the caller's default, and the error names the field"
       errorCode: "PARSE_ERROR",
       errorMessage: expect.stringContaining(`"${field}"`),
     });
+});
+
+test.each([
+  [{ variants: { on: true }, defaultVariant: "on", state: "DISABLED" }, false, "DISABLED"],
+  [{ variants: { on: true }, defaultVariant: "on", state: "ENABLED", targeting: {} }, true, "STATIC"],
+  [{ enabled: true, state: "DISABLED" }, false, "DISABLED"],
+  [{ enabled: true, disabled: true }, false, "ERROR"],
+  [{ enabled: true, disabled: false }, true, "TARGETING_MATCH"],
+  [{ enabled: false, disabled: true, rolout: 5 }, false, "STATIC"],
+  [{ enabled: true, state: "beta", stage: "beta", roles: ["admin"], disabledAt: true }, true, "TARGETING_MATCH"],
+])("the flag %j is %s, with the reason %s", async (flag, value, reason) => {
+  const client = await clientOf((await embedded()).store, { flag });
+  expect(await client.getBooleanDetails("flag", false)).toMatchObject({ value, reason });
 });
 
 test("is stale during an outage, serves the last flags, and catches up", async () => {
