@@ -1,4 +1,4 @@
-import { createHmac, randomBytes } from "node:crypto";
+import { createHmac, createSecretKey, randomBytes } from "node:crypto";
 import { ConcordError } from "../../../common/errors.ts";
 import { backoffMs } from "../../../common/timing.ts";
 import { hashPassword, verifyPassword } from "../../security/password.ts";
@@ -39,7 +39,7 @@ interface Guesses {
 /** Rate-limits password checks, so that they neither stall the member nor allow brute-force guessing. */
 export class PasswordChecks {
   readonly #now: () => number;
-  readonly #key = randomBytes(32);
+  readonly #key = createSecretKey(randomBytes(32));
   /** HMACs of correct passwords, cached because clientv3 logs in again for every stream that it opens. */
   readonly #right = new BoundedMap<string, true>(REMEMBERED_MAX);
   readonly #underWay = new Map<string, Promise<boolean>>();
