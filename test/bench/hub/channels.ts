@@ -1,4 +1,3 @@
-import { setTimeout as delay } from "node:timers/promises";
 import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { type Peer, startBaseline, startQueue } from "./peers.ts";
 import { type Figures, sample } from "./subjects.ts";
@@ -12,7 +11,6 @@ import { cpuSecondsOf, residentBytesOf } from "../system.ts";
 export const SETUPS = ["hub", "hub with an endpoint", "express"] as const;
 export const QUEUE = "express, BullMQ and Redis";
 export const RATE = "64 requests in flight (messages/s)";
-export const DRAINED = "sent with a new token (messages/s)";
 export const PROCESSOR_TIME = "CPU time per message (µs)";
 export type Direction = "deliver" | "receive";
 type Setup = (typeof SETUPS)[number] | typeof QUEUE;
@@ -26,8 +24,6 @@ export interface Durations {
 
 const PEOPLE = 1000;
 const STEADY_PER_SECOND = 500;
-const BATCH = 500;
-const EXPIRED_TOKEN = JSON.stringify({ error: { code: 190, type: "OAuthException", message: "Session has expired" } });
 
 const addressAt = (index: number): string => addressOf(index % PEOPLE);
 const outgoing = (index: number) => ({ account: accountName(0), to: addressAt(index), text: sample(index).text });
@@ -35,10 +31,8 @@ const outgoing = (index: number) => ({ account: accountName(0), to: addressAt(in
 /** Mocks the channel and the endpoint, and records when each message reaches them. */
 class Recipients {
   readonly arrivals = { channel: new Map<number, number>(), endpoint: new Map<number, number>() };
-  isTokenValid = true;
 
   respond(head: string, body: string): Reply {
-    if (!this.isTokenValid) return [401, EXPIRED_TOKEN];
     const number = numberIn(body);
     if (number === undefined) return CHECKED;
     if (head.startsWith("POST /events")) {
@@ -119,48 +113,5 @@ export async function traffic(
       ...percentiles(`at ${STEADY_PER_SECOND}/s, until it has arrived`, untilArrival, 50, 99),
     }),
     "requests that got a 503": shed,
-  };
-}
-
-/** Lets messages wait for an account whose token has expired, restarts the hub twice, and then replaces the token. */
-export async function backlog(dataDir: string, messages: number): Promise<Figures> {
-  const recipients = new Recipients();
-  recipients.isTokenValid = false;
-  using mock = await serveBare((head, body) => recipients.respond(head, body));
-  await using hub = await HubProcess.open(dataDir);
-  await addAccount(hub, mock.url, 0);
-  const before = residentBytesOf(hub.pid);
-  using client = new BareClient(hub.port);
-  const postBatch = (batch: number): Promise<number> => {
-    const body = { messages: Array.from({ length: BATCH }, (_, at) => outgoing(batch * BATCH + at)) };
-    return client.postUntilAccepted("/v1/messages", `authorization: ${hub.authorization}`, JSON.stringify(body));
-  };
-  const allWait = async (): Promise<void> => {
-    while ((await hub.json<{ waiting: number }>("GET", `accounts/${accountName(0)}`)).waiting < messages)
-      await delay(20);
-  };
-  const acceptMs = await timed(() => inFlight(2, (batch) => batch * BATCH < messages, postBatch).then(allWait));
-  const filled = residentBytesOf(hub.pid);
-
-  await hub.stop("SIGKILL");
-  const afterKillMs = await timed(() => hub.start().then(allWait));
-  const stopMs = await timed(() => hub.stop("SIGTERM"));
-  const afterStopMs = await timed(() => hub.start().then(allWait));
-  const restarted = residentBytesOf(hub.pid);
-
-  recipients.isTokenValid = true;
-  await addAccount(hub, mock.url, 0, "second");
-  const cpuSeconds = cpuSecondsOf(hub.pid);
-  const sendMs = await timed(() => arrived(recipients.arrivals.channel, messages));
-  return {
-    "accepted in batches (messages/s)": (1000 * messages) / acceptMs,
-    "resident memory when empty (MB)": before / MB,
-    "resident memory when all wait (MB)": filled / MB,
-    "resident memory after a restart (MB)": restarted / MB,
-    "start after kill -9 (ms)": afterKillMs,
-    "stop with SIGTERM (ms)": stopMs,
-    "start after SIGTERM (ms)": afterStopMs,
-    [DRAINED]: (1000 * messages) / sendMs,
-    [PROCESSOR_TIME]: (1e6 * (cpuSecondsOf(hub.pid) - cpuSeconds)) / messages,
   };
 }

@@ -2,21 +2,18 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { partitionOf } from "../../../hub/cluster/assignment.ts";
 import { decrypt } from "../../../hub/history/keys/cipher.ts";
 import { Keys } from "../../../hub/history/keys/keys.ts";
 import { parseKeys } from "../../../common/objects/encryption-keys.ts";
 import { connect } from "../../../node/client/connect.ts";
 import { op } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import type { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { Deployment, type DeploymentOptions } from "../../hub/chaos/deployment/deployment.ts";
 import { sum } from "../../support/quantile.ts";
 import { followFromProcess, possibleFollowers } from "./followers.ts";
 import type { Figures, Table } from "./subjects.ts";
 import { inFlight, MB, percentiles, timed } from "./timing.ts";
 import { type Kind, Traffic } from "./traffic.ts";
-import { addressOf } from "./whatsapp.ts";
 import { cpuSecondsOf, residentBytesOf } from "../system.ts";
 
 // Measures hubs with a Concord cluster, Kafka and a bucket. Each section changes one thing at a time.
@@ -38,12 +35,9 @@ export const HUB_TIME = "sent: CPU time of the hubs (µs)";
 
 const KINDS: Kind[] = ["sent", "received"];
 const ACTIVE_PEOPLE = 200;
-/** V8 compiles most of a hub's code during this many times `warmUp` sends. */
-const COMPILING_ROUNDS = 4;
 const REMOTE_BUCKET_MS = 30;
 const PEOPLE_PREFIX = "hub/data/people/";
 const ROWS_IN_TXN = 400;
-const SMALL_PARTITIONS = 16;
 
 type Services = Pick<DeploymentOptions, "members" | "kafka" | "flags">;
 const REPLICATED: Services = { members: 3, kafka: { brokers: 3 } };
@@ -51,7 +45,7 @@ const REPLICATED: Services = { members: 3, kafka: { brokers: 3 } };
  * Leaves CPU time for several hubs. Each partition saves its position once a second, and with 256 at one hub
  * that cost would hide the differences.
  */
-const SMALL: Services = { members: 1, kafka: { brokers: 1 }, flags: [`--partitions=${SMALL_PARTITIONS}`] };
+const SMALL: Services = { members: 1, kafka: { brokers: 1 }, flags: ["--partitions=16"] };
 
 /** Runs against 1 and 100 accounts, and then with a million people in the store. */
 export async function growth(directory: string, sizes: ClusterSizes): Promise<Table> {
@@ -97,50 +91,6 @@ export async function hubs(directory: string, sizes: ClusterSizes): Promise<Tabl
   await cluster.warmUp();
   table["4 hubs"] = await cluster.measureBothLoads();
   return table;
-}
-
-/**
- * Like `hubs` at full load, but after each hub has compiled its code, and with as many people for each hub. The last
- * figures leave out the calls between hubs, so they show what it costs that the processes share the machine.
- */
-export async function warmHubs(directory: string, sizes: ClusterSizes): Promise<Table> {
-  await using cluster = await Cluster.start(directory, sizes, SMALL);
-  const { deployment, traffic } = cluster;
-  async function measure(firstPerson: number): Promise<Figures> {
-    const [people, count] = [ACTIVE_PEOPLE * deployment.hubs.length, sizes.warmUp * deployment.hubs.length];
-    let turn = 0;
-    const nextPerson = (): number => firstPerson + (turn++ % people);
-    const cold = await cluster.atFullLoad("warm-up", "sent", COMPILING_ROUNDS * count, nextPerson);
-    const warm = await cluster.atFullLoad("sent", "sent", count, nextPerson);
-    const owners = await ownersOf(deployment, firstPerson + people);
-    traffic.hubFor = (address) => owners.get(address)!;
-    const direct = await cluster.atFullLoad("sent to the owner", "sent", count, nextPerson);
-    traffic.hubFor = undefined;
-    const times = Object.entries({ ...cold, ...direct }).filter(([label]) => label.includes("of the hubs"));
-    return { ...warm, ...Object.fromEntries(times) };
-  }
-  const table: Table = { "1 hub": await measure(0) };
-  await addHubs(deployment, 3);
-  table["4 hubs"] = await measure(ACTIVE_PEOPLE);
-  return table;
-}
-
-/** Returns the hub that owns each of the first people, by address. */
-async function ownersOf(deployment: Deployment, people: number): Promise<Map<string, HubProcess>> {
-  await using store = await storeOf(deployment);
-  const keys = await keysOf(deployment, store);
-  const rowAt = async <Row>(key: string): Promise<Row> => (await store.read(`hub/data/cluster/${key}`))!.json() as Row;
-  const owners = new Map<string, HubProcess>();
-  for (let person = 0; person < people; person++) {
-    const partition = partitionOf(keys.pseudonymOf(`whatsapp:${addressOf(person)}`), SMALL_PARTITIONS);
-    const { hub: id } = await rowAt<{ hub: string }>(`owners/${partition}`);
-    const { url } = await rowAt<{ url: string }>(`hubs/${id}`);
-    owners.set(
-      addressOf(person),
-      deployment.hubs.find((hub) => hub.url === url)!,
-    );
-  }
-  return owners;
 }
 
 /** Follows people who have a key. With several hubs, each has as many connections, mostly for the others' people. */
@@ -252,15 +202,15 @@ class Cluster implements AsyncDisposable {
   async measureBothLoads(): Promise<Figures> {
     const figures = await this.measure();
     const count = (this.#sizes.warmUp / 2) * this.deployment.hubs.length;
-    for (const kind of KINDS)
-      Object.assign(figures, await this.atFullLoad(`${kind} at full load`, kind, count, this.#nextActive));
+    for (const kind of KINDS) Object.assign(figures, await this.#atFullLoad(kind, count));
     return figures;
   }
 
-  async atFullLoad(label: string, kind: Kind, count: number, nextPerson: () => number): Promise<Figures> {
+  async #atFullLoad(kind: Kind, count: number): Promise<Figures> {
+    const label = `${kind} at full load`;
     let ms = 0;
     const run = async (): Promise<unknown> =>
-      (ms = await timed(() => this.traffic.saturate([kind], count, nextPerson)));
+      (ms = await timed(() => this.traffic.saturate([kind], count, this.#nextActive)));
     return { ...(await this.#costs(label, count, run)), [`${label}: messages per second`]: (1000 * count) / ms };
   }
 

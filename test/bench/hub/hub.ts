@@ -5,16 +5,13 @@ import { parseArgs } from "node:util";
 import { temporaryFolder } from "../../support/folder.ts";
 import { hasKafka } from "../../support/kafka.ts";
 import { resultOf } from "../child.ts";
-import { across, FIRST_QUERY, REPEATED_QUERY } from "./across.ts";
-import { BOT_TIME, bots, HANDLERS, HUB_TURN_TIME } from "./bots.ts";
 import { BYTES_RATIO, bytesAtRest } from "./bytes.ts";
-import { backlog, type Direction, DRAINED, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
-import { clusterFollowers, growth, HUB_TIME, hubs, inactive, warmHubs } from "./cluster.ts";
+import { type Direction, PROCESSOR_TIME, QUEUE, RATE, SETUPS, traffic } from "./channels.ts";
+import { clusterFollowers, growth, HUB_TIME, hubs, inactive } from "./cluster.ts";
 import type { Job } from "./library.ts";
 import { missingForQueue } from "./peers.ts";
 import { scheduled } from "./scheduled.ts";
-import { directory as peopleDirectory, MEMORY, NEWEST, SEARCH, SHARE } from "./people.ts";
-import { file, followers, post } from "./server.ts";
+import { followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
 // npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [SECTION...]
@@ -36,10 +33,7 @@ const SIZES = options.quick
       seconds: 1,
       messages: [5000, 40_000],
       people: [50, 500],
-      customers: [300, 3000],
       followers: 2000,
-      mebibytes: 256,
-      waiting: 5000,
       scheduled: [0, 10_000],
       cluster: { rate: 25, seconds: 2, warmUp: 200, people: 20_000 },
     }
@@ -48,10 +42,7 @@ const SIZES = options.quick
       seconds: 5,
       messages: [10_000, 1_000_000],
       people: [1000, 100_000],
-      customers: [10_000, 100_000],
       followers: 50_000,
-      mebibytes: 2048,
-      waiting: 100_000,
       scheduled: [0, 100_000, 1_000_000],
       cluster: { rate: 30, seconds: 10, warmUp: 3000, people: 1_000_000 },
     };
@@ -124,20 +115,6 @@ const SECTIONS: Record<string, Section> = {
     measure: () => scaled(SIZES.people, (subject, people) => run(subject, ["fill", "person"], { people })),
     checks: (small, large) => grows(small, large, STEADY),
   },
-  directory: {
-    measure: () =>
-      columns(SIZES.customers, format, (people) => inDirectory((directory) => peopleDirectory(directory, people))),
-    checks: (_, large) => [
-      ["search vs. the target", large[SEARCH], 2, 50],
-      ["newest conversations vs. the target", large[NEWEST], 2, 50],
-      ["memory vs. the target", large[MEMORY], 2, 500],
-      ["share of a send vs. the target", large[SHARE], 2, 10],
-    ],
-  },
-  across: {
-    measure: () => columns(SIZES.customers, format, (people) => inDirectory((directory) => across(directory, people))),
-    checks: (_, large) => [["repeated query vs. the first", large[REPEATED_QUERY], 0.5, large[FIRST_QUERY]]],
-  },
   bytes: {
     measure: () => inDirectory((directory) => bytesAtRest(directory, options.corpus)),
     checks: (...histories) => histories.map((each) => ["bytes vs. plain Parquet", each[BYTES_RATIO], 2, 1]),
@@ -165,28 +142,6 @@ const SECTIONS: Record<string, Section> = {
     },
     checks: (hub, peer) => [["CPU time vs. the hand-made queue", hub[PROCESSOR_TIME], 3, peer[PROCESSOR_TIME]]],
   },
-  backlog: {
-    measure: async () => {
-      const drained = await inDirectory((directory) => backlog(directory, SIZES.waiting));
-      const durations = { ...DURATIONS, steadySeconds: 0 };
-      const fresh = await inDirectory((directory) => traffic(directory, "deliver", "hub", durations));
-      return {
-        [`${format(SIZES.waiting)} messages`]: {
-          ...drained,
-          "new sends to another hub (messages/s)": fresh[RATE]!,
-          "the backlog's rate ÷ that": drained[DRAINED]! / fresh[RATE]!,
-        },
-      };
-    },
-    checks: (hub) => [
-      [
-        "memory after a restart vs. an empty hub",
-        hub["resident memory after a restart (MB)"],
-        2,
-        hub["resident memory when empty (MB)"],
-      ],
-    ],
-  },
   scheduled: {
     measure: () =>
       columns(SIZES.scheduled, format, (count) =>
@@ -195,11 +150,6 @@ const SECTIONS: Record<string, Section> = {
     checks: (none, many) => [
       ["CPU time with scheduled messages vs. without", many[PROCESSOR_TIME], 3, none[PROCESSOR_TIME]],
     ],
-  },
-  bots: {
-    measure: () =>
-      columns(HANDLERS, String, (handler) => inDirectory((directory) => bots(directory, handler, DURATIONS))),
-    checks: (...all) => all.map((each) => ["CPU time of the bot vs. the hub", each[BOT_TIME], 2, each[HUB_TURN_TIME]]),
   },
   followers: {
     measure: () =>
@@ -210,16 +160,9 @@ const SECTIONS: Record<string, Section> = {
     checks: (...protocols) =>
       protocols.map((each) => ["KB per follower vs. the target", each["memory per follower (KB)"], 5, 20]),
   },
-  file: {
-    measure: async () => ({
-      [`${SIZES.mebibytes} MiB`]: await inDirectory((directory) => file(directory, SIZES.mebibytes)),
-    }),
-    checks: (hub) => [["memory vs. the size of the file", hub["peak additional memory (MB)"], 0.75, SIZES.mebibytes]],
-  },
   growth: clusterSection(growth, 2),
   inactive: clusterSection(inactive, 5),
   hubs: clusterSection(hubs, 3),
-  "warm-hubs": clusterSection(warmHubs, 3),
   "cluster-followers": {
     needsKafka: true,
     measure: () =>

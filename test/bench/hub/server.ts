@@ -1,12 +1,7 @@
-import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";
 import type { Socket } from "node:net";
-import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
-import { crc32 } from "node:zlib";
 import { HubProcess } from "../../hub/chaos/deployment/hub-process.ts";
 import { follow, possibleFollowers, type Protocol } from "./followers.ts";
 import { type Figures, sample } from "./subjects.ts";
@@ -15,14 +10,12 @@ import { cpuSecondsOf, residentBytesOf } from "../system.ts";
 
 // Measures `concord hub` with its defaults: a token on each request, encryption, and a log line for each request.
 
-const CHUNK = randomBytes(2 ** 20);
-
 interface Hub {
   readonly pid: number;
   readonly port: number;
   readonly authorization: string;
   /** Sends a request below `/v1/people/`, and rejects unless it succeeds. */
-  call(method: string, path: string, body?: string | Readable): Promise<IncomingMessage>;
+  call(method: string, path: string, body?: string): Promise<IncomingMessage>;
 }
 
 async function withHub(dataDir: string, measure: (hub: Hub) => Promise<Figures>): Promise<Figures> {
@@ -31,12 +24,9 @@ async function withHub(dataDir: string, measure: (hub: Hub) => Promise<Figures>)
   const agent = new Agent({ keepAlive: true });
   try {
     const call: Hub["call"] = async (method, path, body) => {
-      const type = body instanceof Readable ? "application/octet-stream" : "application/json";
-      const headers = { authorization, "content-type": type };
+      const headers = { authorization, "content-type": "application/json" };
       const sent = request({ host: "127.0.0.1", port, agent, method, path: `/v1/people/${path}`, headers });
-      if (body instanceof Readable) body.pipe(sent);
-      else sent.end(body);
-      const [response] = (await once(sent, "response")) as [IncomingMessage];
+      const [response] = (await once(sent.end(body), "response")) as [IncomingMessage];
       if ((response.statusCode ?? 500) >= 300) throw new Error(`${method} ${path}: ${await text(response)}`);
       return response;
     };
@@ -92,33 +82,4 @@ export function followers(dataDir: string, expected: number, protocol: Protocol)
 
 async function received(socket: Socket, expected: string): Promise<void> {
   while (!String(await once(socket, "data")).includes(expected));
-}
-
-export function file(dataDir: string, mebibytes: number): Promise<Figures> {
-  return withHub(dataDir, async (hub) => {
-    await append(hub, "ann", 0);
-    const before = residentBytesOf(hub.pid);
-    // This resets the kernel's record of the process's peak memory.
-    writeFileSync(`/proc/${hub.pid}/clear_refs`, "5");
-    const chunks = Array<Buffer>(mebibytes).fill(CHUNK);
-    let [id, checksum] = ["", 0];
-    const upMs = await timed(async () => {
-      const response = await hub.call("POST", "ann/files?name=large.bin", Readable.from(chunks));
-      ({ id } = JSON.parse(await text(response)) as { id: string });
-    });
-    const downMs = await timed(async () => {
-      for await (const chunk of await hub.call("GET", `ann/files/${id}`)) checksum = crc32(chunk as Buffer, checksum);
-    });
-    assert.equal(
-      checksum,
-      chunks.reduce((sum, chunk) => crc32(chunk, sum), 0),
-    );
-    const peak = 1024 * Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${hub.pid}/status`, "latin1"))?.[1]);
-    const megabytes = (mebibytes * CHUNK.length) / MB;
-    return {
-      "upload (MB/s)": (1000 * megabytes) / upMs,
-      "download (MB/s)": (1000 * megabytes) / downMs,
-      "peak additional memory (MB)": (peak - before) / MB,
-    };
-  });
 }

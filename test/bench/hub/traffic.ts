@@ -20,8 +20,6 @@ export class Traffic implements Disposable {
   accounts = 0;
   /** The number of requests that got a 503. */
   shed = 0;
-  /** Chooses the hub for the requests about an address. By default each request goes to a random one. */
-  hubFor: ((address: string) => Hub) | undefined;
   readonly #hubs: readonly Hub[];
   readonly #clients = new Map<Hub, BareClient>();
   readonly #complete = new Set<number>();
@@ -85,13 +83,13 @@ export class Traffic implements Disposable {
   #start(kind: Kind, person: number): Promise<void> {
     const message = this.#messages++;
     const [account, to] = [message % this.accounts, addressOf(person)];
-    if (kind === "received") return this.#post(incoming(account, to, message), to);
+    if (kind === "received") return this.#post(incoming(account, to, message));
     const body = JSON.stringify({ account: accountName(account), to, text: sample(message).text });
-    return this.#post(["/v1/messages", `${this.#authorization}\r\nidempotency-key: key-${message}`, body], to);
+    return this.#post(["/v1/messages", `${this.#authorization}\r\nidempotency-key: key-${message}`, body]);
   }
 
-  async #post(request: Post, address = ""): Promise<void> {
-    const hub = this.hubFor?.(address) ?? this.#hubs[Math.floor(Math.random() * this.#hubs.length)]!;
+  async #post(request: Post): Promise<void> {
+    const hub = this.#hubs[Math.floor(Math.random() * this.#hubs.length)]!;
     const client = this.#clients.get(hub) ?? new BareClient(hub.port);
     this.#clients.set(hub, client);
     const repeats = await client.postUntilAccepted(...request);
@@ -105,8 +103,7 @@ export class Traffic implements Disposable {
       if (/"message\.(delivered|received)"/.test(body)) this.#complete.add(message);
       return [200, "{}"];
     }
-    const to = /"to":"\+?(\d+)"/.exec(body)?.[1];
-    setTimeout(() => void this.#post(receipt(message % this.accounts, message, body), to), RECEIPT_AFTER_MS);
+    setTimeout(() => void this.#post(receipt(message % this.accounts, message, body)), RECEIPT_AFTER_MS);
     return sent(message);
   }
 }

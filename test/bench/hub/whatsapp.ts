@@ -26,12 +26,12 @@ export const sent = (message: number): Reply => [
 ];
 
 /** Adds an account whose rate limits are too high to delay a message. */
-export function addAccount(hub: Pick<HubProcess, "json">, apiUrl: string, account: number, token = "first") {
+export function addAccount(hub: Pick<HubProcess, "json">, apiUrl: string, account: number) {
   return hub.json("PUT", `accounts/${accountName(account)}`, {
     type: "whatsapp",
     phoneNumberId: phoneNumberId(account),
     apiUrl,
-    token,
+    token: "token",
     appSecret: APP_SECRET,
     verifyToken: "verify",
     perSecond: 1e6,
