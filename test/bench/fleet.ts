@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import { OperatorProcess } from "../support/operator/process.ts";
+import { until } from "../support/wait.ts";
 import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 
 /**
@@ -30,7 +31,7 @@ function report(what: string, value: string, target = ""): void {
 
 async function untilAll(what: string, holds: (name: string) => boolean): Promise<number> {
   const startedAt = performance.now();
-  await fake.until(what, () => names.every(holds), 900_000);
+  await until(() => names.every(holds), { what, timeoutMs: 900_000, intervalMs: 20 });
   return performance.now() - startedAt;
 }
 

@@ -1,7 +1,6 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 
-const API_VERSION = "concord.io/v1alpha1";
 const BACKUPS = "concord.io/concordbackups";
 const DESTINATION = { volume: { claimName: "nas" } };
 
@@ -11,38 +10,25 @@ describe("the operator and backups", () => {
   beforeEach(async () => {
     fake = await FakeCluster.open();
     fake.startOperator();
+    return () => fake.close();
   });
-
-  afterEach(async () => {
-    await fake.close();
-  });
-
-  function create(resource: string, name: string, object: object): void {
-    const location = { resource, namespace: "default", name };
-    fake.server.storage.create(location, { metadata: { name, namespace: "default" }, ...object }, "test");
-  }
 
   test("a schedule creates a backup, and deletes expired backups with their data", async () => {
     fake.createCluster("demo", { replicas: 1 });
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     const spec = { clusterRef: { name: "demo" }, destination: DESTINATION };
     // The first release left this backup at a location that is derived from names only.
-    create(BACKUPS, "old", {
-      apiVersion: API_VERSION,
-      kind: "ConcordBackup",
+    fake.createCustom("ConcordBackup", "old", {
       spec,
-      metadata: { name: "old", namespace: "default" },
       status: {
         startTime: "2026-01-01T00:00:00Z",
         completionTime: "2026-01-01T00:00:01Z",
         location: "/backups/demo.old.snap.zst",
-        clusterID: fake.members.clusters[0]?.id,
+        clusterID: fake.members.clusters[0]!.id,
         conditions: [{ type: "Succeeded", status: "True", reason: "Saved", message: "" }],
       },
     });
-    create("concord.io/concordbackupschedules", "yearly", {
-      apiVersion: API_VERSION,
-      kind: "ConcordBackupSchedule",
+    fake.createCustom("ConcordBackupSchedule", "yearly", {
       spec: { ...spec, schedule: "0 0 1 1 *", immediate: true, retention: { keepLast: 1 } },
       status: { backups: ["old"] },
     });
@@ -68,7 +54,7 @@ describe("the operator and backups", () => {
     await fake.until("another Job", () => jobs.length > 1);
     expect(fake.members.clusters).toEqual([]);
     fake.kubelet.brokenJobs.clear();
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     expect(new Set(jobs)).toEqual(new Set(["demo-m1-restore"]));
   });
 
@@ -91,9 +77,7 @@ describe("the operator and backups", () => {
     const destination = { ...DESTINATION, sealKeySecretRef: { name: "keys" } };
     fake.patchCluster("demo", { spec: { continuousBackup: { destination } } });
     await gets("demo-shipper", "keys");
-    create("concord.io/concordbackupschedules", "yearly", {
-      apiVersion: API_VERSION,
-      kind: "ConcordBackupSchedule",
+    fake.createCustom("ConcordBackupSchedule", "yearly", {
       spec: { clusterRef: { name: "demo" }, destination, schedule: "0 0 1 1 *", immediate: true },
     });
     await fake.until("a backup", () => JSON.stringify(fake.server.storage.list(BACKUPS)).includes('"Saved"'));
@@ -121,7 +105,7 @@ describe("the operator and backups", () => {
     await fake.until("a Job", () => commands.length > 0);
     fake.patchCluster("demo", { spec: restore("right") });
     fake.kubelet.brokenJobs.clear();
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     expect(commands[0]).toContain("/backups/a typo");
     expect(commands.at(-1)).toContain("/backups/right");
   });

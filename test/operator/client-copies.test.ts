@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { loadAll } from "js-yaml";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import type { JsonObject } from "../support/fake-apiserver/json.ts";
 
@@ -18,10 +18,7 @@ describe("a copy of the client certificate in another namespace", () => {
   beforeEach(async () => {
     fake = await FakeCluster.open();
     fake.startOperator({ secretAgeMsMax: 0 });
-  });
-
-  afterEach(async () => {
-    await fake.close();
+    return () => fake.close();
   });
 
   const createCluster = () => fake.createCluster("demo", { replicas: 1, ...CLUSTER?.spec }, "databases");
@@ -31,10 +28,7 @@ describe("a copy of the client certificate in another namespace", () => {
   const source = () => fake.get("/secrets", "demo-client-tls", "databases")?.["data"] as Data;
   const isCurrent = () => source() !== undefined && KEYS.every((key) => copy()?.[key] === source()?.[key]);
   const message = () => {
-    const { conditions } = (fake.get("concord.io/concordclusters", "demo", "databases")?.["status"] ?? {}) as {
-      conditions?: { type: string; status: string; message: string }[];
-    };
-    const { status, message: text } = conditions?.find(({ type }) => type === "CertificatesReady") ?? {};
+    const { status, message: text } = fake.condition("demo", "CertificatesReady", "databases") ?? {};
     return status === "False" ? (text ?? "") : "";
   };
   const statusContains = (text: string) => fake.until(`the status to say: ${text}`, () => message().includes(text));
@@ -57,7 +51,7 @@ describe("a copy of the client certificate in another namespace", () => {
     expect(copy()?.["ca.crt"]).not.toBe(ca);
 
     const former = copy()?.["ca.crt"];
-    fake.server.storage.delete({ resource: "concord.io/concordclusters", namespace: "databases", name: "demo" });
+    fake.delete("concord.io/concordclusters", "demo", "databases");
     await fake.until("the cluster to be gone", () => source() === undefined);
     expect(copy()?.["ca.crt"]).toBe(former);
     createCluster();
@@ -74,7 +68,7 @@ describe("a copy of the client certificate in another namespace", () => {
       "Secret shop/demo-client-tls with the annotation concord.io/client-of: databases/demo not found. Create it without data",
     );
     consent({ annotations: { "concord.io/client-of": "databases/other" } });
-    await fake.until("a ready cluster", () => fake.isReady("demo", "databases"));
+    await fake.ready("demo", "databases");
     await statusContains("with the annotation concord.io/client-of: databases/demo");
     expect(fake.server.storage.writes.filter((write) => write.includes(" shop/"))).toEqual([
       "ADDED /secrets shop/demo-client-tls",
@@ -103,7 +97,7 @@ describe("a copy of the client certificate in another namespace", () => {
     fake.server.faults = () => undefined;
     await statusContains("Cannot update Secret shop/demo-client-tls: ");
     expect(message()).toContain("field is immutable when `immutable` is set");
-    await fake.until("a ready cluster", () => fake.isReady("demo", "databases"));
+    await fake.ready("demo", "databases");
     fake.server.storage.delete(COPY);
     consent();
     await fake.until("the copy to be populated", isCurrent);

@@ -1,33 +1,26 @@
 import { X509Certificate } from "node:crypto";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { createLogger, silentLogger } from "../../operator/runtime/logger.ts";
-import type { RunningOperator } from "../support/fake-apiserver/cluster.ts";
-import { FakeCluster } from "../support/fake-apiserver/index.ts";
+import { beforeEach, describe, expect, test } from "vitest";
+import { FakeCluster, type RunningOperator } from "../support/fake-apiserver/index.ts";
 import { until } from "../support/wait.ts";
-
-const level = process.env["CONCORD_TEST_LOG"];
-const log = level === undefined ? silentLogger : createLogger(level);
 
 describe("the operator managing a cluster", () => {
   let fake: FakeCluster;
 
   beforeEach(async () => {
-    fake = await FakeCluster.open({ log });
-  });
-
-  afterEach(async () => {
-    await fake.close();
+    fake = await FakeCluster.open();
+    return () => fake.close();
   });
 
   async function ready(spec = {}): Promise<void> {
     fake.createCluster("demo", spec);
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
   }
 
   /** Returns the UID of each pod by name. */
   const pods = () =>
     Object.fromEntries(fake.server.storage.list("/pods").map(({ metadata }) => [metadata.name, metadata.uid]));
   const claims = () => fake.server.storage.list("/persistentvolumeclaims").map(({ metadata }) => metadata.name);
+  const reported = () => JSON.stringify(fake.status("demo"));
   const events = () => fake.server.storage.list("/events").map((event) => event["reason"]);
 
   /** Waits until the operator is idle, and has written nothing but Events since it was last idle. */
@@ -44,8 +37,8 @@ describe("the operator managing a cluster", () => {
     await until(isQuiet, { timeoutMs: 180_000, intervalMs: 25 });
   }
 
-  test("creates three members and bootstraps them once", async () => {
-    fake.startOperator();
+  test("creates three members, bootstraps them once, and keeps their volumes when the cluster is deleted", async () => {
+    const running = fake.startOperator();
     await ready();
     expect(fake.members.clusters).toHaveLength(1);
     expect(fake.members.clusters[0]?.members.map(({ name, learner }) => [name, learner])).toEqual([
@@ -54,6 +47,13 @@ describe("the operator managing a cluster", () => {
       ["demo-m3", false],
     ]);
     expect(fake.members.changes).toHaveLength(5);
+
+    const before = claims();
+    fake.delete("concord.io/concordclusters", "demo");
+    await fake.until("all pods gone", () => Object.keys(pods()).length === 0);
+    await quiet(running);
+    expect(fake.server.storage.list("apps/statefulsets")).toEqual([]);
+    expect(claims()).toEqual(before);
   });
 
   test("works only in the configured namespaces", async () => {
@@ -75,7 +75,7 @@ describe("the operator managing a cluster", () => {
     });
     fake.patchCluster("demo", { metadata: { annotations: { "concord.io/restarted-at": "now" } } });
     await fake.until("all pods to be new", () => Object.entries(pods()).every(([name, uid]) => before[name] !== uid));
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     expect(stream).toHaveLength(3);
     expect(stream.at(-1)).toBe(`${leader ?? ""}-0`);
     expect(fake.members.clusters[0]?.leaderChanges).toBe(1);
@@ -105,7 +105,7 @@ describe("the operator managing a cluster", () => {
       "another member",
       () => cluster?.members.every((each) => each.name !== member) === true && cluster.members.length === 3,
     );
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     expect(together).toEqual([]);
     expect(fake.members.clusters).toHaveLength(1);
     expect(fake.members.changes.filter((change) => change.startsWith("grant"))).toHaveLength(1);
@@ -113,7 +113,7 @@ describe("the operator managing a cluster", () => {
 
   test("repairs objects that others delete or edit, and preserves their additions", async () => {
     fake.startOperator();
-    await ready();
+    await ready({ replicas: 1 });
     const service = { resource: "/services", namespace: "default", name: "demo" };
     const before = fake.server.storage.get(service);
     fake.server.storage.patch(service, { metadata: { annotations: { theirs: "1" } } });
@@ -144,10 +144,9 @@ describe("the operator managing a cluster", () => {
       if (object.metadata.name === set.name) setImmediate(scale);
     });
     scale();
-    await fake.until("the conflict to be reported", () => fake.condition("demo", "Stalled") === "True");
-    const { status } = fake.get("concord.io/concordclusters", "demo") as { status?: unknown };
-    expect(JSON.stringify(status)).toContain("StatefulSet demo-m1: kube-controller-manager keeps overwriting");
-    expect(fake.condition("demo", "Available")).toBe("True");
+    await fake.until("the conflict to be reported", () => fake.condition("demo", "Stalled")?.status === "True");
+    expect(reported()).toContain("StatefulSet demo-m1: kube-controller-manager keeps overwriting");
+    expect(fake.condition("demo", "Available")?.status).toBe("True");
     const [before, startedAt] = [scaled, performance.now()];
     await fake.until("two more rounds", () => scaled >= before + 2);
     expect(performance.now() - startedAt).toBeGreaterThan(WINDOW_MS / 6);
@@ -156,13 +155,11 @@ describe("the operator managing a cluster", () => {
   });
 
   test("does not adopt an object that it does not own", async () => {
-    const address = { resource: "/services", namespace: "default", name: "demo" };
-    const theirs = { apiVersion: "v1", kind: "Service", metadata: { name: "demo" }, spec: { theirs: true } };
-    fake.server.storage.create(address, theirs, "somebody");
+    fake.create("/services", "demo", { apiVersion: "v1", kind: "Service", spec: { theirs: true } });
     fake.startOperator();
     fake.createCluster("demo");
     await fake.until("an event that reports it", () => events().length > 0);
-    expect(fake.server.storage.get(address)?.["spec"]).toEqual({ theirs: true });
+    expect(fake.get("/services", "demo")?.["spec"]).toEqual({ theirs: true });
     expect(fake.isReady("demo")).toBe(false);
   });
 
@@ -189,17 +186,16 @@ describe("the operator managing a cluster", () => {
 
   test("reports an object that the API server rejects, and continues with the others", async () => {
     fake.startOperator();
-    await ready();
+    await ready({ replicas: 1 });
     const [existing = ""] = claims();
     fake.server.faults = ({ method, path }) =>
       method === "PATCH" && path.endsWith(`/${existing}`) ? { type: "answer", status: 422 } : undefined;
-    fake.patchCluster("demo", { spec: { replicas: 5, storage: { size: "2Gi" } } });
-    await fake.until("the rejection to be reported", () => fake.condition("demo", "Stalled") === "True");
-    await fake.until("five members", () => fake.members.clusters[0]?.members.length === 5);
-    const status = JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"]);
-    expect(status).toContain(`PersistentVolumeClaim ${existing}: fault of the test`);
+    fake.patchCluster("demo", { spec: { replicas: 3, storage: { size: "2Gi" } } });
+    await fake.until("the rejection to be reported", () => fake.condition("demo", "Stalled")?.status === "True");
+    await fake.until("three members", () => fake.members.clusters[0]?.members.length === 3);
+    expect(reported()).toContain(`PersistentVolumeClaim ${existing}: fault of the test`);
     fake.patchCluster("demo", { spec: { storage: { size: "1Gi" } } });
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
   });
 
   test("recovers once a typo in the storage class is corrected", async () => {
@@ -215,21 +211,21 @@ describe("the operator managing a cluster", () => {
     for (const spec of specs()) expect(spec).toMatchObject(expected);
     fake.kubelet.broken.clear();
     fake.kubelet.kick();
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     expect(fake.members.clusters).toHaveLength(1);
   });
 
   test("reports a misspelled field in podTemplate, and keeps the members' working configuration", async () => {
     fake.startOperator();
-    await ready();
+    await ready({ replicas: 1 });
     const before = pods();
     const expectedMessage = ".spec.template.spec.nodeSelectr: field not declared in schema";
     const message = `failed to create typed patch object (default/demo-m1; apps/v1, Kind=StatefulSet): ${expectedMessage}`;
     fake.server.faults = ({ method, path }) =>
       method === "PATCH" && path.includes("/statefulsets/") ? { type: "answer", status: 500, message } : undefined;
     fake.patchCluster("demo", { spec: { podTemplate: { spec: { nodeSelectr: { disk: "fast" } } } } });
-    await fake.until("the rejection to be reported", () => fake.condition("demo", "Stalled") === "True");
-    expect(JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"])).toContain(expectedMessage);
+    await fake.until("the rejection to be reported", () => fake.condition("demo", "Stalled")?.status === "True");
+    expect(reported()).toContain(expectedMessage);
     expect(pods()).toEqual(before);
   });
 
@@ -240,24 +236,22 @@ describe("the operator managing a cluster", () => {
     await fake.until("the pod", () => fake.get("/pods", "demo-m1-0") !== undefined);
     const uid = fake.get("/pods", "demo-m1-0")?.metadata.uid ?? "";
     const event = { reason: "FailedMount", message: "no such device", type: "Warning", involvedObject: { uid } };
-    const address = { resource: "/events", namespace: "default", name: "mount" };
-    fake.server.storage.create(address, { ...event, metadata: { name: "mount" } }, "kubelet");
-    const reported = () => JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"]);
+    fake.create("/events", "mount", event);
     await fake.until("the status to say it", () => reported().includes("demo-m1: FailedMount: no such device"));
     fake.kubelet.broken.clear();
     fake.kubelet.kick();
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     expect(reported()).not.toContain("FailedMount");
   });
 
   test("leaves a paused cluster alone", async () => {
     const running = fake.startOperator();
-    await ready();
-    fake.patchCluster("demo", { spec: { paused: true, replicas: 5 } });
+    await ready({ replicas: 1 });
+    fake.patchCluster("demo", { spec: { paused: true, replicas: 3 } });
     await quiet(running);
-    expect(fake.server.storage.list("apps/statefulsets")).toHaveLength(3);
+    expect(fake.server.storage.list("apps/statefulsets")).toHaveLength(1);
     fake.patchCluster("demo", { spec: { paused: false } });
-    await fake.until("five members", () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 5);
+    await fake.readyWith(3);
   });
 
   test("creates no disruption budget for a single member, because it would block draining the node", async () => {
@@ -265,36 +259,23 @@ describe("the operator managing a cluster", () => {
     await ready();
     expect(fake.get("policy/poddisruptionbudgets", "demo")).toBeDefined();
     fake.patchCluster("demo", { spec: { replicas: 1 } });
-    await fake.until("one member", () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 1);
+    await fake.readyWith(1);
     await fake.until("no budget", () => fake.get("policy/poddisruptionbudgets", "demo") === undefined);
-  });
-
-  test("keeps the volumes of a deleted cluster", async () => {
-    const running = fake.startOperator();
-    await ready();
-    const before = claims();
-    fake.server.storage.delete({ resource: "concord.io/concordclusters", namespace: "default", name: "demo" });
-    await fake.until("all pods gone", () => Object.keys(pods()).length === 0);
-    await quiet(running);
-    expect(fake.server.storage.list("apps/statefulsets")).toEqual([]);
-    expect(claims()).toEqual(before);
   });
 
   test("reissues certificates without a restart when names change or a Secret is lost", async () => {
     fake.startOperator({ secretAgeMsMax: 0 });
-    await ready();
+    await ready({ replicas: 1 });
     const before = pods();
-    const dataOf = (name: string) => fake.get("/secrets", name)?.["data"] as Record<string, string> | undefined;
-    const old = { server: dataOf("demo-m1-tls")?.["server.crt"], authority: dataOf("demo-client-ca")?.["tls.crt"] };
-    fake.server.storage.delete({ resource: "/secrets", namespace: "default", name: "demo-admin-tls" });
+    const server = () => fake.secretValue("demo-m1-tls", "server.crt");
+    const authority = () => fake.secretValue("demo-client-ca", "tls.crt");
+    const old = { server: server(), authority: authority() };
+    fake.delete("/secrets", "demo-admin-tls");
     fake.patchCluster("demo", { spec: { tls: { client: { extraSubjectAltNames: ["kv.example.com"] } } } });
-    await fake.until("new certificates", () => {
-      const server = dataOf("demo-m1-tls")?.["server.crt"];
-      return server !== old.server && dataOf("demo-admin-tls") !== undefined && fake.isReady("demo");
-    });
-    const certificate = new X509Certificate(Buffer.from(dataOf("demo-m1-tls")?.["server.crt"] ?? "", "base64"));
-    expect(certificate.subjectAltName).toContain("DNS:kv.example.com");
-    expect(dataOf("demo-client-ca")?.["tls.crt"]).toBe(old.authority);
+    const areReissued = () => server() !== old.server && fake.get("/secrets", "demo-admin-tls") !== undefined;
+    await fake.until("new certificates", () => areReissued() && fake.isReady("demo"));
+    expect(new X509Certificate(server()).subjectAltName).toContain("DNS:kv.example.com");
+    expect(authority()).toBe(old.authority);
     expect(pods()).toEqual(before);
   });
 });

@@ -28,7 +28,7 @@ beforeAll(async () => {
   writeFileSync(kubeconfig, fake.kubeconfig.replace('"token":"operator"', '"token":"person"'));
   fake.startOperator();
   fake.createCluster("shop", { replicas: 1 });
-  await fake.until("Ready", () => fake.isReady("shop"));
+  await fake.ready("shop");
 });
 
 afterAll(async () => {
@@ -101,7 +101,7 @@ test.each([
 test("a session ends with its pod, and requests find the next pod", async () => {
   const { base } = await start(["shop"]);
   const session = await SessionTester.connect(base);
-  fake.server.storage.delete({ resource: "/pods", namespace: "default", name: "shop-m1-0" }, {});
+  fake.delete("/pods", "shop-m1-0");
   await session.closed;
   await expect.poll(() => statusOf(`${base}/api/v1/kv/next`, { method: "PUT", body: "1" })).toBe(200);
 });

@@ -32,7 +32,7 @@ class Killer {
       this.#effects = 0;
       this.#dead = false;
       const operator = this.#fake.startOperator();
-      await this.#fake.until(what, () => this.#dead || holds());
+      await this.#fake.until(what, () => this.#dead || holds(), 5);
       this.#dead = true;
       await operator.stop();
     }
@@ -74,26 +74,16 @@ describe("an operator that crashes after every side effect", () => {
     const killer = new Killer(fake, 1);
     fake.createCluster("demo");
     await killer.runUntil("three members", () => fake.isReady("demo"));
-    const clusterID = () =>
-      (fake.get("concord.io/concordclusters", "demo")?.["status"] as { clusterID: string }).clusterID;
+    const clusterID = () => fake.status("demo")["clusterID"] as string;
     const bootstrapped = clusterID();
     for (const [name, task] of TASKS) {
       fake.createOperation(name, task(clusterID()));
       await killer.runUntil(name, () => fake.outcomeOf(name) === "True Done" && fake.isReady("demo"));
     }
-    fake.server.storage.create(
-      { resource: "concord.io/concordbackups", namespace: "default", name: "b" },
-      {
-        apiVersion: "concord.io/v1alpha1",
-        kind: "ConcordBackup",
-        metadata: { name: "b", namespace: "default" },
-        spec: { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } },
-      },
-      "test",
-    );
+    const spec = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } };
+    fake.createCustom("ConcordBackup", "b", { spec });
     const backup = () => fake.get("concord.io/concordbackups", "b")?.["status"] as { revision?: number } | undefined;
     await killer.runUntil("the backup", () => backup()?.revision === 7);
-    process.stdout.write(`The operator died ${killer.deaths} times, each time behind another effect\n`);
     expect(clusterID()).not.toBe(bootstrapped);
     const done = fake.members.changes.filter((change) => /^(grant|remove|compact)/.test(change));
     expect(done).toEqual(["grant demo-m1", "remove demo-m1", "compact 7", "grant demo-m5"]);

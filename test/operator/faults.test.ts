@@ -1,11 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { FakeCluster, type RunningOperator } from "../support/fake-apiserver/index.ts";
-import { createLogger, silentLogger } from "../../operator/runtime/logger.ts";
 import { Prng } from "../support/prng.ts";
 
-const level = process.env["CONCORD_TEST_LOG"];
-const log = level === undefined ? silentLogger : createLogger(level);
-
+const BACKUP = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } };
 const ELECTION = {
   namespace: "default",
   name: "operator",
@@ -18,7 +15,7 @@ describe("the operator with an unreliable API server", () => {
   let fake: FakeCluster;
 
   beforeEach(async () => {
-    fake = await FakeCluster.open({ log });
+    fake = await FakeCluster.open();
   });
 
   afterEach(async () => {
@@ -47,19 +44,16 @@ describe("the operator with an unreliable API server", () => {
     fake.server.faults = ({ path }) => (path.includes("concordbackup") ? { type: "answer", status: 404 } : undefined);
     fake.startOperator();
     fake.createCluster("demo", { replicas: 1 });
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     fake.server.faults = () => undefined;
-    const address = { resource: "concord.io/concordbackups", namespace: "default", name: "b" };
-    const spec = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } } };
-    const identity = { apiVersion: "concord.io/v1alpha1", kind: "ConcordBackup" };
-    fake.server.storage.create(address, { ...identity, metadata: { name: "b", namespace: "default" }, spec }, "test");
+    fake.createCustom("ConcordBackup", "b", { spec: BACKUP });
     await fake.until("its Job", () => fake.get("batch/jobs", "b") !== undefined);
   });
 
   test("does not repeat an action when its watches go silent", async () => {
     fake.startOperator();
     fake.createCluster("demo");
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     const deleted: string[] = [];
     fake.server.storage.onEvent(({ type, resource, object }) => {
       if (resource !== "/pods" || type !== "DELETED") return;
@@ -81,10 +75,10 @@ describe("the operator with an unreliable API server", () => {
 
   test("recovers when the history of a watch is compacted", async () => {
     fake.startOperator();
-    fake.createCluster("demo");
-    await fake.until("Ready", () => fake.isReady("demo"));
+    fake.createCluster("demo", { replicas: 1 });
+    await fake.ready();
     fake.server.endWatches();
-    fake.server.storage.delete({ resource: "/services", namespace: "default", name: "demo-any" });
+    fake.delete("/services", "demo-any");
     fake.server.storage.compact();
     await fake.until("the Service to be back", () => fake.get("/services", "demo-any") !== undefined);
   });
@@ -93,12 +87,12 @@ describe("the operator with an unreliable API server", () => {
     fake.startOperator();
     fake.createCluster("demo");
     // The API server stops in the middle of the bootstrap.
-    await fake.until("the grant", () => fake.members.clusters.length === 1);
+    await fake.until("the grant", () => fake.members.clusters.length === 1, 5);
     const reopen = await fake.server.stop();
     fake.patchCluster("demo", { spec: { replicas: 5 } });
     fake.server.storage.compact();
     await reopen();
-    await fake.until("five members", () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 5);
+    await fake.readyWith(5);
     expect(fake.members.clusters).toHaveLength(1);
     expect(fake.members.changes.filter((change) => change.startsWith("grant"))).toHaveLength(1);
   });
@@ -110,27 +104,22 @@ describe("the operator with an unreliable API server", () => {
     try {
       const first = fake.startOperator();
       fake.createCluster("demo");
-      const address = { resource: "concord.io/concordbackupschedules", namespace: "default", name: "hourly" };
-      const identity = { apiVersion: "concord.io/v1alpha1", kind: "ConcordBackupSchedule" };
       // The schedule skips the next hour, which may begin while this test runs.
       const next = new Date().getUTCHours() + 1;
       const hours = Array.from({ length: 23 }, (_, at) => (next + 1 + at) % 24).join(",");
-      const schedule = `0 ${hours} * * *`;
-      const spec = { clusterRef: { name: "demo" }, destination: { volume: { claimName: "nas" } }, schedule };
-      const { name, namespace } = address;
-      fake.server.storage.create(address, { ...identity, metadata: { name, namespace }, spec }, "test");
-      await fake.until("Ready", () => fake.isReady("demo"));
+      fake.createCustom("ConcordBackupSchedule", "hourly", { spec: { ...BACKUP, schedule: `0 ${hours} * * *` } });
+      await fake.ready();
       await first.stop();
     } finally {
       vi.useRealTimers();
     }
     const before = backups().length;
     fake.patchCluster("demo", { spec: { replicas: 5 } });
-    fake.server.storage.delete({ resource: "/services", namespace: "default", name: "demo-any" });
-    fake.server.storage.delete({ resource: "apps/statefulsets", namespace: "default", name: "demo-m2" });
+    fake.delete("/services", "demo-any");
+    fake.delete("apps/statefulsets", "demo-m2");
     fake.server.storage.compact();
     fake.startOperator();
-    await fake.until("five members", () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 5);
+    await fake.readyWith(5);
     await fake.until("a backup", () => backups().length > before);
     expect(fake.get("/services", "demo-any")).toBeDefined();
     expect(fake.members.clusters).toHaveLength(1);
@@ -147,18 +136,15 @@ describe("the operator with an unreliable API server", () => {
       if ((await operator.ended) === "lost" && !isOver) await keep(identity);
     };
     const kept = ["first", "second"].map(keep);
-    fake.createCluster("demo");
-    await fake.until("Ready", () => fake.isReady("demo"));
+    fake.createCluster("demo", { replicas: 1 });
+    await fake.ready();
     const lease = { resource: "coordination.k8s.io/leases", namespace: "default", name: "operator" };
     const holder = () => (fake.server.storage.get(lease)?.["spec"] as { holderIdentity?: string }).holderIdentity;
     const leader = running.get(holder() ?? "");
     fake.server.storage.patch(lease, { spec: { holderIdentity: "thief", leaseDurationSeconds: 1 } });
     expect(await leader?.ended).toBe("lost");
-    fake.patchCluster("demo", { spec: { replicas: 5 } });
-    await fake.until(
-      "the other one to take over",
-      () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 5,
-    );
+    fake.patchCluster("demo", { spec: { replicas: 3 } });
+    await fake.readyWith(3);
     expect(["first", "second"]).toContain(holder());
     expect(fake.members.changes.filter((change) => change.startsWith("grant"))).toHaveLength(1);
     isOver = true;
@@ -169,18 +155,18 @@ describe("the operator with an unreliable API server", () => {
   test("releases its lease immediately when it stops", async () => {
     const first = fake.startOperator({ leaderElection: { ...ELECTION, identity: "first" } });
     fake.createCluster("demo", { replicas: 1 });
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     await first.stop();
     expect(await first.ended).toBe("stopped");
     fake.startOperator({ leaderElection: { ...ELECTION, identity: "second" } });
     fake.patchCluster("demo", { spec: { replicas: 3 } });
-    await fake.until("three members", () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 3);
+    await fake.readyWith(3);
   });
 
   test("never treats unresponsive members as lost", async () => {
     fake.startOperator();
     fake.createCluster("demo");
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     const before = [...fake.members.changes];
     let pending = 0;
     fake.members.hook = () => {
@@ -194,10 +180,6 @@ describe("the operator with an unreliable API server", () => {
     expect(fake.isReady("demo")).toBe(false);
     fake.members.hook = () => undefined;
     fake.kubelet.kick();
-    await fake.until(
-      "five members",
-      () => fake.isReady("demo") && fake.members.clusters[0]?.members.length === 5,
-      30_000,
-    );
+    await fake.readyWith(5);
   });
 });

@@ -1,24 +1,28 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { createLogger, silentLogger } from "../../operator/runtime/logger.ts";
+import { beforeEach, describe, expect, test } from "vitest";
 import { createCa } from "../../common/certificates/pki.ts";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
-
-const level = process.env["CONCORD_TEST_LOG"];
-const log = level === undefined ? silentLogger : createLogger(level);
 
 describe("operations on a cluster", () => {
   let fake: FakeCluster;
 
   beforeEach(async () => {
-    fake = await FakeCluster.open({ log });
+    fake = await FakeCluster.open();
     fake.startOperator();
-    fake.createCluster("demo");
-    await fake.until("Ready", () => fake.isReady("demo"));
+    return () => fake.close();
   });
 
-  afterEach(async () => {
-    await fake.close();
-  });
+  async function start(replicas: number): Promise<void> {
+    fake.createCluster("demo", { replicas });
+    await fake.ready();
+  }
+
+  /** Creates a CA and its Secret, and returns its certificate. */
+  async function provideCa(name: string): Promise<string> {
+    const { certificate, privateKey } = await createCa({ commonName: name, days: 10 });
+    const data = { "tls.crt": btoa(certificate), "tls.key": btoa(privateKey) };
+    fake.create("/secrets", name, { apiVersion: "v1", kind: "Secret", data });
+    return certificate;
+  }
 
   const outcome = async (name: string, expected: string): Promise<void> => {
     await fake.until(`${name} to be ${expected}`, () => fake.outcomeOf(name) === expected);
@@ -26,6 +30,7 @@ describe("operations on a cluster", () => {
   const pods = () => fake.server.storage.list("/pods").map(({ metadata }) => metadata.uid);
 
   test("run one at a time, in order of creation", async () => {
+    await start(3);
     const before = pods();
     fake.createOperation("a-move", { transferLeader: {} });
     fake.createOperation("b-compact", { compact: {} });
@@ -38,18 +43,19 @@ describe("operations on a cluster", () => {
     expect(pods().filter((uid) => before.includes(uid))).toEqual([]);
     const [cluster] = fake.members.clusters;
     expect(cluster?.members.map(({ name }) => name).sort()).toEqual(["demo-m1", "demo-m3", "demo-m4"]);
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
   });
 
   test("an in-place restore creates a new cluster from a backup at the same address", async () => {
-    const before = fake.get("concord.io/concordclusters", "demo")?.["status"] as { clusterID: string };
+    await start(3);
+    const before = fake.status("demo") as { clusterID: string };
     const restore = { destination: { volume: { claimName: "nas" } }, path: "demo.before.snap.zst" };
     fake.createOperation("wrong", { restore: { ...restore, confirmClusterID: "00000000000000bb" } });
     await outcome("wrong", "False WrongClusterID");
     expect(fake.members.clusters).toHaveLength(1);
     fake.createOperation("right", { restore: { ...restore, confirmClusterID: before.clusterID } });
     await outcome("right", "True Done");
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     const [, after, ...others] = fake.members.clusters;
     expect(others).toEqual([]);
     expect(after?.members.map(({ name }) => name)).toEqual(["demo-m4", "demo-m5", "demo-m6"]);
@@ -58,6 +64,7 @@ describe("operations on a cluster", () => {
   });
 
   test("a CA rotation gives both CAs new keys without restarting a pod", async () => {
+    await start(3);
     const before = pods();
     const ca = (name: string) => fake.get("/secrets", `demo-${name}-ca`)?.["data"] as Record<string, string>;
     const old = [ca("client")["tls.key"], ca("peer")["tls.key"]];
@@ -67,32 +74,24 @@ describe("operations on a cluster", () => {
       expect(old).not.toContain(ca(name)["tls.key"]);
       expect(ca(name)["ca.crt"]).toBe(ca(name)["tls.crt"]);
     }
-    await fake.until("Ready", () => fake.isReady("demo"));
+    await fake.ready();
     expect(pods()).toEqual(before);
   });
 
   test("an external CA can take over, and so can its successor", async () => {
+    await start(1);
     const before = pods();
-    const address = { resource: "/secrets", namespace: "default", name: "corporate" };
-    const issue = async () => {
-      const pair = await createCa({ commonName: "corporate", days: 10 });
-      const encode = (text: string) => Buffer.from(text).toString("base64");
-      return { "tls.crt": encode(pair.certificate), "tls.key": encode(pair.privateKey) };
-    };
-    const given = await issue();
     fake.patchCluster("demo", { spec: { tls: { client: { caSecretRef: { name: "corporate" } } } } });
     await fake.until(
       "the missing Secret to be reported",
-      () => fake.condition("demo", "CertificatesReady") === "False",
+      () => fake.condition("demo", "CertificatesReady")?.status === "False",
     );
-    fake.server.storage.create(
-      address,
-      { apiVersion: "v1", kind: "Secret", metadata: { name: "corporate" }, data: given },
-      "test",
+    const given = await provideCa("corporate");
+    await fake.until("it to be introduced", () => fake.secretValue("demo-client-ca", "next.crt") === given);
+    await fake.until(
+      "Ready",
+      () => fake.isReady("demo") && fake.condition("demo", "CertificatesReady")?.status === "True",
     );
-    const next = () => (fake.get("/secrets", "demo-client-ca")?.["data"] as Record<string, string>)["next.crt"];
-    await fake.until("it to be introduced", () => next() === given["tls.crt"]);
-    await fake.until("Ready", () => fake.isReady("demo") && fake.condition("demo", "CertificatesReady") === "True");
     expect(pods()).toEqual(before);
   });
 
@@ -101,42 +100,37 @@ describe("operations on a cluster", () => {
     const name = "issued-client-issued-ca";
     await fake.until("the Certificate", () => fake.get("cert-manager.io/certificates", name) !== undefined);
     expect(fake.get("/secrets", "issued-client-ca")).toBeUndefined();
-    const { certificate, privateKey } = await createCa({ commonName: "issued", days: 10 });
-    const encode = (text: string) => Buffer.from(text).toString("base64");
-    fake.server.storage.create(
-      { resource: "/secrets", namespace: "default", name },
-      { metadata: { name }, data: { "tls.crt": encode(certificate), "tls.key": encode(privateKey) } },
-      "cert-manager",
-    );
-    await fake.until("Ready", () => fake.isReady("issued"));
-    expect((fake.get("/secrets", "issued-client-ca")?.["data"] as Record<string, string>)["tls.crt"]).toBe(
-      encode(certificate),
-    );
+    const certificate = await provideCa(name);
+    await fake.ready("issued");
+    expect(fake.secretValue("issued-client-ca", "tls.crt")).toBe(certificate);
   });
 
   test("an issuer without cert-manager is reported in the status, and the cluster keeps working", async () => {
+    await start(1);
     fake.server.faults = ({ path }) =>
       path.startsWith("/apis/cert-manager.io/") ? { type: "answer", status: 404 } : undefined;
-    fake.patchCluster("demo", { spec: { replicas: 4, tls: { client: { issuerRef: { name: "company" } } } } });
-    const status = () => JSON.stringify(fake.get("concord.io/concordclusters", "demo")?.["status"]);
+    fake.patchCluster("demo", { spec: { replicas: 2, tls: { client: { issuerRef: { name: "company" } } } } });
+    const status = () => JSON.stringify(fake.status("demo"));
     const missing = "Secret demo-client-issued-ca not found: cert-manager is not installed";
     await fake.until("cert-manager to be named", () => status().includes(missing));
-    await fake.until("four members", () => fake.members.clusters[0]?.members.length === 4);
-    expect(fake.condition("demo", "CertificatesReady")).toBe("False");
+    await fake.until("two members", () => fake.members.clusters[0]?.members.length === 2);
+    expect(fake.condition("demo", "CertificatesReady")?.status).toBe("False");
   });
 
   test("a cluster that rejects writes reports it, and accepts them again after disarmAlarms", async () => {
+    await start(3);
     const [cluster] = fake.members.clusters;
     cluster?.alarms.push(cluster.leaderId);
     fake.patchCluster("demo", { spec: { progressDeadlineSeconds: 700 } });
-    await fake.until("the alarm to be reported", () => fake.condition("demo", "Degraded") === "True");
+    await fake.until("the alarm to be reported", () => fake.condition("demo", "Degraded")?.status === "True");
     fake.createOperation("disarm", { disarmAlarms: {} });
     await outcome("disarm", "True Done");
     expect(fake.members.changes).toContain("disarm");
-    await fake.until("the alarm to clear", () => fake.condition("demo", "Degraded") === "False");
+    await fake.until("the alarm to clear", () => fake.condition("demo", "Degraded")?.status === "False");
   });
 
   test("are deleted automatically if configured", async () => {
+    await start(1);
     fake.createOperation("short", { compact: {}, ttlSecondsAfterFinished: 0 });
     await fake.until(
       "the operation to be deleted",

@@ -32,7 +32,7 @@ test("each reconcile has one span, with its requests as children", async () => {
   try {
     const operator = start([`--otlp-endpoint=${receiver.url}`]);
     fake.createCluster("demo");
-    await fake.until("the cluster to be Ready", () => fake.isReady("demo"));
+    await fake.ready();
     // The spans are sent seconds later, so receiving them proves that the operator survived the signal.
     process.kill(operator.pid, "SIGHUP");
     const bootstrap = (): ReceivedSpan | undefined => receiver.spans.find(({ name }) => name === "grantFounding");
@@ -85,7 +85,7 @@ test("memory use does not grow with unrelated objects", async () => {
     const operator = start([], ["--max-semi-space-size=1"]);
     edits += 1;
     fake.patchCluster("demo", { spec: { progressDeadlineSeconds: 600 + edits } });
-    await fake.until("the edit to be seen", () => fake.isReady("demo"));
+    await fake.ready();
     const bytes = residentBytesOf(operator.pid);
     await operator.stop();
     return bytes / MIB;
@@ -96,10 +96,8 @@ test("memory use does not grow with unrelated objects", async () => {
     ["/secrets", "Secret"],
     ["/configmaps", "ConfigMap"],
   ] as const) {
-    for (let number = 0; number < COUNT; number += 1) {
-      const address = { resource, namespace: "default", name: `other-${number}` };
-      fake.server.storage.create(address, { apiVersion: "v1", kind, metadata: {}, data }, "test");
-    }
+    for (let number = 0; number < COUNT; number += 1)
+      fake.create(resource, `other-${number}`, { apiVersion: "v1", kind, data });
   }
   // The bound is half the data of one kind, because the memory of such a process varies by several MiB.
   expect((await memory()) - alone).toBeLessThan((0.5 * COUNT * data.value.length) / MIB);

@@ -49,19 +49,14 @@ describe("concord report", () => {
       cluster,
       logLines: 100,
     });
-  const create = (resource: string, name: string, object: object): void => {
-    const metadata = { name, namespace: "default" };
-    fake.server.storage.create({ resource, namespace: "default", name }, { metadata, ...object }, "test");
-  };
   const textOf = (report: Report, path: string): string | undefined =>
     report.files.find((file) => file.path === path)?.text;
 
   test("contains the cluster, its backups and its child objects, and nothing from other clusters", async () => {
     const clusterRef = { name: "demo" };
     const destination = { s3: { bucket: "b", credentialsSecretRef: { name: "keys" } } };
-    const backup = { apiVersion: "concord.io/v1alpha1", kind: "ConcordBackup", spec: { clusterRef, destination } };
-    create("concord.io/concordbackups", "nightly", backup);
-    create("/secrets", "keys", { type: "Opaque", data: { AWS_SECRET_ACCESS_KEY: btoa("hidden") } });
+    fake.createCustom("ConcordBackup", "nightly", { spec: { clusterRef, destination } });
+    fake.create("/secrets", "keys", { type: "Opaque", data: { AWS_SECRET_ACCESS_KEY: btoa("hidden") } });
     await fake.until("its Job", () => fake.get("batch/jobs", "nightly") !== undefined);
     const log = "/api/v1/namespaces/default/pods/demo-m1-0/log?container=concord&tailLines=100";
     fake.server.texts.set(log, "Listening\npassword=abc\n");

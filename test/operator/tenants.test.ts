@@ -3,8 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { AdminClient, type ConnectionOptions } from "../../node/client/index.ts";
 import { connect } from "../../node/client/connect.ts";
 import type { OperatorOptions } from "../../operator/operator.ts";
-import type { RunningOperator } from "../support/fake-apiserver/cluster.ts";
-import { FakeCluster } from "../support/fake-apiserver/index.ts";
+import { FakeCluster, type RunningOperator } from "../support/fake-apiserver/index.ts";
 import type { JsonObject } from "../support/fake-apiserver/json.ts";
 import { RealMembers } from "../support/fake-apiserver/real-members.ts";
 
@@ -22,13 +21,8 @@ let operator: RunningOperator | undefined;
 let admin: AdminClient;
 let nudges = 0;
 
-function create(address: Address, kind: string, spec: JsonObject): void {
-  fake.server.storage.create(
-    address,
-    { apiVersion: "concord.io/v1alpha1", kind, metadata: { name: address.name }, spec },
-    "test",
-  );
-}
+const create = ({ name, namespace }: Address, kind: string, spec: JsonObject) =>
+  fake.createCustom(kind, name, { spec }, namespace);
 const createTenant = (address: Address, spec: JsonObject) =>
   create(address, "ConcordTenant", { clusterRef: { name: "demo" }, ...spec });
 const createUser = (address: Address, spec: JsonObject = { tenant: "shop" }) =>
@@ -56,16 +50,12 @@ const soon = <T>(look: () => T) =>
   );
 const reaches = (address: Address, reason: string) => soon(() => status(address)?.conditions[0]?.reason).toBe(reason);
 
-function value(secret: string, key: string, namespace = "default"): string {
-  const data = fake.get("/secrets", secret, namespace)?.["data"] as Record<string, string> | undefined;
-  return Buffer.from(data?.[key] ?? "", "base64").toString();
-}
-const tokenIn = (namespace: string) => value("web-concord", "token", namespace);
+const tokenIn = (namespace: string) => fake.secretValue("web-concord", "token", namespace);
 const url = () =>
   `https://${(fake.get("/pods", "demo-m1-0")?.["status"] as { podIP: string }).podIP}:${fake.members.port}`;
-const trust = () => ({ ca: value("demo-client-tls", "ca.crt"), serverName: "demo.default.svc" });
+const trust = () => ({ ca: fake.secretValue("demo-client-tls", "ca.crt"), serverName: "demo.default.svc" });
 const withSecret = (name: string) => ({
-  tls: { ...trust(), cert: value(name, "tls.crt"), key: value(name, "tls.key") },
+  tls: { ...trust(), cert: fake.secretValue(name, "tls.crt"), key: fake.secretValue(name, "tls.key") },
 });
 const withToken = (token: string) => ({ tls: trust(), credentials: { token } });
 async function me(options: ConnectionOptions) {
@@ -120,14 +110,14 @@ afterAll(async () => {
 });
 
 test("the backup certificate has no other permissions", async () => {
-  await soon(() => value("demo-backup-tls", "tls.crt")).not.toBe("");
+  await soon(() => fake.secretValue("demo-backup-tls", "tls.crt")).not.toBe("");
   const { permissions, capabilities } = await me(withSecret("demo-backup-tls"));
   expect([permissions, capabilities.toSorted()]).toEqual([[], ["backup", "monitor"]]);
 });
 
 test("objects with the same name in two namespaces are two users", async () => {
   expect([await whoIs(tokenIn("a")), await whoIs(tokenIn("b"))]).toEqual(["shop/a/web", "shop/b/web"]);
-  expect(value("web-concord", "username", "a")).toBe("shop/a/web");
+  expect(fake.secretValue("web-concord", "username", "a")).toBe("shop/a/web");
   expect((await admin.access.user("shop/a/web")).roles).toEqual(["shop/concorduser:a/web"]);
 });
 
@@ -245,7 +235,7 @@ test("another Kubernetes cluster's issuer is kept but authenticates no ConcordUs
 
 test("while Secret and status writes fail in one namespace, its users still lose permissions, and others are served", async () => {
   fake.server.faults = ({ path }) => (path.includes("/namespaces/a/") ? { type: "answer", status: 500 } : undefined);
-  const token = value("job-concord", "token", "a");
+  const token = fake.secretValue("job-concord", "token", "a");
   change(user("a"), { permissions: [] });
   change(user("a", "job"), { serviceAccounts: [], token: { enabled: false } });
   change(user("c"), { permissions: [] });

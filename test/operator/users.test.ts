@@ -17,34 +17,22 @@ describe("the users of a cluster with a real member", () => {
   let nudges = 0;
   const clients: AdminClient[] = [];
 
-  const value = (secret: string, key: string): string => {
-    const data = fake.get("/secrets", secret)?.["data"] as Record<string, string> | undefined;
-    return Buffer.from(data?.[key] ?? "", "base64").toString();
-  };
-  const token = () => value("web-concord", "token");
+  const token = () => fake.secretValue("web-concord", "token");
   const reason = (name: string) =>
     (fake.get(USERS, name)?.["status"] as { conditions?: { reason: string }[] } | undefined)?.conditions?.[0]?.reason;
   const client = (pair: { cert?: string; key?: string }, options: ConnectionOptions = {}) => {
     const { podIP } = fake.get("/pods", "demo-m1-0")?.["status"] as { podIP: string };
-    const tls = { ca: value("demo-client-tls", "ca.crt"), serverName: "demo.default.svc", ...pair };
+    const tls = { ca: fake.secretValue("demo-client-tls", "ca.crt"), serverName: "demo.default.svc", ...pair };
     const made = new AdminClient(`https://${podIP}:${fake.members.port}`, { tls, ...options });
     clients.push(made);
     return made.access;
   };
-  const withSecret = (name: string) => client({ cert: value(name, "tls.crt"), key: value(name, "tls.key") });
+  const withSecret = (name: string) =>
+    client({ cert: fake.secretValue(name, "tls.crt"), key: fake.secretValue(name, "tls.key") });
   const withToken = (text: string) => client({}, { credentials: { token: text } });
   const admin = () => withSecret("demo-admin-tls");
   const createUser = (name: string, permissions: JsonObject[] = []) =>
-    fake.server.storage.create(
-      at(USERS, name),
-      {
-        apiVersion: "concord.io/v1alpha1",
-        kind: "ConcordUser",
-        metadata: { name },
-        spec: { clusterRef: { name: "demo" }, permissions },
-      },
-      "test",
-    );
+    fake.createCustom("ConcordUser", name, { spec: { clusterRef: { name: "demo" }, permissions } });
   /** Changing one ConcordUser makes the operator reconcile all of them, which avoids waiting for its next round. */
   const soon = <T>(look: () => T) =>
     expect.poll(
@@ -56,7 +44,7 @@ describe("the users of a cluster with a real member", () => {
     );
   const setSpec = async (spec: JsonObject) => {
     fake.patchCluster("demo", { spec });
-    await fake.until("it to be ready", () => fake.isReady("demo"));
+    await fake.ready();
   };
 
   beforeAll(async () => {
@@ -83,11 +71,11 @@ describe("the users of a cluster with a real member", () => {
   });
 
   test("a new cluster has auth on, and every client certificate can access all keys", async () => {
-    await fake.until("it to be ready", () => fake.isReady("demo"));
-    expect(fake.get(CLUSTERS, "demo")?.["status"]).toMatchObject({ access: { mode: "On" }, machineVersion: 2 });
+    await fake.ready();
+    expect(fake.status("demo")).toMatchObject({ access: { mode: "On" }, machineVersion: 2 });
     const ca = {
-      certificate: value("demo-client-ca", "tls.crt"),
-      privateKey: value("demo-client-ca", "tls.key"),
+      certificate: fake.secretValue("demo-client-ca", "tls.crt"),
+      privateKey: fake.secretValue("demo-client-ca", "tls.key"),
     };
     const other = await issueCertificate(ca, { commonName: "shop", days: 1, usages: ["clientAuth"] });
     const permissions = [{ verbs: ["read", "write", "delete"], keyText: "", prefix: true }];
@@ -98,7 +86,7 @@ describe("the users of a cluster with a real member", () => {
 
   test("the Secret authenticates as the user, whose permissions follow the spec", async () => {
     await soon(() => reason("web")).toBe("AsSpecified");
-    expect(value("web-concord", "endpoints")).toBe("https://demo.default.svc:2379");
+    expect(fake.secretValue("web-concord", "endpoints")).toBe("https://demo.default.svc:2379");
     const web = withToken(token());
     const mayWrite = async (key: string) => (await web.can({ user: "web", action: "write", key })).allowed;
     expect([await mayWrite("orders/1"), await mayWrite("a")]).toEqual([true, false]);
@@ -139,15 +127,11 @@ describe("the users of a cluster with a real member", () => {
   test("users and Secrets that the operator does not own are left alone, even when the objects are deleted", async () => {
     const access = admin();
     const ada = await access.putUser("ada", { roles: [] });
-    fake.server.storage.create(
-      at("/secrets", "bob-concord"),
-      { apiVersion: "v1", kind: "Secret", metadata: { name: "bob-concord" } },
-      "test",
-    );
+    fake.create("/secrets", "bob-concord", { apiVersion: "v1", kind: "Secret" });
     const names = ["ada", "demo-client", "bob"];
     for (const name of names) createUser(name);
     await soon(() => ["root", ...names].map(reason)).toEqual(["NameTaken", "NameTaken", "NameTaken", "SecretTaken"]);
-    for (const name of names) fake.server.storage.delete(at(USERS, name));
+    for (const name of names) fake.delete(USERS, name);
     await soon(async () => (await access.roles()).map(({ name }) => name)).toEqual(["concorduser:web", "demo-client"]);
     expect((await access.users()).map(({ name }) => name)).toEqual(["ada", "demo-client", "root", "web"]);
     expect(await access.user("ada")).toEqual(ada);
@@ -164,13 +148,13 @@ describe("the users of a cluster with a real member", () => {
   });
 
   test("the token stays valid in a cluster that has other data and another CA, and enables auth later", async () => {
-    const [old, oldCa] = [token(), value("web-concord", "ca.crt")];
+    const [old, oldCa] = [token(), fake.secretValue("web-concord", "ca.crt")];
     await Promise.all(clients.splice(0).map((each) => each.close()));
-    fake.server.storage.delete(at(CLUSTERS, "demo"));
+    fake.delete(CLUSTERS, "demo");
     await fake.until("the pod to be deleted", () => fake.get("/pods", "demo-m1-0") === undefined);
     fake.createCluster("demo", { replicas: 1, access: { mode: "Off" } });
-    await fake.until("it to be ready", () => fake.isReady("demo"));
-    await soon(() => value("web-concord", "ca.crt")).not.toBe(oldCa);
+    await fake.ready();
+    await soon(() => fake.secretValue("web-concord", "ca.crt")).not.toBe(oldCa);
     const pod = fake.get("/pods", "demo-m1-0")?.metadata.uid;
     for (const mode of ["Observe", "On"]) await setSpec({ access: { mode } });
     expect(await withToken(old).me()).toMatchObject({ auth: "on", user: "web" });
@@ -200,7 +184,7 @@ test.for([404, 403])(
     };
     fake.startOperator();
     fake.createCluster("demo", { replicas: 1 });
-    await fake.until("it to be ready", () => fake.isReady("demo"));
-    expect(fake.get(CLUSTERS, "demo")?.["status"]).not.toHaveProperty("access");
+    await fake.ready();
+    expect(fake.status("demo")).not.toHaveProperty("access");
   },
 );

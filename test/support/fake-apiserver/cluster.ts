@@ -2,7 +2,7 @@ import { basename } from "node:path";
 import { expect } from "vitest";
 import { Operator, type OperatorOptions } from "../../../operator/operator.ts";
 import { Connection } from "../../../operator/runtime/connection.ts";
-import { type Logger, silentLogger } from "../../../operator/runtime/logger.ts";
+import { createLogger, silentLogger } from "../../../operator/runtime/logger.ts";
 import { CLUSTER_RULES, LEASE_RULES } from "../../../tools/generate/rbac.ts";
 import { freePort } from "../free-port.ts";
 import { until } from "../wait.ts";
@@ -13,9 +13,14 @@ import { keepPermissions, Role } from "./role.ts";
 import { FakeApiServer } from "./server.ts";
 
 const OPERATOR_TOKEN = "operator";
+const CLUSTERS = "concord.io/concordclusters";
+/** Set this variable to a level, such as `debug`, to see the operator's log. */
+const LOG_LEVEL = process.env["CONCORD_TEST_LOG"];
+const LOG = LOG_LEVEL === undefined ? silentLogger : createLogger(LOG_LEVEL);
 
-export interface FakeClusterOptions {
-  readonly log?: Logger;
+type Condition = Readonly<Record<"type" | "status" | "reason" | "message", string>>;
+
+interface FakeClusterOptions {
   /** Port of every member's admin API. @default a free port */
   readonly port?: number;
   /** The implementation of the members in the pods. @default FakeMembers */
@@ -38,22 +43,20 @@ export class FakeCluster {
   readonly kubelet: FakeKubelet;
   /** The operator has the same permissions as the chart grants. */
   readonly #role = new Role([...CLUSTER_RULES, ...LEASE_RULES]);
-  readonly #port: number;
-  readonly #log: Logger;
   readonly #operators = new Set<RunningOperator>();
 
   private constructor(server: FakeApiServer, port: number, options: FakeClusterOptions) {
     this.server = server;
-    this.#port = port;
     server.podPort = port;
-    this.#log = options.log ?? silentLogger;
     this.members = new (options.members ?? FakeMembers)(port);
     server.roles.set(OPERATOR_TOKEN, this.#role);
     // Loopback addresses differ per process, so that test files may run at the same time.
     const [a, b] = [1 + (process.pid % 250), Math.floor(process.pid / 250) % 250];
     const addressOf = (pod: number): string => `127.${a}.${(b + Math.floor(pod / 250)) % 250}.${1 + (pod % 250)}`;
     this.kubelet = new FakeKubelet(server.storage, this.members, addressOf);
-    for (const name of ["node-1", "node-2", "node-3"]) this.addNode(name);
+    const status = { conditions: [{ type: "Ready", status: "True" }] };
+    for (const name of ["node-1", "node-2", "node-3"])
+      this.create("/nodes", name, { apiVersion: "v1", kind: "Node", status }, "");
   }
 
   static async open(options: FakeClusterOptions = {}): Promise<FakeCluster> {
@@ -73,14 +76,14 @@ export class FakeCluster {
 
   startOperator(options: Partial<OperatorOptions> = {}): RunningOperator {
     const connection = Connection.fromString(this.kubeconfig);
-    const operator = new Operator(connection, this.#log, {
+    const operator = new Operator(connection, LOG, {
       settings: { defaultImage: "concord:test", clusterDomain: "cluster.local", assignsUserIds: false },
       namespaces: undefined,
       leaderElection: undefined,
       healthAddress: undefined,
       instance: "operator-test",
       client: { queriesPerSecond: 2000, burst: 2000 },
-      memberClients: { port: this.#port, freshMs: 20, probeMs: 1000 },
+      memberClients: { port: this.members.port, freshMs: 20, probeMs: 1000 },
       retryMsMax: 200,
       reflector: { backoffMs: 20, backoffMsMax: 100 },
       ...options,
@@ -100,73 +103,79 @@ export class FakeCluster {
     return running;
   }
 
-  addNode(name: string): void {
-    const address = { resource: "/nodes", namespace: "", name };
-    this.server.storage.create(address, { apiVersion: "v1", kind: "Node", metadata: { name } }, "test");
-    this.server.storage.patch(
-      address,
-      { status: { conditions: [{ type: "Ready", status: "True" }] } },
-      { status: true },
-    );
+  create(resource: string, name: string, object: JsonObject, namespace = "default"): StoredObject {
+    return this.server.storage.create({ resource, namespace, name }, object, "test");
+  }
+
+  /** Creates one of the operator's own resources, such as a `ConcordBackup`. */
+  createCustom(kind: string, name: string, fields: JsonObject, namespace = "default"): StoredObject {
+    const object = { apiVersion: "concord.io/v1alpha1", kind, ...fields };
+    return this.create(`concord.io/${kind.toLowerCase()}s`, name, object, namespace);
   }
 
   createCluster(name: string, spec: JsonObject = {}, namespace = "default"): StoredObject {
-    return this.server.storage.create(
-      { resource: "concord.io/concordclusters", namespace, name },
-      { apiVersion: "concord.io/v1alpha1", kind: "ConcordCluster", metadata: { name, namespace }, spec },
-      "test",
-    );
+    return this.createCustom("ConcordCluster", name, { spec }, namespace);
   }
 
-  /** Creates a ConcordOperation. */
   createOperation(name: string, task: JsonObject, cluster = "demo", namespace = "default"): StoredObject {
-    return this.server.storage.create(
-      { resource: "concord.io/concordoperations", namespace, name },
-      {
-        apiVersion: "concord.io/v1alpha1",
-        kind: "ConcordOperation",
-        metadata: { name, namespace },
-        spec: { clusterRef: { name: cluster }, ...task },
-      },
-      "test",
-    );
-  }
-
-  /** Returns the status and reason of an operation's Succeeded condition. */
-  outcomeOf(name: string, namespace = "default"): string | undefined {
-    const status = this.get("concord.io/concordoperations", name, namespace)?.["status"] as
-      { conditions?: { type: string; status: string; reason: string }[] } | undefined;
-    const condition = status?.conditions?.find(({ type }) => type === "Succeeded");
-    return condition && `${condition.status} ${condition.reason}`;
+    return this.createCustom("ConcordOperation", name, { spec: { clusterRef: { name: cluster }, ...task } }, namespace);
   }
 
   patchCluster(name: string, patch: JsonObject, namespace = "default"): StoredObject {
-    return this.server.storage.patch({ resource: "concord.io/concordclusters", namespace, name }, patch);
+    return this.server.storage.patch({ resource: CLUSTERS, namespace, name }, patch);
   }
 
   get(resource: string, name: string, namespace = "default"): StoredObject | undefined {
     return this.server.storage.get({ resource, namespace, name });
   }
 
-  /** Returns the status of a condition, or undefined if it is not set. */
-  condition(name: string, type: string, namespace = "default"): string | undefined {
-    const status = this.get("concord.io/concordclusters", name, namespace)?.["status"] as
-      { conditions?: { type: string; status: string }[] } | undefined;
-    return status?.conditions?.find((condition) => condition.type === type)?.status;
+  delete(resource: string, name: string, namespace = "default"): void {
+    this.server.storage.delete({ resource, namespace, name });
+  }
+
+  /** Returns a decoded value of a Secret, or an empty string if there is none. */
+  secretValue(name: string, key: string, namespace = "default"): string {
+    const data = this.get("/secrets", name, namespace)?.["data"] as Record<string, string> | undefined;
+    return Buffer.from(data?.[key] ?? "", "base64").toString();
+  }
+
+  /** Returns the status of a cluster. */
+  status(name: string, namespace = "default"): JsonObject {
+    return (this.get(CLUSTERS, name, namespace)?.["status"] ?? {}) as JsonObject;
+  }
+
+  condition(name: string, type: string, namespace = "default"): Condition | undefined {
+    return conditionOf(this.get(CLUSTERS, name, namespace), type);
+  }
+
+  /** Returns the status and reason of an operation's Succeeded condition. */
+  outcomeOf(name: string, namespace = "default"): string | undefined {
+    const condition = conditionOf(this.get("concord.io/concordoperations", name, namespace), "Succeeded");
+    return condition && `${condition.status} ${condition.reason}`;
   }
 
   /** Reports whether the cluster is Ready at its current generation. */
   isReady(name: string, namespace = "default"): boolean {
-    const object = this.get("concord.io/concordclusters", name, namespace);
-    const status = object?.["status"] as { observedGeneration?: number } | undefined;
+    const generation = this.get(CLUSTERS, name, namespace)?.metadata["generation"];
     return (
-      status?.observedGeneration === object?.metadata["generation"] &&
-      this.condition(name, "Ready", namespace) === "True"
+      this.status(name, namespace)["observedGeneration"] === generation &&
+      this.condition(name, "Ready", namespace)?.status === "True"
     );
   }
 
-  async until(what: string, holds: () => boolean, timeoutMs = 180_000): Promise<void> {
-    await until(holds, { what, timeoutMs });
+  ready(name = "demo", namespace = "default"): Promise<void> {
+    return this.until(`${name} to be Ready`, () => this.isReady(name, namespace));
+  }
+
+  /** Waits until the first cluster, which must be named `demo`, is Ready with this many members. */
+  readyWith(members: number): Promise<void> {
+    const hasThem = (): boolean => this.members.clusters[0]?.members.length === members;
+    return this.until(`${members} members`, () => this.isReady("demo") && hasThem());
+  }
+
+  /** Most waits last for seconds, because the operator waits between its steps, so the default is to look seldom. */
+  async until(what: string, holds: () => boolean, intervalMs = 20): Promise<void> {
+    await until(holds, { what, timeoutMs: 180_000, intervalMs });
   }
 
   async close(): Promise<void> {
@@ -179,4 +188,9 @@ export class FakeCluster {
     keepPermissions(basename(expect.getState().testPath ?? ""), this.#role.used);
     expect([...this.#role.refused], "permissions that the chart does not grant").toEqual([]);
   }
+}
+
+function conditionOf(object: StoredObject | undefined, type: string): Condition | undefined {
+  const status = object?.["status"] as { conditions?: Condition[] } | undefined;
+  return status?.conditions?.find((condition) => condition.type === type);
 }

@@ -1,4 +1,3 @@
-export { FakeCluster, type FakeClusterOptions, type RunningOperator } from "./cluster.ts";
+export { FakeCluster, type RunningOperator } from "./cluster.ts";
 export { permissionsOf } from "./role.ts";
-export { type Fault, type FaultPlan, FakeApiServer, type SeenRequest } from "./server.ts";
-export { Rejection, Storage, type StorageEvent } from "./storage.ts";
+export { FakeApiServer } from "./server.ts";

@@ -14,6 +14,15 @@ export function isObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
+/** Copies a value. This is faster than `structuredClone`, and the copy shares its strings. */
+export function copy<T extends Json>(value: T): T {
+  if (Array.isArray(value)) return value.map(copy) as T;
+  if (!isObject(value)) return value;
+  const result: JsonObject = {};
+  for (const [key, field] of Object.entries(value)) result[key] = copy(field);
+  return result as T;
+}
+
 /** Applies a JSON merge patch (RFC 7386). */
 export function mergePatch(target: Json | undefined, patch: Json): Json {
   if (!isObject(patch)) return patch;

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { runJob } from "./jobs.ts";
-import { isObject, type JsonObject, type StoredObject } from "./json.ts";
+import { copy, isObject, type JsonObject, type StoredObject } from "./json.ts";
 import type { MemberFiles, FakeMembers } from "./members.ts";
 import { type Address, Rejection, type Storage } from "./storage.ts";
 
@@ -110,7 +110,7 @@ export class FakeKubelet {
         apiVersion: "v1",
         kind: "Pod",
         metadata: {
-          ...structuredClone(template.metadata),
+          ...copy(template.metadata),
           name,
           namespace,
           ownerReferences: [
@@ -123,7 +123,7 @@ export class FakeKubelet {
             },
           ],
         },
-        spec: { ...structuredClone(template.spec), nodeName: this.#nodeFor(statefulSet) },
+        spec: { ...copy(template.spec), nodeName: this.#nodeFor(statefulSet) },
       },
       "kubelet",
     );

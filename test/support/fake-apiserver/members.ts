@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import type http from "node:http";
 import https from "node:https";
+import { text as readText } from "node:stream/consumers";
 import { TLSSocket } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
 import { parseCertificate, splitBundle } from "../../../common/certificates/certificate.ts";
@@ -80,8 +81,6 @@ export class FakeMembers {
   /** Every change made through an admin API, as `verb subject`. */
   readonly changes: string[] = [];
   hook: ApiHook = () => undefined;
-  /** Learners catch up only while this is true. */
-  learnersCatchUp = true;
   onChange: () => void = () => undefined;
 
   /** @param port - the port of every admin API; each pod has its own address */
@@ -142,13 +141,8 @@ export class FakeMembers {
     return this.#running.has(pod) && this.#stateOf(pod) === "running";
   }
 
-  isRunning(pod: string): boolean {
-    return this.#running.has(pod);
-  }
-
   async #handle(pod: string, request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
-    const chunks: Buffer[] = [];
-    for await (const chunk of request) chunks.push(chunk as Buffer);
+    const text = request.method === "GET" ? "" : await readText(request);
     const call = `${request.method ?? ""} ${request.url ?? ""}`;
     const { socket } = request;
     if (!(socket instanceof TLSSocket)) throw new TypeError("The admin API requires TLS");
@@ -157,7 +151,7 @@ export class FakeMembers {
       let status = 200;
       let body: object;
       try {
-        body = this.#route(pod, call, socket, JSON.parse(Buffer.concat(chunks).toString("utf8") || "{}") as object);
+        body = this.#route(pod, call, socket, JSON.parse(text || "{}") as object);
       } catch (error) {
         const code = error instanceof Rejected ? error.code : "CONCORD_INTERNAL";
         status = ERROR_TABLE[code].http;
@@ -266,7 +260,7 @@ export class FakeMembers {
     const member = cluster.members.find((each) => each.id === id);
     if (member === undefined) throw new Rejected("CONCORD_MEMBER_NOT_FOUND");
     if (!member.learner) throw new Rejected("CONCORD_MEMBER_NOT_LEARNER");
-    if (!this.learnersCatchUp || !this.#isUp(id)) throw new Rejected("CONCORD_LEARNER_NOT_READY");
+    if (!this.#isUp(id)) throw new Rejected("CONCORD_LEARNER_NOT_READY");
     member.learner = false;
     if (cluster.members.filter(({ learner }) => !learner).length >= cluster.size) cluster.founded = true;
     this.changes.push(`promote ${member.name}`);
@@ -316,7 +310,7 @@ export class FakeMembers {
         clientUrls: [],
         matchIndex: leads ? 1 : -1,
         active: leads && this.#isUp(each.id),
-        caughtUp: leads && this.#isUp(each.id) && this.learnersCatchUp,
+        caughtUp: leads && this.#isUp(each.id),
       })),
       machineVersion: 1,
       databaseBytes: 0,

@@ -50,10 +50,6 @@ export class RealMembers extends FakeMembers {
   }
 
   override isReady(pod: string): boolean {
-    return this.isRunning(pod);
-  }
-
-  override isRunning(pod: string): boolean {
     return this.#servers.has(pod);
   }
 }

@@ -1,6 +1,7 @@
 import http from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
+import { text as readText } from "node:stream/consumers";
 import { isObject, omit, type JsonObject, type StoredObject } from "./json.ts";
 import { forwardPort } from "./port-forward.ts";
 import type { Role } from "./role.ts";
@@ -29,8 +30,6 @@ export type Fault =
   /** The server never responds. */
   | { readonly type: "silence" };
 
-export type FaultPlan = (request: SeenRequest) => Fault | undefined;
-
 /** Kubernetes lets every ServiceAccount read these. */
 const ISSUER_DISCOVERY = ["/.well-known/openid-configuration", "/openid/v1/jwks"];
 
@@ -47,7 +46,7 @@ interface Watcher {
 export class FakeApiServer {
   readonly storage = new Storage();
   readonly requests: SeenRequest[] = [];
-  faults: FaultPlan = () => undefined;
+  faults: (request: SeenRequest) => Fault | undefined = () => undefined;
   /** Called after a request that changed something. Returning true breaks the connection before the response. */
   breakAfterEffect: (request: SeenRequest) => boolean = () => false;
   readonly #server: http.Server;
@@ -146,18 +145,11 @@ export class FakeApiServer {
   }
 
   async #handle(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
-    const chunks: Buffer[] = [];
-    for await (const chunk of request) chunks.push(chunk as Buffer);
+    const text = request.method === "GET" ? "" : await readText(request);
     const url = new URL(request.url ?? "", "http://fake");
     const method = request.method ?? "GET";
     const watch = url.searchParams.get("watch") === "true";
-    const seen = {
-      number: this.requests.length + 1,
-      method,
-      path: url.pathname,
-      write: method !== "GET",
-      watch,
-    };
+    const seen = { number: this.requests.length + 1, method, path: url.pathname, write: method !== "GET", watch };
     this.requests.push(seen);
     const fault = this.faults(seen);
     if (fault?.type === "silence") return;
@@ -186,7 +178,6 @@ export class FakeApiServer {
         response.writeHead(200, { "content-type": "text/plain" }).end(plain);
         return;
       }
-      const text = Buffer.concat(chunks).toString("utf8");
       const body = text === "" ? {} : (JSON.parse(text) as JsonObject);
       const version = this.storage.version;
       const reply = this.#route(method, url, body, request.headers["content-type"] ?? "");
@@ -230,7 +221,7 @@ export class FakeApiServer {
         return this.storage.create({ ...address, name: metadata["name"] as string }, body, manager);
       }
       case "PUT":
-        return this.storage.replace(address, body, manager, options);
+        return this.storage.replace(address, body, manager);
       case "PATCH":
         if (contentType === "application/apply-patch+yaml") return this.storage.apply(address, body, manager, options);
         if (contentType === "application/merge-patch+json") return this.storage.patch(address, body, options);

@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import {
+  copy,
   isObject,
   omit,
   type Json,
@@ -37,7 +38,7 @@ export interface Address {
   readonly name: string;
 }
 
-export interface WriteOptions {
+interface WriteOptions {
   readonly status?: boolean;
 }
 
@@ -47,7 +48,8 @@ export interface WriteOptions {
  * owner.
  */
 export class Storage {
-  readonly #objects = new Map<string, StoredObject>();
+  /** The objects by resource, and then by `namespace/name`. */
+  readonly #objects = new Map<string, Map<string, StoredObject>>();
   /** Leaf paths each manager owns, by uid and manager. */
   readonly #owned = new Map<string, Map<string, ReadonlySet<string>>>();
   readonly #listeners = new Set<(event: StorageEvent) => void>();
@@ -67,12 +69,12 @@ export class Storage {
   }
 
   get(address: Address): StoredObject | undefined {
-    return this.#objects.get(keyOf(address));
+    return this.#objectsOf(address.resource).get(keyOf(address));
   }
 
   list(resource: string, namespace = ""): StoredObject[] {
-    const prefix = namespace === "" ? `${resource}|` : `${resource}|${namespace}|`;
-    return [...this.#objects].filter(([key]) => key.startsWith(prefix)).map(([, object]) => object);
+    const all = [...this.#objectsOf(resource).values()];
+    return namespace === "" ? all : all.filter(({ metadata }) => metadata["namespace"] === namespace);
   }
 
   /** Returns the events after a version. @throws Rejection with status 410 if they were compacted */
@@ -108,17 +110,12 @@ export class Storage {
     return this.#commit("ADDED", address, object);
   }
 
-  /** Handles a PUT. */
-  replace(address: Address, body: JsonObject, manager: string, options: WriteOptions = {}): StoredObject {
+  /** Handles a PUT, which the operator sends only for objects without a status. */
+  replace(address: Address, body: JsonObject, manager: string): StoredObject {
     const current = this.#require(address);
     checkPreconditions(current, isObject(body["metadata"]) ? body["metadata"] : {});
-    const next = options.status === true ? { ...current, status: body["status"] ?? {} } : structuredClone(body);
-    if (options.status !== true && hasStatus(address.resource)) {
-      if (current["status"] === undefined) Reflect.deleteProperty(next, "status");
-      else next["status"] = current["status"];
-    }
     this.#own(current, manager, body);
-    return this.#update(address, current, next);
+    return this.#update(address, current, body);
   }
 
   patch(address: Address, patch: JsonObject, options: WriteOptions = {}): StoredObject {
@@ -155,7 +152,7 @@ export class Storage {
       const rest = omit(given, ...IDENTITY);
       if (Object.keys(rest).length > 0) allowed["metadata"] = rest;
     }
-    const next = structuredClone(current) as JsonObject;
+    const next = copy(current) as JsonObject;
     const owners = this.#owned.get(current.metadata.uid) ?? new Map<string, ReadonlySet<string>>();
     const mine = new Set(leafPaths(allowed));
     for (const path of owners.get(manager) ?? []) {
@@ -177,7 +174,7 @@ export class Storage {
       const metadata = { ...current.metadata, deletionTimestamp: new Date().toISOString() };
       return this.#update(address, current, { ...current, metadata }, true);
     }
-    this.#objects.delete(keyOf(address));
+    this.#objectsOf(address.resource).delete(keyOf(address));
     this.#owned.delete(current.metadata.uid);
     const gone = this.#commit("DELETED", address, current);
     this.#collect(current.metadata.uid);
@@ -186,12 +183,18 @@ export class Storage {
 
   /** Deletes the objects that this uid owns, as background deletion does. */
   #collect(uid: string): void {
-    for (const [key, object] of [...this.#objects]) {
-      const owners = object.metadata["ownerReferences"];
-      if (!Array.isArray(owners) || !owners.some((owner) => isObject(owner) && owner["uid"] === uid)) continue;
-      const [resource = "", namespace = "", name = ""] = key.split("|");
-      this.delete({ resource, namespace, name });
-    }
+    for (const resource of this.#objects.keys())
+      for (const { metadata } of this.list(resource)) {
+        const owners = metadata["ownerReferences"];
+        if (Array.isArray(owners) && owners.some((owner) => isObject(owner) && owner["uid"] === uid))
+          this.delete({ resource, namespace: metadata["namespace"] as string, name: metadata.name });
+      }
+  }
+
+  #objectsOf(resource: string): Map<string, StoredObject> {
+    const objects = this.#objects.get(resource) ?? new Map<string, StoredObject>();
+    this.#objects.set(resource, objects);
+    return objects;
   }
 
   #require(address: Address): StoredObject {
@@ -227,7 +230,7 @@ export class Storage {
     const finalizers = object.metadata["finalizers"];
     const done = !Array.isArray(finalizers) || finalizers.length === 0;
     if (object.metadata["deletionTimestamp"] !== undefined && done && address.resource !== "/pods") {
-      this.#objects.set(keyOf(address), object);
+      this.#objectsOf(address.resource).set(keyOf(address), object);
       return this.delete(address);
     }
     return this.#commit("MODIFIED", address, object);
@@ -235,9 +238,9 @@ export class Storage {
 
   #commit(type: StorageEvent["type"], address: Address, object: StoredObject): StoredObject {
     this.#version += 1;
-    const stored = structuredClone(object);
+    const stored = copy(object);
     stored.metadata.resourceVersion = String(this.#version);
-    if (type !== "DELETED") this.#objects.set(keyOf(address), stored);
+    if (type !== "DELETED") this.#objectsOf(address.resource).set(keyOf(address), stored);
     const event = { type, resource: address.resource, object: stored, version: this.#version };
     this.#history.push(event);
     this.writes.push(`${type} ${text(address)}`);
@@ -249,8 +252,8 @@ export class Storage {
 /** Metadata fields that identify the object. No manager owns them. */
 const IDENTITY = ["uid", "resourceVersion", "name", "namespace"];
 
-function keyOf({ resource, namespace, name }: Address): string {
-  return `${resource}|${namespace}|${name}`;
+function keyOf({ namespace, name }: Address): string {
+  return `${namespace}/${name}`;
 }
 
 function text({ resource, namespace, name }: Address): string {
@@ -305,7 +308,7 @@ function applyOver(target: JsonObject, given: JsonObject): JsonObject {
   const result = { ...target };
   for (const [key, value] of Object.entries(given)) {
     const before: Json | undefined = result[key];
-    result[key] = isObject(value) && isObject(before) ? applyOver(before, value) : structuredClone(value);
+    result[key] = isObject(value) && isObject(before) ? applyOver(before, value) : copy(value);
   }
   return result;
 }
