@@ -1,4 +1,3 @@
-import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { stripTypeScriptTypes } from "node:module";
 import { dirname, join } from "node:path";
@@ -6,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
 import { Child } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
-import { buildTypes, TSC } from "./built-types.ts";
+import { buildTypes, tsc } from "./built-types.ts";
 import {
   commandLines,
   commentExamples,
@@ -75,7 +74,7 @@ const directory = temporaryFolder();
 symlinkSync(join(ROOT, "node_modules"), join(directory, "node_modules"));
 
 /** Returns the compiler's errors, each with the line of its document. */
-function typeErrors(examples: readonly Example[]): readonly string[] {
+async function typeErrors(examples: readonly Example[]): Promise<readonly string[]> {
   for (const [at, { path, code }] of examples.entries()) {
     const moved = code.replaceAll('from "./', `from "${join(ROOT, dirname(path))}/`);
     writeFileSync(join(directory, `example-${at}.mts`), moved);
@@ -90,9 +89,8 @@ function typeErrors(examples: readonly Example[]): readonly string[] {
   };
   const config = { extends: join(ROOT, "tsconfig.json"), compilerOptions, include: ["example-*.mts"] };
   writeFileSync(join(directory, "tsconfig.json"), JSON.stringify(config));
-  const tsc = [TSC, "--pretty", "false"];
-  const { stdout } = spawnSync(process.execPath, tsc, { cwd: directory, encoding: "utf8" });
-  return (stdout.match(/^\S.*/gm) ?? []).map((error) =>
+  const { out } = await tsc(directory, "--pretty", "false").exited;
+  return (out.match(/^\S.*/gm) ?? []).map((error) =>
     error.replace(/^example-(\d+)\.mts\((\d+),\d+\):/, (_, at: string, line: string) => {
       const example = examples[Number(at)]!;
       return `${example.path}:${example.line + Number(line) - 1}`;
@@ -104,7 +102,7 @@ test("examples compile", async () => {
   await buildTypes();
   // A wrong example proves that errors are detected.
   const wrong = { path: "README.md", line: 1, code: 'import { Concord } from "concord-kv";\nawait Concord.open(7);\n' };
-  expect(typeErrors([...EXAMPLES, wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
+  expect(await typeErrors([...EXAMPLES, wrong])).toEqual([expect.stringContaining("README.md:2 ")]);
 });
 
 /** Creates a program's folder with an installed package whose entry points resolve to the bundled library. */

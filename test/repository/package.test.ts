@@ -9,7 +9,7 @@ import { describe, expect, test } from "vitest";
 import { Child } from "../support/child.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { temporaryFolder } from "../support/folder.ts";
-import { buildTypes, TSC } from "./built-types.ts";
+import { buildTypes, tsc } from "./built-types.ts";
 import { FILES, ROOT, textOf } from "./documents.ts";
 import { OUTSIDE } from "../../tools/build/bundle.ts";
 import { NODE_CHECK, OPTIONAL } from "../../tools/build/library.ts";
@@ -161,8 +161,8 @@ describe("outside the checkout", () => {
     expect(run(folder, process.execPath, "history.mjs")).toBe("Where is Oslo?\n");
     writeFileSync(join(directory, folder, "typed.mts"), TYPED_PROGRAM);
     const types = ["--types", "node", "--typeRoots", join(ROOT, "node_modules/@types")];
-    const tsc = [TSC, "--noEmit", "--strict", "--module", "nodenext"];
-    expect(run(folder, process.execPath, ...tsc, ...types, "typed.mts")).toBe("");
+    const flags = ["--noEmit", "--strict", "--module", "nodenext", "--skipDefaultLibCheck"];
+    expect(await tsc(join(directory, folder), ...flags, ...types, "typed.mts").output()).toBe("");
     const installed = readdirSync(join(directory, folder, "node_modules")).filter((name) => !name.startsWith("."));
     expect(installed.length).toBeLessThan(20);
     const shipped = (name: string) =>
@@ -183,16 +183,8 @@ describe("outside the checkout", () => {
   test("the package works when installed from an archive", async () => {
     await buildTypes();
     // npm 10 ignores `--ignore-scripts` here, and a build would replace the files that other tests are running.
-    const archive = run(
-      ".",
-      "env",
-      "CONCORD_PREPARING=yes",
-      "npm",
-      "pack",
-      "--silent",
-      "--ignore-scripts",
-      ROOT,
-    ).trim();
+    const pack = ["CONCORD_PREPARING=yes", "npm", "pack", "--silent", "--ignore-scripts", ROOT];
+    const archive = run(".", "env", ...pack).trim();
     install("from-archive", join(directory, archive));
     await expectWorks("from-archive");
   });
