@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { CLUSTER_ID, NOW, raftId, runningCluster, withStopped } from "../../test/support/operator/observed.ts";
+import { CLUSTER_ID, DOWN, NOW, raftId, runningCluster, withStopped } from "../../test/support/operator/observed.ts";
+import { decisive } from "../../test/support/operator/plans.ts";
 import { restoreSource } from "../observe/restore-source.ts";
 import { Store } from "../runtime/store.ts";
 import type { ConcordOperationSpec, ConcordOperationStatus } from "../api/v1alpha1/operation.ts";
-import { type Action, isDecisive } from "./actions.ts";
 import type { HashReport, Observed, OperationInfo } from "./observed.ts";
 import { plan, type Plan } from "./plan.ts";
 import { conditionOf } from "./status/status.ts";
@@ -13,21 +13,15 @@ function operation(
   status: ConcordOperationStatus = {},
   name = "operation",
 ): OperationInfo {
-  const identity = {
-    name,
-    namespace: "default",
-    uid: `uid-${name}`,
-    generation: 1,
-    resourceVersion: "1",
-    createdAt: NOW,
-  };
-  return { ...identity, deleting: false, spec: { clusterRef: { name: "demo" }, ...task }, status };
+  const identity = { name, namespace: "default", uid: `uid-${name}`, generation: 1, resourceVersion: "1" };
+  return { ...identity, createdAt: NOW, deleting: false, spec: { clusterRef: { name: "demo" }, ...task }, status };
 }
 
 const three = runningCluster({ replicas: 3 }, [1, 2, 3]);
 const withOperations = (observed: Observed, ...operations: OperationInfo[]): Observed => ({ ...observed, operations });
+const planned = (observed: Observed, ...operations: OperationInfo[]): Plan =>
+  plan(withOperations(observed, ...operations), NOW);
 
-const decisive = ({ actions }: Plan): Action | undefined => actions.find(isDecisive);
 const outcome = ({ operations }: Plan, at = 0) => {
   const succeeded = conditionOf(operations[at]?.status.conditions, "Succeeded");
   return `${succeeded?.status ?? ""} ${succeeded?.reason ?? ""}`;
@@ -36,34 +30,32 @@ const message = ({ operations }: Plan) => conditionOf(operations[0]?.status.cond
 
 /** Plans twice, because the first reconcile only records the operation's initial state. */
 function second(observed: Observed, task: Omit<ConcordOperationSpec, "clusterRef">): Plan {
-  const first = plan(withOperations(observed, operation(task)), NOW);
+  const first = planned(observed, operation(task));
   expect(decisive(first)).toBeUndefined();
   expect(outcome(first)).toBe("Unknown Running");
-  return plan(withOperations(observed, operation(task, first.operations[0]?.status)), NOW);
+  return planned(observed, operation(task, first.operations[0]?.status));
 }
 
 describe("an operation", () => {
   it("leaves the cluster ready, and runs one at a time", () => {
     const first = operation({ transferLeader: {} }, {}, "a");
-    const result = plan(withOperations(three, first, operation({ compact: {} }, {}, "b")), NOW);
+    const result = planned(three, first, operation({ compact: {} }, {}, "b"));
     expect(outcome(result, 1)).toBe("Unknown Pending");
     expect(conditionOf(result.status.conditions, "Ready")?.status).toBe("True");
   });
 
   it("waits while the cluster has a more urgent step or is paused", () => {
     const lost = runningCluster({ replicas: 3 }, [1, 2, 3], { 3: { report: { state: "failed" } } });
-    const waiting = plan(withOperations(lost, operation({ transferLeader: {} }, { leader: "demo-m1" })), NOW);
+    const waiting = planned(lost, operation({ transferLeader: {} }, { leader: "demo-m1" }));
     expect(decisive(waiting)).toMatchObject({ type: "removeMember", memberName: "demo-m3" });
     expect(outcome(waiting)).toBe("Unknown Waiting");
     const paused = runningCluster({ replicas: 3, paused: true }, [1, 2, 3]);
-    expect(outcome(plan(withOperations(paused, operation({ transferLeader: {} })), NOW))).toBe("Unknown Pending");
+    expect(outcome(planned(paused, operation({ transferLeader: {} })))).toBe("Unknown Pending");
   });
 
   it("is deleted after its TTL", () => {
-    const over: ConcordOperationStatus = plan(
-      withOperations(three, operation({ transferLeader: { to: "demo-m9" } })),
-      NOW,
-    ).operations[0]!.status;
+    const over: ConcordOperationStatus = planned(three, operation({ transferLeader: { to: "demo-m9" } })).operations[0]!
+      .status;
     const ended = operation({ transferLeader: { to: "demo-m9" }, ttlSecondsAfterFinished: 60 }, over);
     expect(plan(withOperations(three, ended), NOW + 59_000).operations[0]?.expired).toBe(false);
     expect(plan(withOperations(three, ended), NOW + 60_000).operations[0]?.expired).toBe(true);
@@ -78,7 +70,7 @@ describe("disarmAlarms", () => {
   });
 
   it("clears active alarms, and reports when there are none", () => {
-    expect(outcome(plan(withOperations(full([]), operation(task)), NOW))).toBe("True Done");
+    expect(outcome(planned(full([]), operation(task)))).toBe("True Done");
     const result = second(full([raftId(2)]), task);
     expect(decisive(result)).toMatchObject({ type: "disarmAlarms", leader: { memberName: "demo-m1" } });
     expect(message(result)).toContain("demo-m2");
@@ -106,7 +98,7 @@ describe("transferLeader", () => {
     const result = second(three, task);
     expect(decisive(result)).toMatchObject({ type: "transferLeadership", toName: "demo-m3" });
     const led = runningCluster({ replicas: 3 }, [3, 1, 2]);
-    expect(outcome(plan(withOperations(led, operation(task, { leader: "demo-m1" })), NOW))).toBe("True Done");
+    expect(outcome(planned(led, operation(task, { leader: "demo-m1" })))).toBe("True Done");
   });
 
   it.each([
@@ -114,7 +106,7 @@ describe("transferLeader", () => {
     ["a single-member cluster", {}, [1], "False NoOtherVoter"],
   ])("fails for %s", (_, transferLeader, serials, expected) => {
     const observed = runningCluster({ replicas: serials.length }, serials);
-    expect(outcome(plan(withOperations(observed, operation({ transferLeader })), NOW))).toBe(expected);
+    expect(outcome(planned(observed, operation({ transferLeader })))).toBe(expected);
   });
 });
 
@@ -124,13 +116,11 @@ describe("replaceMember", () => {
   it("removes the member, and succeeds when its replacement is a voter", () => {
     expect(decisive(second(withStopped(three, 2), task))).toMatchObject({ type: "removeMember", memberId: raftId(2) });
     const after = runningCluster({ replicas: 3 }, [1, 3, 4]);
-    expect(outcome(plan(withOperations(after, operation(task, { memberID: raftId(2) })), NOW))).toBe("True Done");
+    expect(outcome(planned(after, operation(task, { memberID: raftId(2) })))).toBe("True Done");
   });
 
   it("waits while another member is down", () => {
-    const down = runningCluster({ replicas: 3 }, [1, 2, 3], {
-      3: { inactive: true, silent: true, pod: { ready: false } },
-    });
+    const down = runningCluster({ replicas: 3 }, [1, 2, 3], { 3: DOWN });
     const result = second(down, task);
     expect(decisive(result)).toBeUndefined();
     expect(message(result)).toContain("Quorum would be at risk");
@@ -138,7 +128,7 @@ describe("replaceMember", () => {
 
   it("does not replace the only copy of the data", () => {
     const one = runningCluster({ replicas: 1 }, [1]);
-    const result = plan(withOperations(one, operation({ replaceMember: { name: "demo-m1" } })), NOW);
+    const result = planned(one, operation({ replaceMember: { name: "demo-m1" } }));
     expect(outcome(result)).toBe("False NoOtherVoter");
   });
 });
@@ -148,9 +138,9 @@ describe("rollingRestart", () => {
     const first = second(three, { rollingRestart: {} });
     expect(decisive(first)).toMatchObject({ type: "deletePod", podName: "demo-m2-0" });
     const left = operation({ rollingRestart: {} }, { podUIDs: ["Pod-demo-m1-0"] });
-    expect(decisive(plan(withOperations(three, left), NOW))).toMatchObject({ type: "transferLeadership" });
+    expect(decisive(planned(three, left))).toMatchObject({ type: "transferLeadership" });
     const none = operation({ rollingRestart: {} }, { podUIDs: ["gone"] });
-    expect(outcome(plan(withOperations(three, none), NOW))).toBe("True Done");
+    expect(outcome(planned(three, none))).toBe("True Done");
   });
 
   it("restarts only the named members", () => {
@@ -158,7 +148,7 @@ describe("rollingRestart", () => {
     expect(result.operations[0]?.status.podUIDs).toEqual(["Pod-demo-m3-0"]);
     expect(decisive(result)).toMatchObject({ podName: "demo-m3-0" });
     const wrong = operation({ rollingRestart: { members: ["demo-m3", "x"] } });
-    expect(outcome(plan(withOperations(three, wrong), NOW))).toBe("False NoSuchMember");
+    expect(outcome(planned(three, wrong))).toBe("False NoSuchMember");
   });
 });
 
@@ -168,10 +158,8 @@ describe("compact", () => {
     const after = runningCluster({ replicas: 3 }, [1, 2, 3], {
       1: { report: { revision: 120, compactRevision: 100 } },
     });
-    expect(outcome(plan(withOperations(after, operation({ compact: {} }, { revision: 100 })), NOW))).toBe("True Done");
-    expect(outcome(plan(withOperations(three, operation({ compact: { revision: 101 } })), NOW))).toBe(
-      "False FutureRevision",
-    );
+    expect(outcome(planned(after, operation({ compact: {} }, { revision: 100 })))).toBe("True Done");
+    expect(outcome(planned(three, operation({ compact: { revision: 101 } })))).toBe("False FutureRevision");
   });
 });
 
@@ -210,12 +198,12 @@ describe("in-place recovery", () => {
   const recover = (confirmClusterID: string) => operation({ recoverQuorum: { confirmClusterID } });
 
   it("requires a confirmed cluster ID and a lost quorum", () => {
-    expect(outcome(plan(withOperations(lost, recover("00000000000000bb")), NOW))).toBe("False WrongClusterID");
-    expect(outcome(plan(withOperations(three, recover(CLUSTER_ID)), NOW))).toBe("False QuorumPresent");
+    expect(outcome(planned(lost, recover("00000000000000bb")))).toBe("False WrongClusterID");
+    expect(outcome(planned(three, recover(CLUSTER_ID)))).toBe("False QuorumPresent");
   });
 
   it("stops all members except the survivor, and creates new ones", () => {
-    const begun = plan(withOperations(lost, recover(CLUSTER_ID)), NOW);
+    const begun = planned(lost, recover(CLUSTER_ID));
     expect(begun.status.renewal).toMatchObject({
       survivor: "demo-m3",
       previousClusterID: CLUSTER_ID,
@@ -258,11 +246,11 @@ it("an in-place restore first verifies an encrypted backup with its key, and rep
   const found = restoreSource({ backups: new Store() }, observed.cluster, restore);
   const ordered = withOperations({ ...observed, restoreSource: found }, operation({ restore }));
   expect(JSON.stringify(decisive(plan(ordered, NOW)))).toContain('"--allow-unsealed","--seal-key-file=/seal/seal.key"');
-  const planned = (state: "running" | "failed" | "succeeded", message: string) =>
+  const verified = (state: "running" | "failed" | "succeeded", message: string) =>
     plan({ ...ordered, verification: { name: "look", uid: "l", foreign: false, state, message } }, NOW);
-  expect(JSON.stringify(planned("running", "secret not found"))).toContain("secret not found");
-  expect(JSON.stringify(planned("failed", "wrong key"))).toContain(
+  expect(JSON.stringify(verified("running", "secret not found"))).toContain("secret not found");
+  expect(JSON.stringify(verified("failed", "wrong key"))).toContain(
     `Cannot restore ${found.source?.location}: wrong key`,
   );
-  expect(planned("succeeded", "").status.renewal).toMatchObject({ destination, allowUnsealed: true });
+  expect(verified("succeeded", "").status.renewal).toMatchObject({ destination, allowUnsealed: true });
 });

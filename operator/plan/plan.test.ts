@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import {
-  CLUSTER,
   CLUSTER_ID,
+  DOWN,
   NOW,
   claim,
   newCluster,
@@ -12,27 +12,15 @@ import {
   waitingReport,
   withStopped,
 } from "../../test/support/operator/observed.ts";
+import { condition, decisive, statefulSets } from "../../test/support/operator/plans.ts";
 import type { ConcordClusterSpec } from "../api/v1alpha1/cluster.ts";
 import type { ConcordClusterStatus } from "../api/v1alpha1/cluster-status.ts";
-import { isDecisive, type DecisiveAction } from "./actions.ts";
 import type { Observed } from "./observed.ts";
 import { plan, type Plan } from "./plan.ts";
-import { conditionOf } from "./status/status.ts";
 
-const decisive = (result: Plan): DecisiveAction | undefined => result.actions.find(isDecisive);
 /** Returns the members whose StatefulSets are applied with 0 replicas. */
-const stopped = ({ actions }: Plan): readonly string[] =>
-  actions.flatMap((action) =>
-    action.type === "apply" &&
-    action.object.kind === "StatefulSet" &&
-    (action.object["spec"] as { readonly replicas: number }).replicas === 0
-      ? [action.object.metadata.name]
-      : [],
-  );
-const condition = (status: ConcordClusterStatus, type: string) => {
-  const found = conditionOf(status.conditions, type);
-  return found && `${found.status} ${found.reason}`;
-};
+const stopped = (result: Plan): readonly string[] =>
+  Object.entries(statefulSets(result)).flatMap(([name, replicas]) => (replicas === 0 ? [name] : []));
 const withStatus = (observed: Observed, status: ConcordClusterStatus): Observed => ({
   ...observed,
   cluster: { ...observed.cluster, status },
@@ -57,12 +45,7 @@ function waitingCluster(): Observed {
 describe("bootstrap", () => {
   it("creates the objects of three members in the first reconcile, without a decisive action", () => {
     const result = plan(newCluster(), NOW);
-    const applied = result.actions.filter((action) => action.type === "apply").map((action) => action.object);
-    expect(applied.filter((object) => object.kind === "StatefulSet").map((object) => object.metadata.name)).toEqual([
-      "demo-m1",
-      "demo-m2",
-      "demo-m3",
-    ]);
+    expect(Object.keys(statefulSets(result))).toEqual(["demo-m1", "demo-m2", "demo-m3"]);
     expect(decisive(result)).toBeUndefined();
     expect(result.status.nextMemberSerial).toBe(4);
     expect(condition(result.status, "Ready")).toBe("False Founding");
@@ -244,16 +227,14 @@ describe("scaling", () => {
   });
 
   it("scale-down-when-member-down: prefers to remove an unhealthy member", () => {
-    const down = { inactive: true, silent: true, pod: { ready: false } };
-    const result = plan(runningCluster({ replicas: 3 }, [1, 2, 3, 4, 5], { 2: down }), NOW);
+    const result = plan(runningCluster({ replicas: 3 }, [1, 2, 3, 4, 5], { 2: DOWN }), NOW);
     expect(decisive(result)).toMatchObject({ type: "removeMember", memberName: "demo-m2" });
   });
 
   it("scale-down-would-lose-quorum-parked: does not shrink into a minority", () => {
-    const down = { inactive: true, silent: true, pod: { ready: false } };
-    const observed = runningCluster({ replicas: 3 }, [1, 2, 3, 4, 5], { 2: down, 3: down });
+    const observed = runningCluster({ replicas: 3 }, [1, 2, 3, 4, 5], { 2: DOWN, 3: DOWN });
     expect(decisive(plan(observed, NOW))).toMatchObject({ memberName: "demo-m3" });
-    expect(decisive(plan(runningCluster({ replicas: 1 }, [1, 2], { 2: down }), NOW))).toBeUndefined();
+    expect(decisive(plan(runningCluster({ replicas: 1 }, [1, 2], { 2: DOWN }), NOW))).toBeUndefined();
   });
 
   it("promotes no learner until all have caught up", () => {
@@ -342,9 +323,8 @@ describe("replacement", () => {
   });
 
   it("keeps a member that is about to lose its volume while quorum depends on it", () => {
-    const down = { inactive: true, silent: true, pod: { ready: false } };
     const going = { claim: { deleting: true } };
-    const result = plan(runningCluster({ replicas: 3 }, [1, 2, 3], { 2: going, 3: down }), NOW);
+    const result = plan(runningCluster({ replicas: 3 }, [1, 2, 3], { 2: going, 3: DOWN }), NOW);
     expect(decisive(result)).toBeUndefined();
     expect(result.blocked?.invariant).toBe("KeepQuorum");
     expect(result.status.quorum).toMatchObject({ healthy: 1 });
@@ -447,19 +427,10 @@ describe("a rolling update", () => {
   const changed = (observed: Observed): Observed =>
     withSpec(observed, { replicas: 3, resources: { requests: { cpu: "2" } } });
 
-  it("gives the new template to one follower first", () => {
-    const result = plan(changed(runningCluster({ replicas: 3 }, [1, 2, 3])), NOW);
-    expect(decisive(result)).toBeUndefined();
-    const sets = result.actions.filter((action) => action.type === "apply" && action.object.kind === "StatefulSet");
-    expect(sets.map((action) => action.type === "apply" && action.object.metadata.name)).toEqual(["demo-m2"]);
-  });
-
   it("waits until all members are ready before it updates the next", () => {
     const result = plan(changed(runningCluster({ replicas: 3 }, [1, 2, 3], { 3: { pod: { ready: false } } })), NOW);
     expect(decisive(result)).toBeUndefined();
-    expect(result.actions.some((action) => action.type === "apply" && action.object.kind === "StatefulSet")).toBe(
-      false,
-    );
+    expect(statefulSets(result)).toEqual({});
     expect(condition(result.status, "Progressing")).toBe("True RollingUpdate");
   });
 
@@ -492,5 +463,4 @@ it("learner-never-catches-up-deadline: reports Stalled when there is no progress
   const later = plan(newCluster({}, first.status), NOW + 700_000);
   expect(condition(later.status, "Stalled")).toBe("True ProgressDeadlineExceeded");
   expect(later.events).toContainEqual(expect.objectContaining({ type: "Warning", reason: "ProgressDeadlineExceeded" }));
-  expect(CLUSTER.name).toBe("demo");
 });

@@ -8,7 +8,7 @@ import { BAD_IMAGE, CLUSTER, NODES, World } from "./operator-world.ts";
 import { sized } from "../support/depth.ts";
 
 const PASSES_MAX = 400;
-const SEEDS = sized(2, 100);
+const SEEDS = Array.from({ length: sized(2, 100) }, (_, seed) => seed);
 const FAULTY: FaultRates = { stale: 0.3, lostResponse: 0.1, crash: 0.03 };
 
 function run(seed: string | number): { world: World; operator: OperatorProcess } {
@@ -31,6 +31,25 @@ function converge(world: World, operator: OperatorProcess): void {
     }
   }
   expectAsSpecified(world);
+}
+
+/** Runs passes without faults until the condition holds. It is checked before the first pass and after each one. */
+function runUntil(world: World, operator: OperatorProcess, holds: () => boolean): void {
+  for (let passes = 0; !holds(); passes++) {
+    expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
+    runPasses(world, operator, 1);
+  }
+}
+
+function runPasses(world: World, operator: OperatorProcess, count: number, faults = FAIR): void {
+  for (let passes = 0; passes < count; passes++) {
+    operator.pass(faults);
+    world.tick();
+  }
+}
+
+function expectThreeLiveVoters(world: World): void {
+  expect(world.voters().filter((voter) => world.alive(voter)).length).toBeGreaterThanOrEqual(3);
 }
 
 function expectAsSpecified(world: World): void {
@@ -76,11 +95,7 @@ describe("the plan without faults", () => {
     const voters = world.voters().map(({ id }) => id);
     for (const replicas of [3, 5, 1]) {
       edit(world, { replicas: 0 });
-      for (let passes = 0; world.pods.size > 0 || world.status.replicas !== 0; passes++) {
-        expect(passes).toBeLessThan(PASSES_MAX);
-        operator.pass(FAIR);
-        world.tick();
-      }
+      runUntil(world, operator, () => world.pods.size === 0 && world.status.replicas === 0);
       expect(world.status.conditions?.find(({ type }) => type === "Ready")).toMatchObject({ reason: "Hibernated" });
       edit(world, { replicas });
       converge(world, operator);
@@ -100,7 +115,7 @@ describe("the plan without faults", () => {
 });
 
 describe("the plan under random faults", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))("is safe and converges (seed %i)", (seed) => {
+  it.each(SEEDS)("is safe and converges (seed %i)", (seed) => {
     const { world, operator } = run(seed);
     const { random } = world;
     edit(world, { replicas: random.pick([1, 3, 5]) });
@@ -126,11 +141,7 @@ describe("a node that is lost with its volume", () => {
     // An administrator deletes the claim of the lost disk. It remains as long as its pod does.
     world.delete("PersistentVolumeClaim", claim.name);
     const replaced = () => world.voters().length === 3 && world.voters().every(({ id }) => id !== victim.id);
-    for (let passes = 0; !replaced(); passes++) {
-      expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(FAIR);
-      world.tick();
-    }
+    runUntil(world, operator, replaced);
     expect(world.pods.get(pod.name)).toBe(pod);
     expect(world.find("PersistentVolumeClaim", claim.name)).toBe(claim);
     // When the node returns, the remains of the member are deleted.
@@ -148,18 +159,11 @@ describe("a node that never comes back", () => {
     world.loseNode(pod);
     const lostAt = world.now;
     const isComplete = () => world.voters().length === 3 && world.voters().every((voter) => world.alive(voter));
-    for (let passes = 0; !isComplete(); passes++) {
-      expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(FAIR);
-      world.tick();
-    }
+    runUntil(world, operator, isComplete);
     expect(world.now - lostAt).toBeGreaterThan(60_000);
     expect(world.pods.get(pod.name)).toBe(pod);
     // The remains of the old member must not make the cluster unready.
-    for (let passes = 0; passes < 30; passes++) {
-      operator.pass(FAIR);
-      world.tick();
-    }
+    runPasses(world, operator, 30);
     expect(conditionOf(world.status.conditions, "Ready")).toMatchObject({ status: "True" });
   });
 });
@@ -176,12 +180,10 @@ describe("members that share a node", () => {
     expect(conditionOf(world.status.conditions, "Degraded")).toMatchObject({ status: "True", reason: "SharedNode" });
     expect(world.status.quorum?.faultTolerance).toBe(0);
     world.nodes = ["a", "b", "c"];
-    for (let passes = 0; new Set(nodesOf(world)).size < 3 || world.voters().length !== 3; passes++) {
-      expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(FAIR);
-      world.tick();
-      expect(world.voters().filter((voter) => world.alive(voter)).length).toBeGreaterThanOrEqual(3);
-    }
+    runUntil(world, operator, () => {
+      expectThreeLiveVoters(world);
+      return new Set(nodesOf(world)).size === 3 && world.voters().length === 3;
+    });
     converge(world, operator);
     expect(conditionOf(world.status.conditions, "Degraded")).toMatchObject({ status: "False" });
     expect(world.status.quorum?.faultTolerance).toBe(1);
@@ -206,13 +208,10 @@ describe("a healthy member that is replaced on request", () => {
     converge(world, operator);
     const victim = world.voters()[1]!;
     requestOperation(world, { replaceMember: { name: victim.name } });
-    const least = () => world.voters().filter((voter) => world.alive(voter)).length;
-    for (let passes = 0; world.operations[0]?.status.completionTime === undefined; passes++) {
-      expect(passes, operator.trace.slice(-10).join("; ")).toBeLessThan(PASSES_MAX);
-      operator.pass(FAIR);
-      world.tick();
-      expect(least()).toBeGreaterThanOrEqual(3);
-    }
+    runUntil(world, operator, () => {
+      expectThreeLiveVoters(world);
+      return world.operations[0]?.status.completionTime !== undefined;
+    });
     expect(world.voters().map(({ id }) => id)).not.toContain(victim.id);
     expect(world.status.members?.map(({ name }) => name)).not.toContain(victim.name);
     converge(world, operator);
@@ -220,80 +219,63 @@ describe("a healthy member that is replaced on request", () => {
 });
 
 describe("members whose volumes are full", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
-    "start again once the volumes have grown (seed %i)",
-    (seed) => {
-      const { world, operator } = run(`full-${seed}`);
-      const { random } = world;
-      edit(world, { replicas: random.pick([1, 3, 5]) });
-      converge(world, operator);
-      const before = world.voters().map(({ id }) => id);
-      const full = [...world.pods.values()].slice(random.below(world.pods.size));
-      for (const pod of full) world.fillDisk(pod);
-      for (let passes = random.below(10); passes > 0; passes--) {
-        operator.pass(FAULTY);
-        world.tick();
-      }
-      edit(world, { storage: { size: "2Gi" } });
-      converge(world, operator);
-      expect(world.voters().map(({ id }) => id)).toEqual(before);
-      expect(world.ofKind("PersistentVolumeClaim").filter((claim) => claim.resizePendingSince !== undefined)).toEqual(
-        [],
-      );
-    },
-  );
+  it.each(SEEDS)("start again once the volumes have grown (seed %i)", (seed) => {
+    const { world, operator } = run(`full-${seed}`);
+    const { random } = world;
+    edit(world, { replicas: random.pick([1, 3, 5]) });
+    converge(world, operator);
+    const before = world.voters().map(({ id }) => id);
+    const full = [...world.pods.values()].slice(random.below(world.pods.size));
+    for (const pod of full) world.fillDisk(pod);
+    runPasses(world, operator, random.below(10), FAULTY);
+    edit(world, { storage: { size: "2Gi" } });
+    converge(world, operator);
+    expect(world.voters().map(({ id }) => id)).toEqual(before);
+    expect(world.ofKind("PersistentVolumeClaim").filter((claim) => claim.resizePendingSince !== undefined)).toEqual([]);
+  });
 });
 
 describe("rotated CAs", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
-    "are trusted before their certificates are used (seed %i)",
-    (seed) => {
-      const { world, operator } = run(`rotate-${seed}`);
-      converge(world, operator);
-      const keyOf = (name: string) => world.certificates.get(`demo-${name}-ca`)?.["tls.crt"]?.publicKeyFingerprint;
-      const before = [keyOf("client"), keyOf("peer")];
-      requestOperation(world, { rotateCA: { overlapSeconds: world.random.pick([0, 10]) } });
-      untilDone(world, operator, FAULTY);
-      expect(before).not.toContain(keyOf("client"));
-      expect(before).not.toContain(keyOf("peer"));
-      converge(world, operator);
-    },
-  );
+  it.each(SEEDS)("are trusted before their certificates are used (seed %i)", (seed) => {
+    const { world, operator } = run(`rotate-${seed}`);
+    converge(world, operator);
+    const keyOf = (name: string) => world.certificates.get(`demo-${name}-ca`)?.["tls.crt"]?.publicKeyFingerprint;
+    const before = [keyOf("client"), keyOf("peer")];
+    requestOperation(world, { rotateCA: { overlapSeconds: world.random.pick([0, 10]) } });
+    untilDone(world, operator, FAULTY);
+    expect(before).not.toContain(keyOf("client"));
+    expect(before).not.toContain(keyOf("peer"));
+    converge(world, operator);
+  });
 });
 
 describe("a cluster that lost most of its members", () => {
-  it.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
-    "is bootstrapped again from the survivor (seed %i)",
-    (seed) => {
-      const { world, operator } = run(`renewal-${seed}`);
-      const { random } = world;
-      edit(world, { replicas: random.pick([3, 5]) });
-      converge(world, operator);
-      const before = world.group!;
-      const [survivor, ...lost] = world.voters();
-      const comesBack = random.chance(0.5);
-      for (const member of lost) {
-        const pod = world.podOf(member)!;
-        world.loseNode(pod);
-        if (!comesBack) world.delete("PersistentVolumeClaim", pod.claimName);
-      }
-      operator.pass(FAIR);
-      requestOperation(world, { recoverQuorum: { confirmClusterID: before.clusterId } });
-      // The survivor must respond in the first pass, or the operation fails.
-      operator.pass(FAIR);
-      untilDone(world, operator, FAULTY);
-      expect(world.group).not.toBe(before);
-      expect(world.voters().map(({ id }) => id)).not.toContain(survivor!.id);
-      // The lost members return, and must not rejoin.
-      world.heal();
-      for (let passes = 0; passes < 30; passes++) {
-        operator.pass(FAIR);
-        world.tick();
-      }
-      expect(world.group?.clusterId).toBe(world.status.clusterID);
-      expect(world.pods.size).toBe(world.spec.replicas);
-    },
-  );
+  it.each(SEEDS)("is bootstrapped again from the survivor (seed %i)", (seed) => {
+    const { world, operator } = run(`renewal-${seed}`);
+    const { random } = world;
+    edit(world, { replicas: random.pick([3, 5]) });
+    converge(world, operator);
+    const before = world.group!;
+    const [survivor, ...lost] = world.voters();
+    const comesBack = random.chance(0.5);
+    for (const member of lost) {
+      const pod = world.podOf(member)!;
+      world.loseNode(pod);
+      if (!comesBack) world.delete("PersistentVolumeClaim", pod.claimName);
+    }
+    operator.pass(FAIR);
+    requestOperation(world, { recoverQuorum: { confirmClusterID: before.clusterId } });
+    // The survivor must respond in the first pass, or the operation fails.
+    operator.pass(FAIR);
+    untilDone(world, operator, FAULTY);
+    expect(world.group).not.toBe(before);
+    expect(world.voters().map(({ id }) => id)).not.toContain(survivor!.id);
+    // The lost members return, and must not rejoin.
+    world.heal();
+    runPasses(world, operator, 30);
+    expect(world.group?.clusterId).toBe(world.status.clusterID);
+    expect(world.pods.size).toBe(world.spec.replicas);
+  });
 });
 
 describe("a bootstrap whose disk is lost", () => {

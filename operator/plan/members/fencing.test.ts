@@ -1,19 +1,15 @@
 import { expect, it } from "vitest";
-import { NOW, runningCluster } from "../../../test/support/operator/observed.ts";
-import { plan, type Plan } from "../plan.ts";
+import { DOWN, NOW, runningCluster } from "../../../test/support/operator/observed.ts";
+import { statefulSets } from "../../../test/support/operator/plans.ts";
+import { plan } from "../plan.ts";
 import { conditionOf } from "../status/status.ts";
 
-const replicasOf = ({ actions }: Plan, name: string): unknown =>
-  actions
-    .flatMap((action) => (action.type === "apply" ? [action.object] : []))
-    .filter(({ kind, metadata }) => kind === "StatefulSet" && metadata.name === name)
-    .map(({ spec }) => (spec as { replicas: number }).replicas)[0];
 const fenced = (...fencedMembers: string[]) => ({ replicas: 3, fencedMembers });
 
 it("stops a fenced follower, and the cluster stays ready without it", () => {
   const result = plan(runningCluster(fenced("demo-m2"), [1, 2, 3]), NOW);
-  expect(replicasOf(result, "demo-m2")).toBe(0);
-  expect(replicasOf(result, "demo-m3")).toBe(1);
+  expect(statefulSets(result)["demo-m2"]).toBe(0);
+  expect(statefulSets(result)["demo-m3"]).toBe(1);
   const observed = runningCluster(fenced("demo-m2"), [1, 2, 3], { 2: { silent: true, inactive: true } });
   const stopped = plan(
     {
@@ -23,7 +19,7 @@ it("stops a fenced follower, and the cluster stays ready without it", () => {
     },
     NOW,
   );
-  expect(replicasOf(stopped, "demo-m2")).toBe(0);
+  expect(statefulSets(stopped)["demo-m2"]).toBe(0);
   expect(stopped.status.members?.map(({ state }) => state)).toEqual(["Ready", "Stopped", "Ready"]);
   expect(conditionOf(stopped.status.conditions, "Ready")?.status).toBe("True");
   expect(conditionOf(stopped.status.conditions, "Degraded")?.status).toBe("True");
@@ -35,10 +31,8 @@ it("transfers leadership before fencing the leader", () => {
 });
 
 it("fences no more members than quorum can spare", () => {
-  const down = runningCluster(fenced("demo-m2"), [1, 2, 3], {
-    3: { silent: true, inactive: true, pod: { ready: false } },
-  });
+  const down = runningCluster(fenced("demo-m2"), [1, 2, 3], { 3: DOWN });
   const result = plan(down, NOW);
-  expect(replicasOf(result, "demo-m2")).toBe(1);
+  expect(statefulSets(result)["demo-m2"]).toBe(1);
   expect(result.blocked?.invariant).toBe("KeepQuorum");
 });

@@ -1,15 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { newCluster, NOW, runningCluster } from "../../../test/support/operator/observed.ts";
+import { condition, statefulSets } from "../../../test/support/operator/plans.ts";
 import type { Observed } from "../observed.ts";
 import { plan } from "../plan.ts";
 import { conditionOf } from "../status/status.ts";
 
-const replicasOf = (observed: Observed): unknown[] =>
-  plan(observed, NOW).actions.flatMap((action) =>
-    action.type === "apply" && action.object.kind === "StatefulSet"
-      ? [(action.object["spec"] as { readonly replicas: number }).replicas]
-      : [],
-  );
+const replicasOf = (observed: Observed): number[] => Object.values(statefulSets(plan(observed, NOW)));
 
 describe("replicas: 0", () => {
   const running = runningCluster({ replicas: 0 }, [1, 2, 3]);
@@ -27,10 +23,8 @@ describe("replicas: 0", () => {
     expect(status).toMatchObject({ replicas: 0, readyReplicas: 0, clusterID: running.cluster.status.clusterID });
     expect(status.members?.map(({ state }) => state)).toEqual(["Stopped", "Stopped", "Stopped"]);
     expect(status.leader).toBeUndefined();
-    const conditions = ["Ready", "Available", "Degraded", "Reconciling", "Stalled"].map((type) => {
-      const { status: value, reason } = conditionOf(status.conditions, type)!;
-      return `${type} ${value} ${reason}`;
-    });
+    const types = ["Ready", "Available", "Degraded", "Reconciling", "Stalled"];
+    const conditions = types.map((type) => `${type} ${condition(status, type)}`);
     expect(conditions).toEqual([
       "Ready True Hibernated",
       "Available False Hibernated",

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { NOW, pod, runningCluster } from "../../../test/support/operator/observed.ts";
+import { condition, statefulSets } from "../../../test/support/operator/plans.ts";
 import type { ConcordClusterSpec } from "../../api/v1alpha1/cluster.ts";
 import { isDecisive } from "../actions.ts";
 import type { Maintenance, Observed } from "../observed.ts";
@@ -24,22 +25,16 @@ function outdated(spec: ConcordClusterSpec, updated: readonly number[] = []): Ob
 }
 
 /** Returns the members that get a template, except for those that already have the desired one. */
-const given = ({ actions }: Plan, updated: readonly string[] = []): string[] =>
-  actions
-    .flatMap((action) =>
-      action.type === "apply" && action.object.kind === "StatefulSet" ? [action.object.metadata.name] : [],
-    )
-    .filter((name) => !updated.includes(name));
-const pending = ({ status }: Plan): string => {
-  const { status: value, reason } = conditionOf(status.conditions, "UpdatePending")!;
-  return `${value} ${reason}`;
-};
+const given = (result: Plan, updated: readonly string[] = []): string[] =>
+  Object.keys(statefulSets(result)).filter((name) => !updated.includes(name));
+const pending = ({ status }: Plan): string | undefined => condition(status, "UpdatePending");
 const ready = ({ status }: Plan): string | undefined => conditionOf(status.conditions, "Ready")?.status;
 
 describe("a changed template", () => {
   it("goes to one follower first", () => {
     const result = plan(outdated({}), NOW);
     expect(given(result)).toEqual(["demo-m2"]);
+    expect(result.actions.filter(isDecisive)).toEqual([]);
     expect([pending(result), ready(result)]).toEqual(["False NothingPending", "False"]);
   });
 

@@ -80,6 +80,8 @@ export interface MemberOverrides {
   readonly learner?: boolean;
 }
 
+export const DOWN: MemberOverrides = { inactive: true, silent: true, pod: { ready: false } };
+
 /** A bootstrapped, stable cluster: the first member leads, and all pods are ready and run the desired template. */
 export function runningCluster(
   spec: ConcordClusterSpec,
