@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import type { Api, Operation } from "./callers.ts";
-import { compare, DATA, MEMBERS, type Row, withClusters } from "./comparison.ts";
+import { compare, DATA, type Row, withClusters } from "./comparison.ts";
 import { CURVES } from "./curves.ts";
 import { compareEmbedded } from "./embedded-comparison.ts";
-import { etcdBinary } from "./etcd-binary.ts";
+import { etcdBinary, positive, positiveInteger } from "./command-line.ts";
+import { MEMBERS } from "./measurement.ts";
 import { plot } from "./plot.ts";
 import { PROTECTIONS, startEtcdWithTls, startSecured } from "./secured.ts";
 import { startConcord, startEtcd, type Subject } from "./subjects.ts";
@@ -62,12 +63,11 @@ const USUAL_GROUPS = Object.keys(GROUPS).filter((name) => name !== "crowd");
 // The writers and the most watchers together exceed the default limit.
 process.env["CONCORD_MAX_CONNECTIONS"] = "11000";
 
-const timing = { rounds: Number(values.rounds), warmUpMs: 500, measureMs: 1000 * Number(values.seconds) };
-assert(
-  Number.isInteger(timing.rounds) && timing.rounds > 0,
-  `--rounds is ${values.rounds}, expected a positive integer`,
-);
-assert(timing.measureMs > 0, `--seconds is ${values.seconds}, expected a positive number`);
+const timing = {
+  rounds: positiveInteger(values, "rounds"),
+  warmUpMs: 500,
+  measureMs: 1000 * positive(values, "seconds"),
+};
 const known = ["embedded", ...Object.keys(GROUPS), ...Object.keys(CURVES)];
 const usual = values.security ? ["put", "get"] : ["embedded", ...USUAL_GROUPS, "latency"];
 const kinds = values.kinds?.split(",") ?? usual;

@@ -1,5 +1,5 @@
 import type { Load } from "./load.ts";
-import { fill, measure, measureWatches, type Median, median, type Measurement } from "./measurement.ts";
+import { fill, measure, measureWatches, type Median, median, type Measurement, VALUE_BYTES } from "./measurement.ts";
 import type { Subject } from "./subjects.ts";
 
 /** One line of a comparison. With `watchers`, the operations are the events that reach them. */
@@ -14,8 +14,7 @@ export interface Timing {
   readonly measureMs: number;
 }
 
-export const MEMBERS = 3;
-export const DATA = { keys: 20_000, valueBytes: 256 };
+export const DATA = { keys: 20_000, valueBytes: VALUE_BYTES };
 /** etcd has neither Concord's REST API nor its client, so it is measured through its closest equivalents. */
 const ETCD_API = { grpc: "grpc", gateway: "gateway", rest: "gateway", client: "etcd3", etcd3: "etcd3" } as const;
 const LABEL_WIDTH = 20;
@@ -28,8 +27,7 @@ export async function withClusters<T>(
   const subjects: Subject[] = [];
   try {
     for (const start of starts) subjects.push(await start());
-    for (const subject of subjects)
-      await fill(subject, { ...DATA, connections: 16, inFlight: 256, warmUpMs: 0, measureMs: 0 });
+    for (const subject of subjects) await fill(subject, DATA.keys);
     printLine("load", "", ["/s", "min", "max", "p50 ms", "p99 ms", "server µs", "other CPU"]);
     return await use(subjects);
   } finally {

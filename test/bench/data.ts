@@ -6,7 +6,7 @@ import { EtcdClient } from "../chaos/etcd-client.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { quantile } from "../support/quantile.ts";
 import { DataLoads, keyOf, RARE, valueOf } from "./data-loads.ts";
-import { etcdBinary } from "./etcd-binary.ts";
+import { etcdBinary, positiveInteger } from "./command-line.ts";
 import { startEtcd } from "./subjects.ts";
 
 // `npm run bench -- data`: queries, indexes and watches of one in-process member on disk, with 256-byte JSON values.
@@ -35,9 +35,8 @@ const { values } = parseArgs({
     etcd: { type: "string" },
   },
 });
-const [rows, count] = [Number(values.rows), Number(values.rounds)];
+const [rows, count] = [Number(values.rows), positiveInteger(values, "rounds")];
 assert(rows >= 10_000 && rows % 1000 === 0, `--rows is ${values.rows}, expected a multiple of 1000, at least 10000`);
-assert(Number.isInteger(count) && count > 0, `--rounds is ${values.rounds}, expected a positive integer`);
 
 const rounds: Round[] = [];
 for (let round = 0; round < count; round += 1) rounds.push(await measure());

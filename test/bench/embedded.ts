@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
+import { positive, positiveInteger } from "./command-line.ts";
 import { compareEmbedded } from "./embedded-comparison.ts";
 
 // `npm run bench -- embedded`: the built library beside classic-level, and beside lmdb-js if it is installed.
@@ -14,8 +15,11 @@ const { values } = parseArgs({
     stores: { type: "string", default: "" },
   },
 });
-const [keys, rounds, seconds] = [Number(values.keys), Number(values.rounds), Number(values.seconds)];
-assert(Number.isInteger(keys) && keys >= 1000, `--keys is ${values.keys}, expected an integer of at least 1000`);
-assert(Number.isInteger(rounds) && rounds > 0 && seconds > 0, "--rounds and --seconds must be positive");
+const [keys, rounds, seconds] = [
+  positiveInteger(values, "keys"),
+  positiveInteger(values, "rounds"),
+  positive(values, "seconds"),
+];
+assert(keys >= 1000, `--keys is ${keys}, expected at least 1000`);
 
 await compareEmbedded({ keys, rounds, seconds, only: new RegExp(values.only), stores: new RegExp(values.stores) });

@@ -38,37 +38,23 @@ interface Measured {
 type Case = (api: Api, url: string) => (() => Promise<Result>) | undefined;
 
 const puts = (widths: readonly number[]) => nested(widths, (at) => put(`many/${at}`, "v"));
+const reads = (widths: readonly number[]) => nested(widths, () => get("large"));
+const lists = (count: number) => nested([count], () => list("small/"));
 const MOST_PUTS = "most puts";
 
 const CASES: Readonly<Record<string, Case>> = {
   "1.4 MB of tiny reads": (api, url) => {
     const widths = { gRPC: [21, 21, 21, 21], gateway: [36, 36, 36], REST: [36, 36, 36], session: [90, 90] }[api];
-    const reads = nested(widths, () => get("k"));
-    return sender(api, url, reads, api === "session" ? 28 : 1);
+    const tiny = nested(widths, () => get("k"));
+    return sender(api, url, tiny, api === "session" ? 28 : 1);
   },
   "thousands of puts": (api, url) => sender(api, url, puts(api === "session" ? [90, 90] : [25, 25, 25])),
-  "4,096 reads of 1.4 MB": (api, url) =>
-    sender(
-      api,
-      url,
-      nested([64, 64], () => get("large")),
-    ),
-  "a write with 4,096 such reads": (api, url) => sender(api, url, withWrite(nested([63, 64], () => get("large")))),
-  "largest response": (api, url) =>
-    sender(
-      api,
-      url,
-      nested([47], () => get("large")),
-    ),
-  "largest response of a write": (api, url) => sender(api, url, withWrite(nested([47], () => get("large")))),
-  "most keys": (api, url) =>
-    sender(
-      api,
-      url,
-      nested(api === "REST" ? [200] : [4], () => list("small/")),
-    ),
-  "a write with most keys": (api, url) =>
-    sender(api, url, withWrite(nested(api === "REST" ? [118] : [2], () => list("small/")))),
+  "4,096 reads of 1.4 MB": (api, url) => sender(api, url, reads([64, 64])),
+  "a write with 4,096 such reads": (api, url) => sender(api, url, withWrite(reads([63, 64]))),
+  "largest response": (api, url) => sender(api, url, reads([47])),
+  "largest response of a write": (api, url) => sender(api, url, withWrite(reads([47]))),
+  "most keys": (api, url) => sender(api, url, lists(api === "REST" ? 200 : 4)),
+  "a write with most keys": (api, url) => sender(api, url, withWrite(lists(api === "REST" ? 118 : 2))),
   "a write with 30 sorts": (api, url) =>
     sender(api, url, withWrite(nested([30], () => list("small/", { sortTarget: "value", limit: 1 })))),
   "a write with most compares": (api, url) => sender(api, url, withCompares("small/", 127)),

@@ -3,6 +3,7 @@ import { parseArgs } from "node:util";
 import { FakeCluster } from "../support/fake-apiserver/index.ts";
 import { OperatorProcess } from "../support/operator/process.ts";
 import { until } from "../support/wait.ts";
+import { positiveInteger, report } from "./command-line.ts";
 import { cpuSecondsOf, residentBytesOf } from "./system.ts";
 
 /**
@@ -11,7 +12,7 @@ import { cpuSecondsOf, residentBytesOf } from "./system.ts";
  * misses its target.
  */
 const { values } = parseArgs({ options: { clusters: { type: "string", default: "100" } } });
-const COUNT = Number(values.clusters);
+const COUNT = positiveInteger(values, "clusters");
 const ADMIN_PORT = 2379;
 const STEADY_MS = 60_000;
 /** The image's option, and the heap that V8 derives from the chart's 512 MiB. On a large machine it would take more. */
@@ -24,10 +25,6 @@ const startOperator = (): OperatorProcess => new OperatorProcess(fake, [], V8_OP
 
 const names = Array.from({ length: COUNT }, (_, at) => `c${at}`);
 const requests = () => fake.server.requests.length;
-function report(what: string, value: string, target = ""): void {
-  process.stdout.write(`${what.padEnd(48)}${value.padEnd(16)}${target}\n`);
-  if (target.startsWith("MISSED")) process.exitCode = 1;
-}
 
 async function untilAll(what: string, holds: (name: string) => boolean): Promise<number> {
   const startedAt = performance.now();
@@ -48,17 +45,13 @@ try {
   const before = requests();
   operator = startOperator();
   const coldMs = await untilAll("all clusters to be reconciled", (name) => fake.isReady(name));
-  report(
-    "cold start, until all are reconciled",
-    `${(coldMs / 1000).toFixed(1)} s`,
-    coldMs <= START_MS_MAX ? "ok" : "MISSED: 60 s",
-  );
+  report("cold start, until all are reconciled", `${(coldMs / 1000).toFixed(1)} s`, coldMs <= START_MS_MAX);
   report("cold start, requests per cluster", ((requests() - before) / COUNT).toFixed(0));
   await sleep(STEADY_MS / 2);
   const [seen, written, cpu] = [requests(), fake.server.storage.version, cpuSecondsOf(operator.pid)];
   await sleep(STEADY_MS);
   const bytes = residentBytesOf(operator.pid);
-  report("memory", `${(bytes / 2 ** 20).toFixed(0)} MiB`, bytes <= MEMORY_BYTES_MAX ? "ok" : "MISSED: 256 MiB");
+  report("memory", `${(bytes / 2 ** 20).toFixed(0)} MiB`, bytes <= MEMORY_BYTES_MAX);
   report("idle, requests per second per cluster", ((requests() - seen) / COUNT / (STEADY_MS / 1000)).toFixed(2));
   report("idle, writes per minute", String(fake.server.storage.version - written));
   report("idle, CPU", `${(((cpuSecondsOf(operator.pid) - cpu) / STEADY_MS) * 100_000).toFixed(1)} %`);

@@ -6,6 +6,9 @@ import type { Subject } from "./subjects.ts";
 import { cpuSecondsOf, machineCpuSeconds } from "./system.ts";
 import { Watchers } from "./watchers.ts";
 
+export const MEMBERS = 3;
+export const VALUE_BYTES = 256;
+
 export interface Measurement {
   readonly perSecond: number;
   readonly seconds: number;
@@ -18,15 +21,11 @@ export interface Measurement {
 }
 
 /** Puts every key once, so that gets find them. */
-export async function fill(subject: Subject, load: Omit<Load, "kind" | "host">): Promise<void> {
-  const { operations, failed } = await generate({
-    ...load,
-    kind: "fill",
-    credentials: subject.credentials,
-    host: await subject.leader(),
-  });
-  if (operations !== load.keys)
-    throw new Error(`Only ${operations} of ${load.keys} keys were written; ${failed} puts failed`);
+export async function fill(subject: Subject, keys: number): Promise<void> {
+  const load = { keys, valueBytes: VALUE_BYTES, connections: 16, inFlight: 256, warmUpMs: 0, measureMs: 0 };
+  const target = { credentials: subject.credentials, host: await subject.leader() };
+  const { operations, failed } = await generate({ ...load, ...target, kind: "fill" });
+  if (operations !== keys) throw new Error(`Only ${operations} of ${keys} keys were written; ${failed} puts failed`);
 }
 
 /** @param own - the processes whose CPU time does not count as other work */
@@ -48,15 +47,17 @@ export async function measure(
       foreign += sign * (machineCpuSeconds() - ours);
     },
   );
-  requireComplete(result);
-  return {
-    perSecond: result.operations / result.seconds,
-    seconds: result.seconds,
-    p50Ms: result.p50Ms,
-    p99Ms: result.p99Ms,
-    serverUs: (servers * 1e6) / result.operations,
-    otherCores: Math.max(0, foreign / result.seconds),
-  };
+  return figuresOf(result, servers, foreign);
+}
+
+/** Derives the figures of a round from its result, and from the CPU time of the servers and of other work. */
+export function figuresOf(result: LoadResult, serverSeconds: number, otherSeconds: number): Measurement {
+  const { operations, failed, seconds, p50Ms, p99Ms } = result;
+  if (failed > 0) throw new Error(`${failed} operations failed, and ${operations} succeeded`);
+  if (operations === 0) throw new Error("No operation completed");
+  const serverUs = (serverSeconds * 1e6) / operations;
+  const otherCores = Math.max(0, otherSeconds / seconds);
+  return { perSecond: operations / seconds, seconds, p50Ms, p99Ms, serverUs, otherCores };
 }
 
 /**
@@ -129,9 +130,4 @@ export function median(rounds: readonly Measurement[]): Median {
     serverUs: of((round) => round.serverUs),
     otherCores: of((round) => round.otherCores),
   };
-}
-
-function requireComplete({ operations, failed }: LoadResult): void {
-  if (failed > 0) throw new Error(`${failed} operations failed, and ${operations} succeeded`);
-  if (operations === 0) throw new Error("No operation completed");
 }

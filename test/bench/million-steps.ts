@@ -1,13 +1,11 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { EtcdClient } from "../chaos/etcd-client.ts";
-import { generate } from "./generator.ts";
+import { fill } from "./measurement.ts";
 import { Probe, type Waits } from "./probe.ts";
 import type { Subject } from "./subjects.ts";
 import { residentBytesOf } from "./system.ts";
 
 const PREFIX = "bench/";
-const CONNECTIONS = 16;
-const FILL_IN_FLIGHT = 256;
 const TIMEOUT_MS = 300_000;
 const SETTLE_MS = 2_000;
 const POLL_MS = 20;
@@ -32,16 +30,10 @@ export interface Filled {
 }
 
 /** Puts all keys, runs every operation that touches all of them, and deletes them. */
-export async function workThrough(subject: Subject, keys: number, valueBytes: number): Promise<Filled> {
+export async function workThrough(subject: Subject, keys: number): Promise<Filled> {
   const before = resident(subject);
   const host = await subject.leader();
-  const steps: Step[] = [];
-  const load = { connections: CONNECTIONS, inFlight: FILL_IN_FLIGHT, keys, valueBytes, warmUpMs: 0, measureMs: 0 };
-  steps.push(
-    await watched("fill", host, async () => {
-      expectCount("puts", (await generate({ ...load, kind: "fill", host })).operations, keys);
-    }),
-  );
+  const steps = [await watched("fill", host, async () => fill(subject, keys))];
   await delay(SETTLE_MS);
   const perKey = (): number => (resident(subject) - before) / keys / subject.pids.length;
   const residentBytesPerKey = perKey();
@@ -117,11 +109,17 @@ export async function restart(subject: Subject): Promise<Step> {
   }
 }
 
-/** Returns the longest event loop stall since the previous call, or undefined if the server does not report it. */
+/** Returns the longest event loop stall since the previous call. */
 async function stallMs(host: string): Promise<number | undefined> {
-  const text = await (await fetch(`http://${host}/metrics`)).text();
-  const seconds = /^concord_event_loop_delay_max_seconds (\S+)$/m.exec(text)?.[1];
-  return seconds === undefined ? undefined : Number(seconds) * 1000;
+  return stallMsIn(await (await fetch(`http://${host}/metrics`)).text());
+}
+
+/** Returns undefined for the metrics of etcd, which does not report stalls. */
+export function stallMsIn(metrics: string): number | undefined {
+  if (!/^concord_/m.test(metrics)) return undefined;
+  const seconds = /^concord_event_loop_delay_max_seconds (\S+)$/m.exec(metrics)?.[1];
+  if (seconds === undefined) throw new Error("The member does not report concord_event_loop_delay_max_seconds");
+  return Number(seconds) * 1000;
 }
 
 function resident({ pids }: Subject): number {

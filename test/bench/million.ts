@@ -1,13 +1,12 @@
 import { parseArgs } from "node:util";
 import { type Filled, type Step, workThrough } from "./million-steps.ts";
-import { etcdBinary } from "./etcd-binary.ts";
+import { etcdBinary, positiveInteger, report } from "./command-line.ts";
+import { MEMBERS, VALUE_BYTES } from "./measurement.ts";
 import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 
 // Stores a million keys in Concord, and then in etcd if it is installed. Measures the memory, the duration of each
 // operation on all keys, and how long it delays other clients. The exit status is 1 if a figure misses its target.
 
-const MEMBERS = 3;
-const VALUE_BYTES = 256;
 /** The memory target, as a fraction of etcd's. */
 const RESIDENT_TARGET = 0.5;
 const STALL_TARGET_MS = 50;
@@ -25,34 +24,32 @@ const { values } = parseArgs({
   },
 });
 
-const keys = Number(values.keys);
-if (!Number.isInteger(keys) || keys < 1) throw new Error(`--keys is "${values.keys}", expected a positive integer`);
+const keys = positiveInteger(values, "keys");
 if (values.profile !== undefined) process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-dir=${values.profile}`;
 const concord = await measured(async () => startConcord(MEMBERS));
 delete process.env["NODE_OPTIONS"];
 const binary = etcdBinary(values.etcd);
 const etcd = binary === undefined ? undefined : await measured(async () => startEtcd(binary, MEMBERS));
 
-let missed = 0;
-print(`${keys} keys with values of ${VALUE_BYTES} B, ${MEMBERS} members each\n`);
-report("memory per key", `${figure(concord, etcd, ({ residentBytesPerKey }) => residentBytesPerKey)} B`, [
-  etcd === undefined || concord.residentBytesPerKey <= RESIDENT_TARGET * etcd.residentBytesPerKey,
-]);
-report("after a restart", `${figure(concord, etcd, ({ restartedBytesPerKey }) => restartedBytesPerKey)} B`, [
-  etcd === undefined || concord.restartedBytesPerKey <= RESIDENT_TARGET * etcd.restartedBytesPerKey,
-]);
+console.log(`${keys} keys with values of ${VALUE_BYTES} B, ${MEMBERS} members each`);
+for (const [what, name] of [
+  ["memory per key", "residentBytesPerKey"],
+  ["after a restart", "restartedBytesPerKey"],
+] as const) {
+  const isSmall = concord[name] <= RESIDENT_TARGET * (etcd?.[name] ?? Infinity);
+  report(what, `${figure(concord, etcd, (filled) => filled[name])} B`, isSmall);
+}
 for (const [at, step] of concord.steps.entries()) {
   const other = etcd?.steps[at];
   const restart = step.name.startsWith("restart");
   const quick = !restart || step.seconds <= Math.max(RESTART_TARGET_SECONDS, RESTART_TARGET * (other?.seconds ?? 0));
-  report(step.name, textOf(step, other), [quick, stallOf(step) <= STALL_TARGET_MS]);
+  report(step.name, textOf(step, other), quick && stallOf(step) <= STALL_TARGET_MS);
 }
-process.exitCode = missed === 0 ? 0 : 1;
 
 async function measured(start: () => Promise<Subject>): Promise<Filled> {
   const subject = await start();
   try {
-    return await workThrough(subject, keys, VALUE_BYTES);
+    return await workThrough(subject, keys);
   } finally {
     await subject.stop();
   }
@@ -77,14 +74,4 @@ function textOf(step: Step, other: Step | undefined): string {
 /** Subtracts the stalls that affect every process on this machine. */
 function stallOf({ stallMs = 0, waits }: Step): number {
   return stallMs - (waits?.idleStallMs ?? 0);
-}
-
-function report(what: string, text: string, good: readonly boolean[]): void {
-  const kept = good.every(Boolean);
-  if (!kept) missed += 1;
-  print(`${kept ? "ok    " : "MISSED"}  ${what}: ${text}\n`);
-}
-
-function print(text: string): void {
-  process.stdout.write(text);
 }

@@ -3,8 +3,8 @@ import { parseArgs } from "node:util";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 import { sum } from "../support/quantile.ts";
 import { keyOf } from "./callers.ts";
-import { etcdBinary } from "./etcd-binary.ts";
-import { fill } from "./measurement.ts";
+import { etcdBinary, positiveInteger } from "./command-line.ts";
+import { fill, MEMBERS, VALUE_BYTES } from "./measurement.ts";
 import { restart } from "./million-steps.ts";
 import { startConcord, startEtcd, type Subject } from "./subjects.ts";
 import { cpuSecondsOf } from "./system.ts";
@@ -12,8 +12,6 @@ import { cpuSecondsOf } from "./system.ts";
 // Measures only the restart of `million`, in a fraction of its time, because it loads most keys in transactions. The
 // exit status is 1 unless Concord is faster than etcd.
 
-const MEMBERS = 3;
-const VALUE_BYTES = 256;
 const TXN_KEYS = 100;
 const TXNS_IN_FLIGHT = 4;
 /** etcd takes a snapshot every 10,000 entries. After this many single puts, it reads no transaction when it restarts. */
@@ -31,8 +29,7 @@ const { values } = parseArgs({
   },
 });
 
-const keys = Number(values.keys);
-if (!Number.isInteger(keys) || keys < 1) throw new Error(`--keys is "${values.keys}", expected a positive integer`);
+const keys = positiveInteger(values, "keys");
 const concord = await restartSeconds(await startConcord(MEMBERS));
 const binary = etcdBinary(values.etcd);
 const etcd = binary === undefined ? undefined : await restartSeconds(await startEtcd(binary, MEMBERS));
@@ -44,14 +41,7 @@ async function restartSeconds(subject: Subject): Promise<number> {
   try {
     const singles = Math.min(keys, SINGLE_PUTS);
     await putInTransactions(subject, singles);
-    await fill(subject, {
-      keys: singles,
-      valueBytes: VALUE_BYTES,
-      connections: 16,
-      inFlight: 256,
-      warmUpMs: 0,
-      measureMs: 0,
-    });
+    await fill(subject, singles);
     await idle(subject);
     return (await restart(subject)).seconds;
   } finally {

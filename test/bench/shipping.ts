@@ -5,23 +5,24 @@ import { parseArgs } from "node:util";
 import { Child } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
 import { freePort } from "../support/free-port.ts";
+import { quantile } from "../support/quantile.ts";
 import { ShipperProcess } from "../support/shipper-process.ts";
 import { until } from "../support/wait.ts";
-import { generate } from "./generator.ts";
+import { positiveInteger, report } from "./command-line.ts";
+import { fill, MEMBERS, VALUE_BYTES } from "./measurement.ts";
 import { startConcord } from "./subjects.ts";
 
 // Measures the lag of a continuous backup while a cluster is filled, and the time to restore it. The exit status is 1
 // if a figure misses its target.
 
-const VALUE_BYTES = 256;
 const POLL_MS = 250;
 const BEHIND_TARGET_SECONDS = 5;
 const RESTORE_TARGET_SECONDS = 30;
 const WAIT = { timeoutMs: 600_000, intervalMs: POLL_MS };
 
 const { values } = parseArgs({ options: { keys: { type: "string", default: "1000000" } } });
-const keys = Number(values.keys);
-const subject = await startConcord(3);
+const keys = positiveInteger(values, "keys");
+const subject = await startConcord(MEMBERS);
 const directory = temporaryFolder();
 const folder = join(directory, "backup");
 const endpoints = subject.members.map(({ clientUrl }) => clientUrl);
@@ -40,14 +41,12 @@ try {
       await delay(POLL_MS);
     }
   })();
-  const load = { connections: 16, inFlight: 256, keys, valueBytes: VALUE_BYTES, warmUpMs: 0, measureMs: 0 };
   const began = performance.now();
-  await generate({ ...load, kind: "fill", host: await subject.leader() });
+  await fill(subject, keys);
   const seconds = (performance.now() - began) / 1000;
   filling.isOver = true;
   await looking;
-  behind.sort((a, b) => a - b);
-  const [middle = 0, most = 0] = [behind[behind.length >> 1], behind.at(-1)];
+  const [middle, most] = [quantile(behind, 0.5), Math.max(...behind)];
   process.stdout.write(`${keys} keys with values of ${VALUE_BYTES} B, ${Math.round(keys / seconds)} puts/s\n`);
   report("backup lag", `${middle.toFixed(1)} s, ${most.toFixed(1)} s at most`, most <= BEHIND_TARGET_SECONDS);
 
@@ -82,9 +81,4 @@ async function restore(what: string, targetSeconds: number): Promise<void> {
   if (restored < keys) throw new Error(`${restored} keys were restored, expected ${keys}`);
   report(what, `${seconds.toFixed(1)} s`, seconds <= targetSeconds);
   rmSync(dataDir, { recursive: true });
-}
-
-function report(what: string, text: string, isGood: boolean): void {
-  if (!isGood) process.exitCode = 1;
-  process.stdout.write(`${isGood ? "ok    " : "MISSED"}  ${what}: ${text}\n`);
 }

@@ -6,8 +6,10 @@ import { freeMembers } from "../chaos/cluster.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 import { Child, EXECUTABLE } from "../support/child.ts";
 import { temporaryFolder } from "../support/folder.ts";
+import { quantile } from "../support/quantile.ts";
 import { until } from "../support/wait.ts";
-import { etcdBinary } from "./etcd-binary.ts";
+import { etcdBinary, positiveInteger } from "./command-line.ts";
+import { etcdArguments } from "./subjects.ts";
 import { cpuSecondsOf } from "./system.ts";
 
 // Measures start and stop times of commands and members. It alternates with etcd, if that is installed.
@@ -30,31 +32,24 @@ interface Program {
 
 const NODE = [process.execPath, EXECUTABLE];
 const etcd = etcdBinary(values.etcd);
-const programs: readonly Program[] = [
+const programs: Program[] = [
   {
     name: "Concord",
     member: (member, all) => [...NODE, ...memberArguments(member, all)],
     version: [...NODE, "--version"],
     put: (endpoint) => [...NODE, "put", "k", "v", "--endpoints", endpoint],
   },
-  ...(etcd === undefined
-    ? []
-    : [
-        {
-          name: "etcd",
-          // Concord uses etcd's flags, so the same arguments work for both.
-          member: (member: LocalMember, all: readonly LocalMember[]) => [
-            etcd,
-            ...memberArguments(member, all).slice(1),
-          ],
-          version: [etcd, "--version"],
-          put: (endpoint: string) => [join(dirname(etcd), "etcdctl"), `--endpoints=${endpoint}`, "put", "k", "v"],
-        },
-      ]),
 ];
+if (etcd !== undefined)
+  programs.push({
+    name: "etcd",
+    member: (member, all) => [etcd, ...etcdArguments(member, all)],
+    version: [etcd, "--version"],
+    put: (endpoint) => [join(dirname(etcd), "etcdctl"), `--endpoints=${endpoint}`, "put", "k", "v"],
+  });
 
 const rows = new Map<string, Map<string, number[]>>();
-for (let round = 0; round < Number(values.rounds); round += 1) {
+for (let round = 0; round < positiveInteger(values, "rounds"); round += 1) {
   for (const program of programs) {
     const add = (what: string, figure: number): void => {
       const row = rows.get(what) ?? new Map<string, number[]>();
@@ -112,15 +107,10 @@ async function commandMs([file = "", ...argv]: readonly string[]): Promise<numbe
 }
 
 function spread(figures: readonly number[]): string {
-  const middle = figures.toSorted((a, b) => a - b)[figures.length >> 1] ?? 0;
+  const middle = quantile(figures, 0.5);
   return `${middle.toFixed(0)} (${Math.min(...figures).toFixed(0)} to ${Math.max(...figures).toFixed(0)})`;
 }
 
 function print(cells: readonly string[]): void {
-  process.stdout.write(
-    `${cells
-      .map((cell, at) => cell.padEnd(at === 0 ? 42 : 22))
-      .join("")
-      .trimEnd()}\n`,
-  );
+  console.log(cells.map((cell, at) => cell.padEnd(at === 0 ? 42 : 22)).join(""));
 }

@@ -6,10 +6,10 @@ import { setInterval } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 import { Child } from "../support/child.ts";
-import { sum } from "../support/quantile.ts";
-import { DATA, MEMBERS } from "./comparison.ts";
+import { quantile, sum } from "../support/quantile.ts";
+import { positive, positiveInteger } from "./command-line.ts";
 import { generate } from "./generator.ts";
-import { fill } from "./measurement.ts";
+import { fill, MEMBERS, VALUE_BYTES } from "./measurement.ts";
 import { type Panel, plot } from "./plot.ts";
 import { startConcord } from "./subjects.ts";
 import { residentBytesOf } from "./system.ts";
@@ -37,11 +37,9 @@ const { values } = parseArgs({
     verbose: { type: "boolean", default: false },
   },
 });
-const [measureMs, keys, backupEveryMs] = [
-  60_000 * positive("minutes"),
-  Math.ceil(positive("keys")),
-  1000 * positive("backup-every-seconds"),
-];
+const keys = positiveInteger(values, "keys");
+const measureMs = 60_000 * positive(values, "minutes");
+const backupEveryMs = 1000 * positive(values, "backup-every-seconds");
 
 const backupFile = join(values["backup-directory"], `concord-steady-${process.pid}`);
 const subject = await startConcord(MEMBERS);
@@ -49,8 +47,8 @@ const subject = await startConcord(MEMBERS);
 const samples: { readonly memory: number; readonly disk: number }[] = [];
 const backupSeconds: number[] = [];
 try {
-  const load = { keys, valueBytes: DATA.valueBytes, connections: 16, inFlight: 256, warmUpMs: WARM_UP_MS, measureMs };
-  await fill(subject, load);
+  const load = { keys, valueBytes: VALUE_BYTES, connections: 16, inFlight: 256, warmUpMs: WARM_UP_MS, measureMs };
+  await fill(subject, keys);
   const host = await subject.leader();
   const ended = new AbortController();
   const boundaries = new EventEmitter();
@@ -66,12 +64,6 @@ try {
 } finally {
   await subject.stop();
   rmSync(backupFile, { force: true });
-}
-
-function positive(name: "minutes" | "keys" | "backup-every-seconds"): number {
-  const number = Number(values[name]);
-  if (!(number > 0 && number < Infinity)) throw new Error(`--${name} is "${values[name]}", expected a positive number`);
-  return number;
 }
 
 async function repeat(periodMs: number, signal: AbortSignal, work: () => unknown): Promise<void> {
@@ -123,8 +115,7 @@ function bytesIn(path: string): number {
 }
 
 function report(perSecond: readonly number[], p99Ms: number): void {
-  const sorted = perSecond.toSorted((a, b) => a - b);
-  const [worst = 0, median = 0] = [sorted[0], sorted[sorted.length >> 1]];
+  const [worst, median] = [Math.min(...perSecond), quantile(perSecond, 0.5)];
   const slow = perSecond.filter((count) => count < SHARE_MIN * median).length;
   if (values.verbose)
     for (const [second, { memory, disk }] of samples.entries())

@@ -1,5 +1,5 @@
 import { closeSync, openSync, rmSync } from "node:fs";
-import type { LocalMember } from "../../node/cli/local-cluster.ts";
+import { type LocalMember, memberArguments } from "../../node/cli/local-cluster.ts";
 import { freeMembers, ProcessCluster } from "../chaos/cluster.ts";
 import { EtcdClient } from "../chaos/etcd-client.ts";
 import { Child } from "../support/child.ts";
@@ -90,6 +90,10 @@ export function processesOf(
   };
 }
 
+/** Concord has etcd's flags, so only the subcommand differs. */
+export const etcdArguments = (member: LocalMember, all: readonly LocalMember[]): string[] =>
+  memberArguments(member, all).slice(1);
+
 export function spawnEtcd(
   binary: string,
   member: LocalMember,
@@ -97,16 +101,7 @@ export function spawnEtcd(
   settings: NodeJS.ProcessEnv = {},
 ): Child {
   const log = openSync(member.logFile, "a");
-  const flags = [
-    `--name=${member.name}`,
-    `--data-dir=${member.dataDir}`,
-    `--listen-client-urls=${member.clientUrl}`,
-    `--advertise-client-urls=${member.clientUrl}`,
-    `--listen-peer-urls=${member.peerUrl}`,
-    `--initial-advertise-peer-urls=${member.peerUrl}`,
-    `--initial-cluster=${all.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")}`,
-    "--log-level=error",
-  ];
+  const flags = [...etcdArguments(member, all), "--log-level=error"];
   const child = new Child(binary, flags, { stdio: ["ignore", log, log], env: { ...process.env, ...settings } });
   closeSync(log);
   return child;

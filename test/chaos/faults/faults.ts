@@ -1,6 +1,6 @@
 import { readdirSync, renameSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { etcdBinary } from "../../bench/etcd-binary.ts";
+import { etcdBinary } from "../../bench/command-line.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { runMutant } from "../../support/mutant.ts";
 import { FAULTS } from "./catalogue.ts";

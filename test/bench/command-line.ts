@@ -1,0 +1,29 @@
+import { programPath } from "../repository/programs.ts";
+
+// The benchmarks read their flags and print their verdicts with these functions.
+
+/** Returns a flag's value as a number. */
+export function positive<Name extends string>(flags: Readonly<Record<Name, string>>, name: Name): number {
+  const value = Number(flags[name]);
+  if (!(value > 0 && value < Infinity)) throw new Error(`--${name} is "${flags[name]}", expected a positive number`);
+  return value;
+}
+
+export function positiveInteger<Name extends string>(flags: Readonly<Record<Name, string>>, name: Name): number {
+  const value = positive(flags, name);
+  if (!Number.isInteger(value)) throw new Error(`--${name} is "${flags[name]}", expected an integer`);
+  return value;
+}
+
+/** Finds the etcd to compare with: the path in `--etcd`, or the one on the PATH. "none" disables it. */
+export function etcdBinary(given: string | undefined): string | undefined {
+  if (given === "none") return undefined;
+  return given ?? programPath("etcd");
+}
+
+/** Prints a figure. One that has missed its target sets the exit status to 1. */
+export function report(what: string, text: string, meetsTarget?: boolean): void {
+  if (meetsTarget === false) process.exitCode = 1;
+  const verdict = meetsTarget === undefined ? "" : meetsTarget ? "ok" : "MISSED";
+  console.log(`${verdict.padEnd(8)}${what}: ${text}`);
+}
