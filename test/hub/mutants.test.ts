@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { runMutant } from "../support/mutant.ts";
+import { runMutant, verified } from "../support/mutant.ts";
 import { IS_DEEP } from "../support/depth.ts";
 import { textOf } from "../repository/documents.ts";
 import { MUTANTS } from "./mutants.ts";
@@ -15,10 +15,7 @@ const VITEST = [
 ];
 
 test("every mutant refers to source text and a test that exist", () => {
-  const stale = MUTANTS.filter(
-    ({ file, find, foundBy: [testFile, name] }) =>
-      textOf(file).split(find).length !== 2 || !textOf(`test/hub/${testFile}`).includes(name),
-  );
+  const stale = verified(MUTANTS).filter(({ foundBy: [file, name] }) => !textOf(`test/hub/${file}`).includes(name));
   expect(stale.map(({ name }) => name)).toEqual([]);
 });
 

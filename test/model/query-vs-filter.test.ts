@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { evaluateMutant } from "../support/mutant.ts";
-import { IS_DEEP, sized } from "../support/depth.ts";
+import { evaluateMutant, verified } from "../support/mutant.ts";
+import { sized } from "../support/depth.ts";
 import { MUTANTS } from "./query/mutants.ts";
 import { check } from "./query/run.ts";
 
@@ -19,7 +19,7 @@ test(`indexes that build, lag and disappear change no result, in ${INDEX_RUNS} r
   expect(Object.keys(await check(INDEX_RUNS, true))).toEqual(expect.arrayContaining(expected));
 });
 
-test.each(IS_DEEP ? MUTANTS : [])("detects the mutant in which $name", async (mutant) => {
+test.each(sized([], verified(MUTANTS)))("detects the mutant in which $name", async (mutant) => {
   const program = `import { check } from "./test/model/query/run.ts"; await check(${INDEX_RUNS}, true);`;
   const output = await evaluateMutant(mutant, program);
   expect(output).toMatch(/Violation with seed \d+: (AssertionError|InvariantError)/);

@@ -1,9 +1,8 @@
 import { expect, test } from "vitest";
-import { evaluateMutant } from "../support/mutant.ts";
-import { IS_DEEP } from "../support/depth.ts";
+import { evaluateMutant, verified } from "../support/mutant.ts";
+import { sized } from "../support/depth.ts";
 import { checkSharedTurns, RUNS } from "./read-scheduler.ts";
 
-const FILE = "node/runtime/read-scheduler.ts";
 const MUTANTS = [
   {
     name: "a read keeps the whole iteration",
@@ -17,12 +16,12 @@ const MUTANTS = [
     find: "this.#serve(background",
     replace: "if (read.length === 0) this.#serve(background",
   },
-];
+].map((mutant) => ({ ...mutant, file: "node/runtime/read-scheduler.ts" }));
 
 test(`long reads share each event loop iteration, in ${RUNS} runs`, checkSharedTurns);
 
-test.each(IS_DEEP ? MUTANTS : [])("detects the mutant in which $name", async (mutant) => {
+test.each(sized([], verified(MUTANTS)))("detects the mutant in which $name", async (mutant) => {
   const program = 'import { checkSharedTurns } from "./test/model/read-scheduler.ts"; checkSharedTurns();';
-  const output = await evaluateMutant({ ...mutant, file: FILE }, program);
+  const output = await evaluateMutant(mutant, program);
   expect(output).toMatch(/Property failed[^]*AssertionError/);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { sized } from "../support/depth.ts";
+import { verified } from "../support/mutant.ts";
 import { MUTANTS } from "./mutants.ts";
 import { hunt } from "./mutation.ts";
 
@@ -9,7 +10,7 @@ const SEEDS_MAX = 40;
 const QUICK = "installed-snapshot-without-log";
 
 // Mutants without a known seed run only with `npm run simulate -- --mutants`.
-const known = MUTANTS.filter(({ seed }) => seed !== undefined);
+const known = verified(MUTANTS).filter(({ seed }) => seed !== undefined);
 
 test.each(known.filter(({ name }) => sized(name === QUICK, true)))("mutant $name is detected: $why", async (mutant) => {
   const { violation } = await hunt(mutant, mutant.seed ?? 1, SEEDS_MAX);

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { evaluateMutant } from "./mutant.ts";
+import { MUTANTS as FAULT_MUTANTS } from "../chaos/faults/mutants.ts";
+import { SKIPPED_CHECKSUMS } from "../chaos/power-cuts/mutants.ts";
+import { SKIPPED_CHECKSUM } from "../hub/chaos/power-cuts/mutants.ts";
+import { evaluateMutant, verified } from "./mutant.ts";
 
 const MUTANT = { name: "always deep", file: "test/support/depth.ts", find: "(IS_DEEP ? long : ordinary)" };
 const PRINT = 'import("./test/support/depth.ts").then(({ sized }) => console.log(sized(1, 2)))';
@@ -19,4 +22,8 @@ test.each([
   ["uses an undefined name", { replace: "missing" }, PRINT, "undefined name"],
 ])("a mutant that %s is rejected", async (_, edit, program, message) => {
   await expect(evaluateMutant({ ...MUTANT, ...edit }, program)).rejects.toThrow(message);
+});
+
+test("the mutants of the chaos commands match the source", () => {
+  expect(() => verified([...FAULT_MUTANTS, ...SKIPPED_CHECKSUMS, SKIPPED_CHECKSUM])).not.toThrow();
 });

@@ -16,14 +16,21 @@ export interface SourceChange extends Edit {
   readonly also?: Edit;
 }
 
+const editsOf = (change: SourceChange): Edit[] => (change.also === undefined ? [change] : [change, change.also]);
+
+/** Returns the mutants, and throws if one no longer matches the source. It is cheap enough for ordinary tests. */
+export function verified<T extends SourceChange>(mutants: readonly T[]): readonly T[] {
+  for (const edit of mutants.flatMap(editsOf)) edited(readFileSync(join(ROOT, edit.file), "utf8"), edit);
+  return mutants;
+}
+
 /**
  * Runs Node.js in the repository's root, and returns its output. The process, its threads and its children load the
  * changed source. Rejects if the mutant is stale, or if no process has evaluated it.
  */
 export async function runMutant(change: SourceChange, args: readonly string[]): Promise<string> {
-  const { name, also } = change;
-  const edits = also === undefined ? [change] : [change, also];
-  for (const edit of edits) edited(readFileSync(join(ROOT, edit.file), "utf8"), edit);
+  const { name } = change;
+  const edits = verified([change]).flatMap(editsOf);
   const receipts = temporaryFolder();
   const env = {
     NODE_COMPILE_CACHE: join(ROOT, "node_modules/.cache/compiled"),

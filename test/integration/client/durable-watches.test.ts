@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { connect } from "../../../node/client/connect.ts";
 import { Concord, type ConsumedBatch, type KeyValueStore } from "../../../node/index.ts";
-import { evaluateMutant } from "../../support/mutant.ts";
-import { IS_DEEP } from "../../support/depth.ts";
+import { evaluateMutant, verified } from "../../support/mutant.ts";
+import { sized } from "../../support/depth.ts";
 import { serverForTest } from "../fixtures.ts";
 
 const APIS = ["embedded", "session", "rest"] as const;
@@ -61,19 +61,24 @@ test("a holder is notified when it loses its lease, and closing the store ends t
   expect(end.done).toBe(true);
 });
 
-const MUTANTS = [
+const EDITS = [
   ["a position is written before done()", "saved-position", "this.#given = revision;", "void this.#save(revision);"],
   ["done() needs no lock", "saved-position", "compares: [stillHolds(this.#lock)]", "compares: []"],
   ["a position serves any where", "saved-position", "position?.of === of", "position"],
   ["a batch ends within a revision", "backend", "!watch.isPartial && ", ""],
 ] as const;
+const MUTANTS = EDITS.map(([name, file, find, replace]) => ({
+  name,
+  file: `node/client/store/${file}.ts`,
+  find,
+  replace,
+}));
 
-test.each(IS_DEEP ? MUTANTS : [])("finds the mutant in which %s", async (name, file, find, replace) => {
+test.each(sized([], verified(MUTANTS)))("finds the mutant in which $name", async (mutant) => {
   const program = `import { Concord } from "./node/index.ts";
     import { CASES } from "./test/conformance/durable-watch-cases.ts";
     const store = await Concord.open({ memory: true });
     for (const [at, run] of Object.values(CASES).entries()) await run(store, String(at));
     await store.close();`;
-  const mutant = { name, file: `node/client/store/${file}.ts`, find, replace };
   expect(await evaluateMutant(mutant, program)).toContain("AssertionError");
 });

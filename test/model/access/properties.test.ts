@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { evaluateMutant } from "../../support/mutant.ts";
-import { IS_DEEP, sized } from "../../support/depth.ts";
+import { evaluateMutant, verified } from "../../support/mutant.ts";
+import { sized } from "../../support/depth.ts";
 import { MUTANTS } from "./mutants.ts";
 import { check, PROPERTIES } from "./properties.ts";
 
@@ -19,7 +19,7 @@ for (const name of ["decisions", "delegation", "reloading", "limits", "delegatio
     expect([...check(property, SEEDS[name])]).toEqual(expect.arrayContaining([...property.reaches]));
   });
 
-  test.each(IS_DEEP ? MUTANTS[name] : [])(`${name} detects the mutant in which $name`, async (mutant) => {
+  test.each(sized([], verified(MUTANTS[name])))(`${name} detects the mutant in which $name`, async (mutant) => {
     const program = `import { check, PROPERTIES } from "./test/model/access/properties.ts";
       check(PROPERTIES.${name}, ${SEEDS[name]});`;
     const output = await evaluateMutant(mutant, program);
