@@ -24,6 +24,16 @@ const WITHOUT_AWS = {
  */
 const NODE_COMPILE_CACHE = tool("../../node_modules/.cache/compiled");
 
+const WORKER_FLAGS = [
+  // The workers keep all cores busy, so parallel garbage collection would only add about a tenth to the CPU time.
+  "--single-threaded-gc",
+  "--min-semi-space-size=32",
+  // A worker holds all modules, so a full collection is expensive. By default, each 64 MiB of new buffers starts one.
+  "--external-memory-accounted-in-global-limit",
+  "--initial-old-space-size=512",
+  "--no-memory-reducer",
+];
+
 const REPORTS = process.env["CONCORD_TEST_REPORTS"] ?? "";
 
 /** With `CONCORD_TEST_REPORTS`, each run also writes its results to that folder, where `totals.ts` adds them up. */
@@ -44,8 +54,7 @@ export const SHARED = {
   pool: "forks",
   // One extra worker uses the time in which tests wait for members. More would only load and compile the same code.
   maxWorkers: availableParallelism() + 1,
-  // The workers keep all cores busy, so parallel garbage collection would only add about a tenth to the CPU time.
-  execArgv: ["--single-threaded-gc", "--min-semi-space-size=32"],
+  execArgv: WORKER_FLAGS,
   // Node.js runs the sources directly, and test files share loaded modules, which cuts the time to a third. No test
   // mocks a module, so the loader that would parse every test file for `vi.mock` is off.
   experimental: { viteModuleRunner: false, nodeLoader: false },
