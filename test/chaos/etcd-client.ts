@@ -261,10 +261,12 @@ const CERTAINLY_FAILED = [
   "etcdserver: too many requests",
 ];
 
+/** The request was never sent, or it crossed a GOAWAY and was not processed (RFC 9113, section 8.7). */
+const NEVER_STARTED = /^(No connection established|Stream refused by server)/;
+
 /** Classifies a write's error: `failed` means that it was not applied, and `unknown` that it may have been. */
 export function fateOf(error: unknown): "failed" | "unknown" {
   const { code, details } = error as ServiceError;
   if (CERTAINLY_FAILED.includes(details)) return "failed";
-  // No connection was established, so the request was never sent.
-  return code === status.UNAVAILABLE && details.startsWith("No connection established") ? "failed" : "unknown";
+  return code === status.UNAVAILABLE && NEVER_STARTED.test(details) ? "failed" : "unknown";
 }
