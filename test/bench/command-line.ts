@@ -1,6 +1,6 @@
 import { programPath } from "../repository/programs.ts";
 
-// The benchmarks read their flags and print their verdicts with these functions.
+// The benchmarks read their flags and print their results with these functions.
 
 /** Returns a flag's value as a number. */
 export function positive<Name extends string>(flags: Readonly<Record<Name, string>>, name: Name): number {
@@ -24,6 +24,6 @@ export function etcdBinary(given: string | undefined): string | undefined {
 /** Prints a figure. One that has missed its target sets the exit status to 1. */
 export function report(what: string, text: string, meetsTarget?: boolean): void {
   if (meetsTarget === false) process.exitCode = 1;
-  const verdict = meetsTarget === undefined ? "" : meetsTarget ? "ok" : "MISSED";
-  console.log(`${verdict.padEnd(8)}${what}: ${text}`);
+  const status = meetsTarget === undefined ? "" : meetsTarget ? "ok" : "MISSED";
+  console.log(`${status.padEnd(8)}${what}: ${text}`);
 }

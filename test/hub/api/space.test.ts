@@ -9,6 +9,7 @@ import { Space, type SpaceSources } from "../../../hub/load/space.ts";
 import { Concord } from "../../../node/index.ts";
 import { send, startTestHub, type TestHub } from "../../support/hub/hub.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
+import { until } from "../../support/wait.ts";
 
 const MIB = 2 ** 20;
 
@@ -65,7 +66,8 @@ test("one person cannot fill the store, and health reports when another client h
   await fill("POST /v1/people/ann/messages", (text) => ({ text }));
   expect(store.status().alarms).toEqual([]);
   expect(await asRoot("POST /v1/people/bob/messages", { text: "Hello" })).toBe(201);
-  await hub.engine.flush();
+  // The journal keeps Ann's messages until they are flushed and delivery has saved its position.
+  await until(() => hub.engine.flush().then(() => store.status().databaseBytesInUse < MIB), { intervalMs: 50 });
 
   const unaware = await serve(hub, store, { quota: () => Promise.resolve({ quotaBytes: 0, usedBytes: 0 }) });
   await expect(async () => {
