@@ -27,6 +27,7 @@ const COMMANDS: Readonly<Record<string, Subcommands>> = {
     faults: ["chaos/faults/faults.ts", "checks histories under network, clock and disk faults, compared with etcd"],
     "power-cuts": ["chaos/power-cuts/power-cuts.ts", "opens the store after power cuts and with flipped bits"],
     hub: ["hub/chaos/chaos.ts", "checks that the hub loses no message under faults"],
+    "hub-shop": ["hub/shop/command.ts", "checks a whole shop against a model, with every feature and fault"],
     "hub-power-cuts": ["hub/chaos/power-cuts/power-cuts.ts", "opens the hub after power cuts and with flipped bits"],
   },
 };

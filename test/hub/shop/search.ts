@@ -1,0 +1,150 @@
+import { Prng } from "../../support/prng.ts";
+import { CUSTOMER_EVENTS } from "./customer-events.ts";
+import { DATA_EVENTS } from "./data-events.ts";
+import { OPERATIONS_EVENTS, repair, setFull } from "./operations-events.ts";
+import { SENDING_EVENTS, setCampaign } from "./sending-events.ts";
+import { Shop } from "./shop.ts";
+import type { Deployment } from "./site.ts";
+import type { Events, Step } from "./step.ts";
+import { CHANNELS, HUMANS, Violation } from "./world.ts";
+
+const EVENTS: Events = { ...CUSTOMER_EVENTS, ...SENDING_EVENTS, ...DATA_EVENTS, ...OPERATIONS_EVENTS };
+const STEPS = 36;
+/** Channels give their events whole seconds, so this keeps the steps in order. */
+const STEP_MS = 10_000;
+const KILL_CHANCE = 0.04;
+/** A kill interrupts these events, whose requests are safe to repeat. */
+const KILLABLE =
+  /^(write|opt|change|recycle|late|send$|send a|schedule|campaign|cancel|pause|resume|erase|delete|link|flush)/;
+
+export interface Result {
+  readonly violation?: { readonly rule: string; readonly message: string };
+  /** What has happened, in words. */
+  readonly story: string[];
+  /** The steps that had an effect. */
+  readonly steps: Step[];
+  readonly counts: Record<string, number>;
+}
+
+/** The events that need each other. Every other event is a theme of its own. */
+const THEMES = [
+  ["change the number", "recycle a number", "late webhook"],
+  ["write with a delay", "late webhook"],
+  ["campaign", "opt out", "opt in"],
+  ["campaign", "pause a campaign", "resume a campaign", "cancel a campaign", "channel outage", "end of an outage"],
+  ["campaign", "retry a campaign", "opt out"],
+  ["schedule", "hours pass", "cancel a message", "send with a weak token"],
+  ["send", "channel outage", "end of an outage"],
+  ["get a token", "read with a token"],
+  ["erase", "repeated webhook"],
+  ["erase", "link", "export a person"],
+  ["erase", "export all", "delete a message"],
+  ["backup", "restore"],
+  ["backup", "restore", "write in a group", "erase"],
+  ["backup", "restore", "write in a group", "retention"],
+  ["damaged file", "repair"],
+  ["full disk", "free space", "bot's turn"],
+  ["full store", "free space"],
+];
+const ALL_THEMES = [
+  ...THEMES,
+  ...Object.keys(EVENTS).flatMap((name) => (THEMES.flat().includes(name) ? [] : [[name]])),
+];
+
+/**
+ * Returns the steps of a seed. Most seeds leave out many themes, humans and channels, so that the others meet often
+ * (Groce and others, "Swarm Testing", 2012).
+ */
+export function stepsOf(seed: number): Step[] {
+  const random = new Prng(`shop ${seed}`);
+  const themes = random.shuffle(ALL_THEMES).slice(0, random.pick([2, 3, 3, 4, 6, 9, ALL_THEMES.length]));
+  const events = [...new Set(["write", ...themes.flat()])];
+  const tickets = events.flatMap((name) => Array<string>(10 * EVENTS[name]![0]).fill(name));
+  const humans = random.shuffle(HUMANS).slice(0, random.pick([1, 2, 2, 2, 3, 4]));
+  const channels = random.shuffle(CHANNELS).slice(0, random.pick([1, 1, 2, 4]));
+  if (events.includes("change the number") && !channels.includes("whatsapp")) channels[0] = "whatsapp";
+  if (channels.join() === "web") channels.push("sms");
+  const hasKills = random.chance(0.5);
+  return Array.from({ length: STEPS }, () => {
+    const step = {
+      event: random.pick(tickets),
+      human: random.pick(humans),
+      channel: random.pick(channels),
+      choice: random.below(240),
+    };
+    const isKilled = hasKills && KILLABLE.test(step.event) && random.chance(KILL_CHANCE);
+    return isKilled ? { ...step, killAfterMs: random.below(8) } : step;
+  });
+}
+
+/** Ends every trouble, after which nothing may be left waiting. */
+async function recover(shop: Shop): Promise<void> {
+  const { world, inbound, channels, machine, promises } = shop;
+  await setFull(shop, undefined);
+  repair(shop);
+  machine.skewMs = 0;
+  for (const webhook of inbound.webhooks) if (webhook.state === "refused") await inbound.deliver(webhook);
+  await promises.check();
+  world.step += 1;
+  channels.outages.clear();
+  machine.skip(4 * 3_600_000);
+  for (const name of Object.keys(world.facts.campaigns)) await setCampaign(shop, name, "resume");
+  promises.forget();
+  await promises.check();
+}
+
+/** Plays the steps in a new shop, and checks the promises after each. */
+export async function play(given: readonly Step[], deployment: Deployment, waitMs: number): Promise<Result> {
+  await using shop = await Shop.open(deployment, waitMs);
+  const { world, site, machine, promises, counts } = shop;
+  const result: Result = { story: [], steps: [], counts };
+  try {
+    for (const step of given) {
+      world.step += 1;
+      machine.skip(STEP_MS);
+      // A store that restarts clears an alarm which its size does not justify.
+      const isKilled = step.killAfterMs !== undefined && shop.full !== "store";
+      site.killAfterMs = isKilled ? step.killAfterMs : undefined;
+      if (isKilled) shop.excuseRepeats();
+      result.steps.push(step);
+      result.story.push(`${world.step}. ${step.event} (${step.human}, ${step.channel})`);
+      const story = await EVENTS[step.event]![1](shop, step);
+      if (story === undefined) {
+        site.killAfterMs = undefined;
+        for (const list of [result.steps, result.story]) list.pop();
+        continue;
+      }
+      result.story.splice(-1, 1, `${world.step}. ${story}${isKilled ? ", during which the hub is killed" : ""}`);
+      for (const event of [step.event, ...(isKilled ? ["kill"] : [])]) shop.count(event);
+      if (isKilled) promises.forget();
+      await promises.check();
+    }
+    result.story.push("Every trouble ends.");
+    await recover(shop);
+    return result;
+  } catch (error) {
+    const { message, stack } = error as Error;
+    const violation = error instanceof Violation ? { rule: error.rule, message } : { rule: message, message: stack! };
+    return { ...result, violation };
+  }
+}
+
+/** Removes steps and kills for as long as the same rule is broken. */
+export async function shrink(failed: Result, replay: (steps: readonly Step[]) => Promise<Result>): Promise<Result> {
+  let best = failed;
+  const isEnough = async (steps: Step[]): Promise<boolean> => {
+    const result = await replay(steps);
+    const isSame = result.violation?.rule === failed.violation?.rule;
+    if (isSame) best = result;
+    return isSame;
+  };
+  for (let size = Math.ceil(best.steps.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2))
+    for (let end = best.steps.length; end > 0; end = Math.min(end - size, best.steps.length))
+      await isEnough(best.steps.toSpliced(Math.max(0, end - size), Math.min(size, end)));
+  if (best.steps.some((step) => "killAfterMs" in step))
+    await isEnough(best.steps.map(({ killAfterMs: _, ...step }) => step));
+  return best;
+}
+
+export const reportOf = ({ violation, story }: Result): string =>
+  [violation?.message ?? "No promise was broken.", ...story.map((line) => `  ${line}`)].join("\n");

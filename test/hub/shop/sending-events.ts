@@ -1,0 +1,214 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Turn } from "../../../hub/client/index.ts";
+import { LONG_TEXT } from "./promises.ts";
+import type { Shop } from "./shop.ts";
+import { chosen, type Event, type Events, type Step } from "./step.ts";
+import { channelOf, type Human, HUMANS, isGroupChat, isRemoved, type Note, pathOf, Violation } from "./world.ts";
+
+// What the shop's applications send.
+
+const SCHEDULE_MS = 2 * 3_600_000;
+const CAMPAIGNS = ["spring", "summer"];
+/** A bot stops waiting after this time. No check depends on whether it has got a turn. */
+const TURN_WAIT_MS = 150;
+
+/** Returns an address from the shop's records. A number may be outdated, but nobody else has taken it over. */
+function addressFor({ world }: Shop, human: Human, step: Step): string {
+  if (step.channel !== "whatsapp") return world.addressOf(human, step.channel);
+  const numbers = Object.entries(world.facts.numbers).filter(([, { holders }]) => holders.at(-1) === human);
+  return chosen(numbers, { ...step, choice: step.choice >> 2 })![0];
+}
+
+async function send(
+  shop: Shop,
+  step: Step,
+  humans: readonly Human[],
+  fields: { campaign?: string; isLong?: boolean; inMs?: number },
+) {
+  const { world, site, inbound } = shop;
+  const [{ channel }, { campaign, isLong = false, inMs = 0 }] = [step, fields];
+  if (channel === "web") return undefined;
+  const dueMs = Date.now() + inMs;
+  const notes = humans.map((human) =>
+    world.note({ human, channel, outgoing: { dueMs: dueMs + 1000 * Math.sign(inMs), campaign, shown: 0 } }),
+  );
+  const addresses = humans.map((human) => addressFor(shop, human, step));
+  const messages = notes.map(({ mark }, at) => ({
+    account: channel,
+    to: (channel === "whatsapp" ? "+" : "") + addresses[at]!,
+    id: mark,
+    text: mark + (isLong ? LONG_TEXT : ""),
+    campaign,
+    ...(isLong && { split: true }),
+    ...(inMs > 0 && { sendAt: new Date(dueMs).toISOString() }),
+  }));
+  for (const address of addresses) inbound.touch(address);
+  const isCancelled = world.facts.campaigns[campaign ?? ""] === "cancelled";
+  const options = {
+    token: step.choice % 2 === 0 ? site.tokens.app : site.tokens.sender,
+    allows: isCancelled ? [412] : [],
+  };
+  if (site.killAfterMs !== undefined) shop.excuseRepeats();
+  const { ok } = await shop.call(
+    "POST /messages",
+    { messages },
+    { ...options, isTroubled: notes.some((note) => world.isTroubled(note)) },
+  );
+  for (const note of ok ? notes : []) note.state = "stored";
+  if (ok && campaign !== undefined) world.facts.campaigns[campaign] ??= "active";
+  const what = campaign === undefined ? (isLong ? "the long message" : "the message") : `the campaign ${campaign} with`;
+  const listed = notes.map(({ mark }, at) => `${mark} to ${channel}:${addresses[at]}`).join(", ");
+  return `the shop ${inMs > 0 ? "schedules" : "sends"} ${what} ${listed}${ok ? "" : ", which is refused"}`;
+}
+
+const waitingOf = ({ world }: Shop, human: Human): Note[] =>
+  world
+    .notesOf(human)
+    .filter((note) => note.outgoing?.status === "accepted" && note.place !== undefined && !isRemoved(note));
+
+const cancel: Event = async (shop, step) => {
+  const note = chosen(waitingOf(shop, step.human), step);
+  if (note === undefined) return undefined;
+  const line = `POST ${pathOf(note.place!.person)}/messages/${note.place!.id}/cancel`;
+  const { ok } = await shop.call(
+    line,
+    {},
+    { token: shop.site.tokens.app, allows: [412], isTroubled: shop.world.isTroubled(note) },
+  );
+  note.outgoing!.isCancelled ||= ok;
+  return `the shop cancels ${note.mark}${ok ? "" : ", which is refused"}`;
+};
+
+/** The hub removes a finished campaign after 30 days, so the names change whenever weeks have passed. */
+const seasonOf = ({ counts }: Shop): string => `-${counts["retention"] ?? 0}`;
+const forCampaign = (shop: Shop, name: string) => ({ allows: name.endsWith(seasonOf(shop)) ? [] : [404] });
+
+export async function setCampaign(shop: Shop, name: string, action: "pause" | "resume" | "cancel"): Promise<boolean> {
+  const { campaigns } = shop.world.facts;
+  const old = campaigns[name];
+  if (old === undefined || old === "cancelled") return false;
+  if (action === "resume") campaigns[name] = "active";
+  const { ok } = await shop.call(`POST /campaigns/${name}/${action}`, {}, forCampaign(shop, name));
+  campaigns[name] = ok ? ({ pause: "paused", resume: "active", cancel: "cancelled" } as const)[action] : old;
+  return ok;
+}
+
+const control =
+  (action: "pause" | "resume" | "cancel"): Event =>
+  async (shop, step) => {
+    const name = chosen(Object.keys(shop.world.facts.campaigns), step) ?? "";
+    return (await setCampaign(shop, name, action)) ? `the shop ${action}s the campaign ${name}` : undefined;
+  };
+
+const retry: Event = async (shop, step) => {
+  const { campaigns } = shop.world.facts;
+  const name = chosen(Object.keys(campaigns), step);
+  if (name === undefined || campaigns[name] === "cancelled") return undefined;
+  for (const { outgoing } of shop.world.notes.values())
+    if (outgoing?.campaign === name && outgoing.status === "failed") outgoing.mayRepeat = true;
+  const { bytes } = await shop.call(`GET /campaigns/${name}/failed`, undefined, forCampaign(shop, name));
+  shop.promises.checkNoneRemoved("the list of failed messages", shop.world.notesIn(String(bytes)));
+  await shop.call(
+    `POST /campaigns/${name}/retry`,
+    step.choice % 2 === 0 ? {} : { reasons: ["opted_out", "expired"] },
+    forCampaign(shop, name),
+  );
+  return `the shop retries the campaign ${name}`;
+};
+
+/** A caller who may not send tries to choose the text that a channel gets. */
+const forge: Event = async (shop, step) => {
+  const { world, site } = shop;
+  const { human, choice } = step;
+  const target = chosen(waitingOf(shop, human), step);
+  if (target === undefined) return undefined;
+  const { channel, place } = target;
+  const { mark } = world.note({ human, channel, isForged: true });
+  const own = world.facts.tokens.findLast(({ person }) => person === place!.person)?.token;
+  const callers = [
+    ["the CRM", site.tokens.crm],
+    ["the bot", site.tokens.bot],
+    ...(own === undefined ? [] : [[human, own]]),
+  ];
+  const [caller, token] = callers[(choice >> 2) % callers.length]!;
+  const options = { token, allows: [400, 401, 403, 412], isTroubled: world.isTroubled(target) };
+  await shop.call("POST /messages", { account: channel, to: world.addressOf(human, channel), text: mark }, options);
+  // The original mark stays, so that the checks still find the message.
+  await shop.call(`PATCH ${pathOf(place!.person)}/messages/${place!.id}`, { text: `${target.mark} ${mark}` }, options);
+  return `${caller} tries to send ${mark}, and to put it into ${target.mark}`;
+};
+
+/** A healthy bot takes one turn with the client of the hub under test. A single failure would set the turn aside. */
+const answer: Event = async (shop) => {
+  const { world, site, promises } = shop;
+  const client = await site.product.connect({ url: site.url, token: site.tokens.bot });
+  const stopping = new AbortController();
+  const ended = Promise.withResolvers<string | undefined>();
+  const handle = async (turn: Turn) => {
+    const { person, text, messages } = turn;
+    const human = world.notesIn(text)[0]?.human;
+    if (human === undefined || isGroupChat(person)) return "the bot skips a turn";
+    promises.checkShownTo(human, "a turn", JSON.stringify([messages, await turn.modelMessages()]));
+    const channel = channelOf(person);
+    const note = world.note({
+      human,
+      channel,
+      ...(channel !== "web" && { outgoing: { dueMs: Date.now(), shown: 0 } }),
+    });
+    if ((await turn.reply(note.mark))?.text === note.mark) note.state = "stored";
+    return `the bot answers ${person} with ${note.mark}`;
+  };
+  const turns: Turn[] = [];
+  const receiving = client.receive(
+    "bot",
+    async (turn) => {
+      turns.push(turn);
+      stopping.abort();
+      const handled = handle(turn);
+      handled.then(ended.resolve, (error: unknown) =>
+        error instanceof Violation
+          ? ended.reject(error)
+          : ended.resolve(`the bot's reply to ${turn.person} is refused`),
+      );
+      await handled;
+    },
+    { signal: stopping.signal, quietMs: 0, concurrency: 1, attempts: 1, onError: () => undefined },
+  );
+  const { body } = await site.call<{ waiting: number }>("GET /endpoints/bot");
+  const idle = sleep(body.waiting > 0 ? TURN_WAIT_MS : 0).then(() => (turns.length > 0 ? ended.promise : undefined));
+  idle.catch(() => undefined);
+  try {
+    await Promise.race([ended.promise, idle]);
+  } finally {
+    stopping.abort();
+    await receiving;
+    await client.close();
+  }
+  const result = turns.length > 0 ? await ended.promise : undefined;
+  const { failed } = (await site.call<{ failed: number }>("GET /endpoints/bot")).body;
+  if (failed > 0) throw new Violation("delivery", "the turn of a healthy bot is set aside", result ?? "");
+  return result;
+};
+
+export const SENDING_EVENTS: Events = {
+  send: [4, (shop, step) => send(shop, step, [step.human], {})],
+  "send a long message": [1, (shop, step) => send(shop, step, [step.human], { isLong: true })],
+  schedule: [3, (shop, step) => send(shop, step, [step.human], { inMs: SCHEDULE_MS })],
+  campaign: [
+    5,
+    (shop, step) => {
+      const humans = step.choice % 3 === 0 ? HUMANS : [step.human];
+      return send(shop, step, humans, {
+        campaign: chosen(CAMPAIGNS, step)! + seasonOf(shop),
+        inMs: step.choice % 5 === 4 ? SCHEDULE_MS : 0,
+      });
+    },
+  ],
+  "cancel a message": [2, cancel],
+  "pause a campaign": [2, control("pause")],
+  "resume a campaign": [2, control("resume")],
+  "cancel a campaign": [2, control("cancel")],
+  "retry a campaign": [1, retry],
+  "send with a weak token": [2, forge],
+  "bot's turn": [3, answer],
+};
