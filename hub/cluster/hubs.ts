@@ -3,7 +3,7 @@ import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import { partitionOf, partitionOfName } from "./assignment.ts";
 import { isDisconnected } from "./caller.ts";
-import { type Claim, isMoved, movedError, type Ownership } from "./ownership.ts";
+import { type Claim, isMoved, movedError, type Ownership, type Release } from "./ownership.ts";
 import { isUnreachable, Peers } from "./peers.ts";
 import { LEASE_SECONDS } from "./registration.ts";
 import { within } from "../../common/timers.ts";
@@ -51,9 +51,10 @@ export class Hubs {
    * Rejects a feature while a hub that would misread it is registered.
    *
    * @param feature - the subject of a sentence, such as `A pulled endpoint`
+   * @param since - the first release that has it, by default 0.3.0
    */
-  requireUpgraded(feature: string): void {
-    const older = this.ownership.olderHubs();
+  requireUpgraded(feature: string, since?: Release): void {
+    const older = this.ownership.olderHubs(since);
     if (older.length === 0) return;
     const message = `${feature} needs a newer version of these hubs: ${older.join(", ")}. Finish the upgrade`;
     throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", message);

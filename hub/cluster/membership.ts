@@ -7,8 +7,8 @@ import { ConcordError } from "../../common/errors.ts";
 import type { Logger } from "../../common/observability/log.ts";
 import { VERSION } from "../../common/package.ts";
 import { assign } from "./assignment.ts";
-import type { Claim, HubInfo, Keeper, Ownership } from "./ownership.ts";
-import { FEATURE_LEVEL, clusterPrefix, type HubRow, HUBS, Registration } from "./registration.ts";
+import { type Claim, type HubInfo, type Keeper, type Ownership, FEATURE_LEVELS, type Release } from "./ownership.ts";
+import { clusterPrefix, type HubRow, HUBS, Registration } from "./registration.ts";
 
 const TICK_MS = 250;
 /**
@@ -78,7 +78,12 @@ export class Membership implements Ownership {
    */
   static async join(options: MembershipOptions, lock: StartLock): Promise<Membership> {
     const { store, prefix } = options;
-    const row: HubRow = { version: VERSION, reads: options.reads, features: FEATURE_LEVEL, state: "starting" };
+    const row: HubRow = {
+      version: VERSION,
+      reads: options.reads,
+      features: FEATURE_LEVELS["0.4.0"],
+      state: "starting",
+    };
     using opened = new DisposableStack();
     const view = opened.use(await openView(options));
     const registration = (await Registration.open(store, prefix, row, lock)) ?? (await readmit(options, row));
@@ -135,8 +140,8 @@ export class Membership implements Ownership {
     }));
   }
 
-  olderHubs(): string[] {
-    const older = this.#rowsBelow<HubRow>(HUBS).filter(([, { features = 0 }]) => features < FEATURE_LEVEL);
+  olderHubs(than: Release = "0.3.0"): string[] {
+    const older = this.#rowsBelow<HubRow>(HUBS).filter(([, { features = 0 }]) => features < FEATURE_LEVELS[than]);
     return older.map(([, { url = "one that is starting", version }]) => `${url} (${version})`);
   }
 

@@ -22,12 +22,9 @@ const VALID_MS = 1000 * LEASE_SECONDS - 500;
 export interface HubRow extends Omit<HubInfo, "id" | "partitions"> {
   /** The newest format of the history that the hub reads. A new format is written only when all hubs read it. */
   readonly reads: number;
-  /** The hub's `FEATURE_LEVEL`. It is absent in version 0.2.0. */
+  /** The hub's entry in `FEATURE_LEVELS`. It is absent in version 0.2.0. */
   readonly features?: number;
 }
-
-/** Grows with each release that adds fields or work which an earlier hub would misread. See `Hubs.requireUpgraded`. */
-export const FEATURE_LEVEL = 1;
 
 export const clusterPrefix = (prefix: string): string => `${prefix}cluster/`;
 export const HUBS = "hubs/";
