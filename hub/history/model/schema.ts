@@ -6,6 +6,7 @@ import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
 // The only description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
 
 export * from "./channel-schema.ts";
+export * from "./partial.ts";
 export * from "./schema-fields.ts";
 export * from "./sql-schema.ts";
 

@@ -1,0 +1,30 @@
+import { type Static, Type } from "typebox";
+import type { ConcordError } from "../../../common/errors.ts";
+import { name, optional, text } from "./schema-fields.ts";
+
+// The JSON with which work for many people names those whom it has gone on without.
+
+export const PARTIAL = Type.Boolean({
+  description: "Accepts a result without the people who cannot be read. `missing` then lists them.",
+});
+
+export const MissingPerson = Type.Object({
+  person: optional(name("The person's name. It is absent if it cannot be read, or if the caller may not see it.")),
+  code: text("The code of the error."),
+  message: text("The cause, and the next step."),
+});
+export type MissingPerson = Static<typeof MissingPerson>;
+
+export const MISSING = Type.Array(MissingPerson, {
+  description: "The people who could not be read. It is present only if the result is incomplete.",
+});
+
+export const missingPerson = (person: string | undefined, { code, message }: ConcordError): MissingPerson => ({
+  ...(person !== undefined && { person }),
+  code,
+  message,
+});
+
+/** Returns the field `missing` of a result. A complete result does not have it. */
+export const missingField = (missing: readonly MissingPerson[]): { missing?: MissingPerson[] } =>
+  missing.length === 0 ? {} : { missing: [...missing] };
