@@ -129,6 +129,19 @@ export async function startHub(
       isShared,
     ),
   );
+  const { history = join(dataDir, "history") } = settings;
+  const room = closedBy(
+    parts,
+    await Space.open({
+      store,
+      prefix: `${prefix}data/`,
+      quota: space,
+      storeDir: isShared ? undefined : join(dataDir, "store"),
+      historyDir: history.startsWith("s3://") ? undefined : history,
+    }),
+  );
+  engine.space = room;
+  engine.transfers.admitReceived = (person, content) => room.admitFile(`files of ${person}`, content);
   const isOnLoopback = openAddress(settings) === undefined;
   const network = { allowAddresses, isOnLoopback, proxy, noProxy: variable(env, "NO_PROXY", "no_proxy") };
   const delivery = closedBy(
@@ -163,18 +176,6 @@ export async function startHub(
   };
   await configure(config);
   const observer = closedBy(parts, await Observer.open({ engine, delivery, audit: access.audit, logger }));
-  const { history = join(dataDir, "history") } = settings;
-  const room = closedBy(
-    parts,
-    await Space.open({
-      store,
-      prefix: `${prefix}data/`,
-      quota: space,
-      storeDir: isShared ? undefined : join(dataDir, "store"),
-      historyDir: history.startsWith("s3://") ? undefined : history,
-    }),
-  );
-  engine.transfers.admitReceived = (person, content) => room.admitFile(`files of ${person}`, content);
   const allowOrigins = settings.allowOrigins ?? [];
   const { url, grpcAddress } = closedBy(
     parts,

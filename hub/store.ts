@@ -41,7 +41,7 @@ export interface HubStore {
   /** Resolves with the reason if an embedded store has to stop. */
   readonly failed: Promise<Error>;
   /** Measures the space in the store. `freeDiskBytes` is known only for an embedded one. */
-  readonly space: () => Promise<{ quotaBytes: number; usedBytes: number; freeDiskBytes?: number }>;
+  readonly space: () => Promise<{ quotaBytes: number; usedBytes: number; freeDiskBytes?: number; hasAlarm?: boolean }>;
 }
 
 /** The client leaves a silent member after this time. It must do so well before the hub's lease expires. */
@@ -76,8 +76,8 @@ export async function openStore(
   const { path } = new RootTokenFile(storeDir);
   const rootTokenFile = existsSync(path) ? path : undefined;
   const space: HubStore["space"] = async () => {
-    const [{ quotaBytes, databaseBytesInUse }, { bavail, bsize }] = [store.status(), await statfs(storeDir)];
-    return { quotaBytes, usedBytes: databaseBytesInUse, freeDiskBytes: bavail * bsize };
+    const [{ quotaBytes, databaseBytesInUse, alarms }, { bavail, bsize }] = [store.status(), await statfs(storeDir)];
+    return { quotaBytes, usedBytes: databaseBytesInUse, freeDiskBytes: bavail * bsize, hasAlarm: alarms.length > 0 };
   };
   return { store, address: { endpoints: store.clientUrls }, rootTokenFile, failed: store.failed, space };
 }
@@ -115,9 +115,9 @@ export async function openCluster(
   parts.defer(() => clearTimeout(timer));
   const space: HubStore["space"] = async () => {
     const current = tokenFile === undefined ? undefined : readTokenFile(tokenFile);
-    const { health, databaseBytes } = await members.get(StoreStatus, "/api/v1/status", current);
+    const { health, databaseBytes, alarms } = await members.get(StoreStatus, "/api/v1/status", current);
     const { quotaBytes = 0, historyBytes = 0 } = health?.members.find((each) => each.quotaBytes !== undefined) ?? {};
-    return { quotaBytes, usedBytes: databaseBytes - historyBytes };
+    return { quotaBytes, usedBytes: databaseBytes - historyBytes, hasAlarm: alarms.length > 0 };
   };
   return { store, address, rootTokenFile: undefined, failed: new Promise(() => undefined), space };
 }

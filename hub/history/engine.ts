@@ -2,6 +2,7 @@ import { createHmac, type KeyObject } from "node:crypto";
 import { invalidArgument } from "../../common/errors.ts";
 import type { Hubs } from "../cluster/hubs.ts";
 import type { Claim } from "../cluster/ownership.ts";
+import type { Space } from "../load/space.ts";
 import { Across } from "./across/across.ts";
 import type { Erasures } from "./erasure/erasures.ts";
 import { type AllEvents, allEventsOf } from "./follow/all-events.ts";
@@ -227,6 +228,15 @@ export class Engine implements Backend {
   /** 0 if the store was never restored. Otherwise the value grows with each restore. */
   get restoredAt(): number {
     return this.#people.services.restores.floor;
+  }
+
+  /** The space that writes are charged to. It is unlimited until a hub sets it. */
+  get space(): Space {
+    return this.#people.services.space;
+  }
+
+  set space(space: Space) {
+    this.#people.services.space = space;
   }
 
   /** Lets the delivery take part in the removal of people. */

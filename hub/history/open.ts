@@ -17,6 +17,7 @@ import { soleOwnership } from "../cluster/ownership.ts";
 import { LEASE_SECONDS, registeredHubs } from "../cluster/registration.ts";
 import { type OpenOptions, settingsOf, STORE_SETTINGS } from "./model/options.ts";
 import { Attachments } from "./storage/attachments.ts";
+import { Space } from "../load/space.ts";
 import { Broadcast } from "./follow/broadcast.ts";
 import { Cleanup } from "./storage/cleanup.ts";
 import { Erasures } from "./erasure/erasures.ts";
@@ -122,6 +123,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     erasures,
     mentions,
     broadcast,
+    space: new Space(),
   });
   if (!isShared)
     void lock?.lost.then(({ message }) => {

@@ -38,7 +38,11 @@ export interface SpaceSources {
   readonly store: KeyValueStore;
   /** The hub may write the keys below it. */
   readonly prefix: string;
-  readonly quota: () => Promise<{ readonly quotaBytes: number; readonly usedBytes: number }>;
+  readonly quota: () => Promise<{
+    readonly quotaBytes: number;
+    readonly usedBytes: number;
+    readonly hasAlarm?: boolean;
+  }>;
   /** The directories of an embedded store and of a history that is not in a bucket. */
   readonly storeDir: string | undefined;
   readonly historyDir: string | undefined;
@@ -55,6 +59,7 @@ export class Space {
   #timer: NodeJS.Timeout | undefined;
   #measuring: Promise<void> | undefined;
   #failure: { readonly code: ErrorCode; readonly atMs: number } | undefined;
+  #hasAlarm = false;
   #probe: { readonly problem: Promise<string | undefined>; readonly atMs: number } | undefined;
 
   /** Without sources, space is unlimited. */
@@ -73,6 +78,19 @@ export class Space {
     const periodMs = MEASURE_MS[storeDir === undefined ? "cluster" : "embedded"];
     space.#timer = setInterval(() => void space.#measure(), periodMs).unref();
     return space;
+  }
+
+  /** The hub cannot store the events of channels now, because space is short or a write has just failed. */
+  get isRefusingChannels(): boolean {
+    return this.#hasAlarm || this.#recentFailure !== undefined || this.#shortage !== undefined;
+  }
+
+  get #shortage(): string | undefined {
+    return this.#storeDisk.problem ?? this.#historyDisk.problem ?? this.#quota.problem;
+  }
+
+  get #recentFailure(): ErrorCode | undefined {
+    return this.#failure && performance.now() - this.#failure.atMs < FAILURE_MS ? this.#failure.code : undefined;
   }
 
   /** @throws ConcordError `CONCORD_NO_SPACE` unless the caller may store messages of this size */
@@ -126,10 +144,8 @@ export class Space {
   /** Returns why writes fail, if they do. */
   async problem(): Promise<string | undefined> {
     const nowMs = performance.now();
-    const full = this.#storeDisk.problem ?? this.#historyDisk.problem ?? this.#quota.problem;
-    if (full !== undefined) return full;
-    if (this.#failure !== undefined && nowMs - this.#failure.atMs < FAILURE_MS)
-      return `The last write failed with ${this.#failure.code}`;
+    if (this.#shortage !== undefined) return this.#shortage;
+    if (this.#recentFailure !== undefined) return `The last write failed with ${this.#recentFailure}`;
     if (this.#probe === undefined || nowMs - this.#probe.atMs > PROBE_MS)
       this.#probe = { problem: this.#probeStore(), atMs: nowMs };
     return this.#probe.problem;
@@ -178,7 +194,9 @@ export class Space {
     for (const space of [this.#quota, this.#storeDisk, this.#historyDisk]) space.unmeasured = 0;
     const isEmbedded = storeDir !== undefined && store instanceof Concord;
     if (isEmbedded) await compactIfLarge(store).catch(ignore);
-    const { quotaBytes, usedBytes } = await quota();
+    const { quotaBytes, usedBytes, hasAlarm = false } = await quota();
+    if (this.#hasAlarm && !hasAlarm) this.#failure = undefined;
+    this.#hasAlarm = hasAlarm;
     const bytesMax = Math.min(quotaBytes || Infinity, isEmbedded ? QUOTA.ofMemory * MEMORY_BYTES : Infinity);
     if (bytesMax < Infinity) this.#quota.measured((1 - QUOTA.kept) * bytesMax - usedBytes, QUOTA.margin * bytesMax);
     // A checkpoint of the store is written before the previous one is removed, and a flush may come on top.

@@ -1,6 +1,7 @@
 import type { Folder } from "../../../common/objects/location.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
+import type { Space } from "../../load/space.ts";
 import type { Keys, PersonKey } from "../keys/keys.ts";
 import type { Attachments } from "../storage/attachments.ts";
 import type { Cleanup } from "../storage/cleanup.ts";
@@ -36,6 +37,8 @@ export interface Services extends JournalStorage {
   readonly erasures: KeyEraser;
   readonly mentions: Mentions;
   readonly broadcast: HistoryListener;
+  /** A hub replaces this with one that measures its disks and its store. */
+  space: Space;
   /** The delivery sets this while it is open. */
   dependents?: Dependents | undefined;
 }
