@@ -24,7 +24,7 @@ function Advice({ error, onTemplate }: { error: Failure } & MessageActions): VNo
   return (
     <div class="failure small">
       <p>
-        <b>{title}.</b> {advice}
+        <b>{title}.</b> {error.mayHaveArrived ? "It may have arrived anyway, so ask before you send it again." : advice}
       </p>
       {(error.code ?? error.detail) !== undefined && <p class="muted">{failureText(error)}</p>}
       {error.reason === "window_closed" && onTemplate && <button onClick={onTemplate}>Send a template …</button>}

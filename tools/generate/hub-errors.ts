@@ -86,7 +86,8 @@ const REASONS: Readonly<Record<(typeof FAILURE_REASONS)[number], string>> = {
   template: "The template does not exist, is paused, or has the wrong values.",
   content: "The channel rejected the content, or an attachment was deleted before it was sent.",
   channel: "The channel reported any other error. `code` and `detail` are the channel's.",
-  expired: "The message waited for its `ttlSeconds`. `detail` has the account's problem, if it has one.",
+  expired:
+    "The message waited for its `ttlSeconds`. `detail` has the account's problem, if it has one. With the `code` `cancelled`, its campaign was cancelled after an attempt.",
   account_removed: "The account was removed while the message waited.",
   cancelled: "The message or its campaign was cancelled before the channel got it.",
 };

@@ -21,6 +21,7 @@ import { type Context, pointerTo, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
 import { pagesBelow } from "../queue/rows.ts";
 import { DELIVERY_LIMITS, type RetryReport } from "../schema.ts";
+import { isCancellation } from "../send/cancels.ts";
 import { pageOfRows } from "../send/failed-messages.ts";
 import { checkShelves } from "../send/outbox.ts";
 import { type Failed, KEEP_MS, KEEP_SENT_MS, Ledger } from "./ledger.ts";
@@ -224,6 +225,8 @@ async function retry(context: Context, person: Person, failed: Failed): Promise<
   if (row?.status !== "failed") return false;
   const { error, channelId: _, sent: __, ...message } = messageOf(row);
   const { campaign = "", account = "", channelIds } = message;
+  // A restore of the store can undo the cancellation of a campaign, but not that of its messages.
+  if (isCancellation(error)) return false;
   // The person may have some parts of a split message already.
   if (error?.reason !== failed.reason || channelIds !== undefined || !context.accounts.find(account)) return false;
   checkShelves(context, account, 0);

@@ -15,6 +15,13 @@ import type { Context } from "../context.ts";
 import { commitProgress } from "../progress.ts";
 
 export const CANCELLED: Failure = { reason: "cancelled" };
+/** The reason `cancelled` promises that nothing was sent, and programs of 0.3.0 know no reason for an unknown outcome. */
+const CANCELLED_LATE: Failure = {
+  reason: "expired",
+  code: "cancelled",
+  detail: "The campaign was cancelled after an attempt, so the message or a part of it may have arrived",
+};
+const MAY_HAVE_ARRIVED = "The message or a part of it may have arrived in an earlier attempt";
 
 interface Target {
   readonly id: string;
@@ -26,8 +33,23 @@ interface Target {
 export const dueMsOf = ({ time, sendAt = time }: Message): number => Math.max(Date.parse(time), Date.parse(sendAt));
 
 /** Returns whether a message may have been attempted after the backup from which the store was restored. */
-export const mayPrecedeRestore = ({ engine }: Context, position: number, dueMs: number): boolean =>
-  position <= engine.restoredAt && dueMs <= Date.now();
+const mayPrecedeRestore = ({ engine }: Context, message: Message): boolean =>
+  message.position <= engine.restoredAt && dueMsOf(message) <= Date.now();
+
+/** Returns whether a cancellation has ended a message, which is then never sent again. */
+export const isCancellation = (error: Failure | undefined): boolean =>
+  error?.reason === CANCELLED.reason || (error?.reason === CANCELLED_LATE.reason && error.code === CANCELLED_LATE.code);
+
+/**
+ * Returns the error with which a waiting message fails, which says whether the person may have it anyway.
+ *
+ * @param isAttempted - an earlier attempt may have reached the channel
+ */
+export function reportOf(context: Context, message: Message, error: Failure, isAttempted: boolean): Failure {
+  if (!isAttempted && partsOf(message).length === 0 && !mayPrecedeRestore(context, message)) return error;
+  const cause = isCancellation(error) ? CANCELLED_LATE : error;
+  return { ...cause, detail: cause.detail ?? MAY_HAVE_ARRIVED, mayHaveArrived: true };
+}
 
 /** Cancels messages that have certainly not reached their channel. */
 export class Cancels {
@@ -74,7 +96,7 @@ function obstacleTo(context: Context, person: Person, message: Message): string 
   if (!["accepted", "open", "interrupted"].includes(status)) return `it has been sent. ${remove}`;
   if (partsOf(message).length > 0 || previewId !== undefined) return `a part or a preview has been sent. ${remove}`;
   if (attempts.isRunning(target)) return "it is being sent. If it is still accepted in a moment, try again";
-  if (attempts.has(target) || mayPrecedeRestore(context, position, dueMsOf(message)))
+  if (attempts.has(target) || mayPrecedeRestore(context, message))
     return "an earlier attempt may have reached the channel. To stop further attempts, delete the message";
   return undefined;
 }

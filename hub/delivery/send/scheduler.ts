@@ -6,16 +6,12 @@ import type { Context } from "../context.ts";
 import type { Backlog, Changed, Task } from "../queue/backlog.ts";
 import { isParked, type Parked, type ParkedTask, type Shelf } from "../queue/shelves.ts";
 import { DELIVERY_LIMITS } from "../schema.ts";
-import { CANCELLED, dueMsOf, mayPrecedeRestore } from "./cancels.ts";
+import { CANCELLED, dueMsOf } from "./cancels.ts";
 
 /** The next step for a parked message. A failure ends it without a call. */
 type Fate = "send" | "wait" | Failure;
 
 const WAITING_MAX = DELIVERY_LIMITS.waitingForAccount;
-const CANCELLED_AFTER_RESTORE: Failure = {
-  reason: "expired",
-  detail: "The campaign was cancelled. The hub was restored from a backup, so the message may have been sent before",
-};
 
 /** Returns whether a message waits on a shelf, which those of campaigns and those for a later time do. */
 export const isForShelf = (message: Message): boolean =>
@@ -68,25 +64,20 @@ export class Scheduler {
     }));
   }
 
-  /**
-   * Decides what a task does now.
-   *
-   * @param mayHaveArrived - an earlier attempt may have reached the channel
-   */
-  fateOf({ shelf, parked }: Pick<ParkedTask, "shelf" | "parked">, mayHaveArrived: boolean): Fate {
+  /** Decides what a task does now. */
+  fateOf({ shelf, parked }: Pick<ParkedTask, "shelf" | "parked">): Fate {
     const state = this.#stateOf(shelf);
     if (state === "removed") return { reason: "account_removed" };
-    if (state === "cancelled" && !mayHaveArrived)
-      return mayPrecedeRestore(this.#context, parked.position, parked.dueMs) ? CANCELLED_AFTER_RESTORE : CANCELLED;
+    if (state === "cancelled") return CANCELLED;
     if (state === "paused" || parked.dueMs > Date.now()) return "wait";
     return this.#expiryOf(shelf, parked) > Date.now() ? "send" : { reason: "expired" };
   }
 
   /** Returns whether a task may call its channel. If not, it goes back to its shelf and must end without a result. */
-  keeps(task: Task, mayHaveArrived: boolean): boolean {
+  keeps(task: Task): boolean {
     if (!isParked(task)) return true;
     if (task.shelf.taskAt(task.parked) !== task) return false;
-    if (this.fateOf(task, mayHaveArrived) === "send") return true;
+    if (this.fateOf(task) === "send") return true;
     task.shelf.putBack(task.parked);
     return false;
   }
@@ -121,7 +112,7 @@ export class Scheduler {
     const queue = this.#context.queues.get(`send/${shelf.account}`);
     let seen = 0;
     for (const task of shelf.released) {
-      if (queue.has(task) && !attempts.isRunning(task) && !this.keeps(task, attempts.has(task))) queue.drop(task);
+      if (queue.has(task) && !attempts.isRunning(task) && !this.keeps(task)) queue.drop(task);
       if ((seen += 1) % 256 === 0) await personSlice(task.queue);
     }
   }
@@ -130,7 +121,7 @@ export class Scheduler {
   #start(backlog: Backlog, shelf: Shelf, parked: Parked): ParkedTask | undefined {
     const { queues, capacity, backlogs } = this.#context;
     const { pseudonym, personId, position, dueMs, isBulk } = parked;
-    const fate = this.fateOf({ shelf, parked }, backlog.attempts.has(parked));
+    const fate = this.fateOf({ shelf, parked });
     if (fate === "wait" || backlogs.find(pseudonym) !== backlog) return undefined;
     const queue = queues.get(`${fate === "send" ? "send" : "expire"}/${shelf.account}`);
     if (!capacity.hasRoom(queue, shelf, WAITING_MAX)) return undefined;

@@ -25,7 +25,7 @@ import { isParked } from "../queue/shelves.ts";
 import { anonymous } from "../anonymous.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { callChannel, failureOf, isRefusal, limitsOf, outgoingOf, persistently } from "./calls.ts";
-import { Cancels } from "./cancels.ts";
+import { Cancels, isCancellation, reportOf } from "./cancels.ts";
 import { Changes, isChange, noteLateId } from "./changes.ts";
 import { Hints } from "./hints.ts";
 import { isForShelf, Scheduler } from "./scheduler.ts";
@@ -149,7 +149,7 @@ export class Sender {
     if (isChange(task)) return this.changes.run(name, task);
     const backlog = this.#context.backlogs.of(task.pseudonym);
     const run = { backlog, mayHaveArrived: backlog.attempts.has(task) };
-    if (!this.scheduler.keeps(task, run.mayHaveArrived)) return SKIPPED;
+    if (!this.scheduler.keeps(task)) return SKIPPED;
     backlog.attempts.setRunning(task, true);
     try {
       const outcome = await this.#attempt(name, task, run);
@@ -181,8 +181,8 @@ export class Sender {
       message.part === 0 && (isKnownOut || isBlocked(person.key?.profile ?? {}, message, account));
     if (!isOptedOut()) await run.backlog.noteAttempt(task);
     // Recording the attempt may have needed a write, so these checks follow it.
-    if (isOptedOut()) return this.#giveUp(name, task, { reason: "opted_out" });
-    if (!this.scheduler.keeps(task, run.mayHaveArrived) || person.key?.id !== task.personId) return SKIPPED;
+    if (isOptedOut()) return this.#giveUp(name, task, { reason: "opted_out" }, run);
+    if (!this.scheduler.keeps(task) || person.key?.id !== task.personId) return SKIPPED;
     if (this.#context.backlogs.of(task.pseudonym) !== run.backlog) throw movedError();
     const calls = this.#calls.get(name) ?? new InFlight();
     const recorded = this.#send(account, task, message, run);
@@ -223,7 +223,8 @@ export class Sender {
     }
     if (response.result === "rejected") {
       DELIVERIES.publish({ ...report, result: "failed", reason: response.reason, code: response.code });
-      await persistently(context, () => this.#record(task, { status: "failed", error: failureOf(response, account) }));
+      const error = reportOf(context, message, failureOf(response, account), wasUncertain);
+      await persistently(context, () => this.#record(task, { status: "failed", error }));
       return { result: "done", isRejected: true, limits };
     }
     DELIVERIES.publish({ ...report, result: "ok" });
@@ -260,22 +261,26 @@ export class Sender {
     if (task.isBulk === true) await this.#context.engine.runner.admitBulk(task.pseudonym);
     if (isParked(task)) {
       if (task.shelf.taskAt(task.parked) !== task) return SKIPPED;
-      const fate = this.scheduler.fateOf(task, this.#context.backlogs.of(task.pseudonym).attempts.has(task));
+      const fate = this.scheduler.fateOf(task);
       if (typeof fate === "string") {
         task.shelf.putBack(task.parked);
         return SKIPPED;
       }
-      if (fate.reason !== "expired" || fate.detail !== undefined) return this.#giveUp(name, task, fate);
+      if (fate.reason !== "expired") return this.#giveUp(name, task, fate);
     }
     const { problem } = this.#context.queues.get(`send/${name}`).health;
     return this.#giveUp(name, task, { reason: "expired", ...(problem !== undefined && { detail: problem }) });
   }
 
-  async #giveUp(name: string, task: Task, error: Failure): Promise<Outcome> {
+  /** @param run - a run that has recorded its own attempt, but makes no call */
+  async #giveUp(name: string, task: Task, error: Failure, run?: Run): Promise<Outcome> {
     if (isChange(task)) return this.changes.giveUp(task, error);
+    const isAttempted = run?.mayHaveArrived ?? this.#context.backlogs.of(task.pseudonym).attempts.has(task);
     const failed = await this.#context.engine.runner.write(task.pseudonym, async (person) => {
       const row = await rowFor(person, task);
-      return row?.status === "accepted" ? commitProgress(person, row, { status: "failed", error }) : undefined;
+      if (row?.status !== "accepted") return undefined;
+      const reported = reportOf(this.#context, messageOf(row), error, isAttempted);
+      return commitProgress(person, row, { status: "failed", error: reported });
     });
     const report = { step: "send", target: name, result: "failed", reason: error.reason, durationMs: 0 } as const;
     // A cancellation or an opt-out is intended, so it must not fill the log or fire an alert.
@@ -285,12 +290,12 @@ export class Sender {
   }
 }
 
-/** A failed message of a campaign can be retried, so it stays attempted, unless it has certainly not arrived. */
+/** A failed message of a campaign can be retried, so it stays attempted, unless it was cancelled. */
 const mayBeSent = ({ status, campaign, error }: Message): boolean =>
   status === "accepted" ||
   status === "open" ||
   status === "interrupted" ||
-  (status === "failed" && campaign !== undefined && error?.reason !== "cancelled");
+  (status === "failed" && campaign !== undefined && !isCancellation(error));
 
 async function recordProgress(person: Person, news: News): Promise<Message | undefined> {
   const row = await rowFor(person, news);

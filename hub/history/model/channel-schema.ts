@@ -126,6 +126,9 @@ export const Failure = Type.Object({
   reason: Type.Enum(FAILURE_REASONS, { description: "Why the message was not delivered." }),
   code: optional(text("The channel's error code.")),
   detail: optional(text("The channel's description, or the last problem before the message expired.")),
+  mayHaveArrived: optional(
+    Type.Boolean({ description: "An earlier attempt may have delivered the message, or a part of it." }),
+  ),
 });
 export type Failure = Static<typeof Failure>;
 

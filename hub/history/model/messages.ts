@@ -35,7 +35,8 @@ export function withoutContent(message: Message): Message {
   const { id, person, conversation, position, changed, time, status, account, direction, error } = message;
   const delivery = account === undefined || direction === undefined ? {} : { account, direction };
   // A channel's description of an error can quote the message.
-  const failure = error === undefined ? {} : { error: { reason: error.reason } };
+  const outcome = error?.mayHaveArrived === true && { mayHaveArrived: true };
+  const failure = error === undefined ? {} : { error: { reason: error.reason, ...outcome } };
   return { id, person, conversation, position, changed, time, status, ...delivery, ...failure };
 }
 

@@ -193,6 +193,27 @@ test("a retry gets a new webhook-id, which its own attempts share", async () => 
   expect([first === second, second === third]).toEqual([false, true]);
 });
 
+test("a message that fails after an unknown outcome says so, and a receipt still counts", async () => {
+  const rig = await TestDelivery.open(NO_RETRIES, { optOutWords: ["stop"] });
+  const { campaigns, accounts } = rig.delivery;
+  rig.channel.fault("fail", { times: 3 });
+  const [cancelled, optedOut] = await offer(rig, 2);
+  const rejected = await rig.send("ann", "Hello");
+  await expect.poll(() => rig.channel.requests.length).toBe(3);
+  await rig.receive(rig.channel.hook({ messages: [{ from: optedOut!.address, text: "STOP" }] }));
+  rig.channel.chooseFault = (address) => (address === "ann" ? rejection("unreachable") : "fail");
+  await campaigns.setState("spring", "paused");
+  await accounts.put("shop", rig.channel.account);
+  expect((await rig.reached("failed", rejected)).error).toMatchObject({ reason: "unreachable", mayHaveArrived: true });
+  await campaigns.setState("spring", "active");
+  expect((await rig.reached("failed", optedOut!)).error).toMatchObject({ reason: "opted_out", mayHaveArrived: true });
+  await campaigns.setState("spring", "cancelled");
+  const { error } = await rig.reached("failed", cancelled!);
+  expect(error).toMatchObject({ reason: "expired", code: "cancelled", mayHaveArrived: true });
+  await receipt(rig, cancelled!, "delivered");
+  await settle(rig, { sent: 1, failed: 1, opted_out: 1 });
+});
+
 test("a retry never sends a message that was cancelled", async () => {
   const rig = await pausedRig();
   const { person, id, account } = await rig.send("ann", "Offer", SPRING);

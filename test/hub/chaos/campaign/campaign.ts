@@ -2,7 +2,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { mapInParallel } from "../../../../common/concurrency.ts";
 import type { CampaignInfo } from "../../../../hub/delivery/campaign-schema.ts";
-import { PARALLEL_CALLS } from "../../../../hub/delivery/send/sender.ts";
+import type { Failure } from "../../../../hub/history/model/schema.ts";
 import { MockService } from "../../channels/webhook-mock.ts";
 import { type Call, failureDuring, type Period } from "../calls.ts";
 import type { Run, Scenario } from "../driver.ts";
@@ -35,13 +35,11 @@ class Campaign {
   readonly #calls = new Map<string, Call[]>();
   /** The time from which a person must get no message of the campaign. */
   readonly #optedOutMs = new Map<string, number>();
-  readonly #pauses: Period[] = [];
-  #cancelledMs = Infinity;
-  /** The people whose first call arrived after the cancellation. */
-  #late = 0;
+  /** The times in which the campaign was paused or cancelled. */
+  readonly #stopped: Period[] = [];
   readonly #replies: { readonly to: string; readonly text: string }[] = [];
   #accepted = 0;
-  /** The people who got the message in an interrupted call, and opted out before its repeat. */
+  /** The people who got the message in an interrupted call, and whom an opt-out or the cancellation spared its repeat. */
   #unrepeated = 0;
 
   constructor(run: Run, channel: MockService, recipients: number) {
@@ -77,7 +75,7 @@ class Campaign {
       await this.#paused(() => restarted);
       await this.#reached(0.6);
       restarted = run.restart("SIGKILL");
-      this.#cancelledMs = await this.#control("cancel");
+      this.#stopped.push({ fromMs: await this.#control("cancel"), toMs: Infinity });
       await restarted.then(() => run.restart("SIGKILL"));
       await run.drain("the campaign to end", async () => (await this.#info()).counts.accepted);
     }
@@ -97,13 +95,9 @@ class Campaign {
       for (const { status, error } of messages) {
         counts[status as keyof typeof counts] += 1;
         if (error !== undefined) reasons[error.reason] = (reasons[error.reason] ?? 0) + 1;
-        this.#checkCalls(address, error?.reason ?? status);
+        this.#checkCalls(address, status, error);
       }
     });
-    // A kill can come between the mark of a call and its arrival. The hub cannot know that, so it makes the call again.
-    findings.count("3 interrupted calls that first arrived after the cancellation", this.#late);
-    const running = Math.min(PARALLEL_CALLS, Math.ceil(this.#recipients / 10));
-    findings.require(this.#late <= running, 3, `${this.#late} first calls followed the cancellation`);
     const info = await this.#info();
     const [reported, stored] = [
       { ...info.counts, ...info.reasons },
@@ -123,16 +117,19 @@ class Campaign {
       findings.require(reason in reasons, 1, `No message failed as ${reason}, so the run was too small to test that`);
   }
 
-  #checkCalls(address: string, outcome: string): void {
+  #checkCalls(address: string, status: string, error: Failure | undefined): void {
+    const outcome = error?.reason ?? status;
     const { findings } = this.#run;
     const calls = this.#calls.get(address) ?? [];
     const firstMs = calls[0]?.atMs ?? -Infinity;
     const expected =
       calls.length === 0 ? ["cancelled", "opted_out"] : [isUnreachable(address) ? "unreachable" : "sent"];
     const wasKilled = (call: Call): boolean => failureDuring(call) === "kill -9";
-    if (outcome === "opted_out" && calls.length > 0 && calls.every(wasKilled)) {
-      findings.count("2 interrupted calls that an opt-out kept from being repeated");
-      this.#unrepeated += Number(!isUnreachable(address));
+    const isStopped = outcome === "opted_out" || (outcome === "expired" && error?.code === "cancelled");
+    if (isStopped && error?.mayHaveArrived === true && calls.every(wasKilled)) {
+      // A kill can come between the record of an attempt and its call, which the hub cannot know.
+      findings.count(`2 unknown outcomes of messages that ${calls.length > 0 ? "had" : "had not"} arrived`);
+      this.#unrepeated += Number(calls.length > 0 && !isUnreachable(address));
     } else findings.require(expected.includes(outcome), 2, `${address} had ${calls.length} calls, and is ${outcome}`);
     findings.count("2 messages both cancelled and sent", Number(outcome === "cancelled" && calls.length > 0));
     for (const [at, call] of calls.slice(0, -1).entries()) {
@@ -140,10 +137,9 @@ class Campaign {
       findings.require(isInterrupted, 2, `${address} had a repeat of a call that was not interrupted`);
     }
     findings.count("2 repeats of interrupted calls", Math.max(0, calls.length - 1));
-    const isPaused = this.#pauses.some(({ fromMs, toMs }) => fromMs < firstMs && firstMs < toMs);
-    findings.count("3 new calls during a pause", Number(isPaused));
-    findings.require(!isPaused, 3, `${address} got a new call while the campaign was paused`);
-    this.#late += Number(firstMs > this.#cancelledMs);
+    const late = calls.filter(({ atMs }) => this.#stopped.some(({ fromMs, toMs }) => fromMs < atMs && atMs < toMs));
+    findings.count("3 calls while paused or cancelled", late.length);
+    findings.require(late.length === 0, 3, `${address} got a call while the campaign was stopped`);
     const optedOutMs = this.#optedOutMs.get(address);
     const isUnwanted = firstMs > (optedOutMs ?? Infinity);
     findings.count("4 messages to people who had opted out", Number(isUnwanted));
@@ -203,7 +199,7 @@ class Campaign {
     const before = this.#arrivedReplies();
     await delay(QUIET_MS);
     await this.#run.waitFor("a reply during a pause", () => this.#arrivedReplies() > before);
-    this.#pauses.push({ fromMs, toMs: performance.now() });
+    this.#stopped.push({ fromMs, toMs: performance.now() });
     await this.#control("resume");
   }
 
