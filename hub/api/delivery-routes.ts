@@ -106,8 +106,8 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     ...READS,
     summary:
       "Lists an account's failed messages, newest first. A message's content requires permission to read its person",
-    query: PageOptions,
-    response: json(pageOf(Message)),
+    query: schema.FailedOptions,
+    response: json(schema.failedPageOf(Message)),
     async handle({ delivery, access, admission, names, query }) {
       const page = await delivery.failed(names.name, query);
       return { ...page, items: page.items.map((message) => access.visible(admission, message)) };
@@ -160,8 +160,8 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     path: `${ENDPOINT}/failed`,
     ...READS,
     summary: "Lists an endpoint's failed events. An event's content requires permission to read its person",
-    query: PageOptions,
-    response: json(pageOf(schema.FailedEvent)),
+    query: schema.FailedOptions,
+    response: json(schema.failedPageOf(schema.FailedEvent)),
     async handle({ delivery, access, admission, names, query }) {
       const mayRead = (person: string): boolean => admission.caller.may("read", personKey(person));
       const page = await delivery.webhooks.failed(names.name, query, mayRead);

@@ -1,10 +1,11 @@
 import type { Command } from "commander";
-import { usageError } from "../../common/errors.ts";
+import { ConcordError, usageError } from "../../common/errors.ts";
 import { examples, print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
 import type { Hub } from "../client/hub.ts";
 import type { CampaignInfo } from "../delivery/campaign-schema.ts";
-import type { Page } from "../history/model/schema.ts";
+import type { FailedPage } from "../delivery/schema.ts";
+import { missingField, type MissingPerson } from "../history/model/partial.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatTable, oneLine } from "./format.ts";
 import { repeatable, TEXT } from "./options.ts";
@@ -23,7 +24,7 @@ export function registerCampaigns(hub: Command, io: StreamingIo): void {
   const parent = hub.command("campaign").description("messages to many people: progress, pause, cancel and retry");
   parent.addHelpText("after", examples("hub campaign pause spring", "hub campaign retry spring --reason template"));
   clientCommand(parent, "list", "list the campaigns, newest first").action(async (flags: ClientFlags) => {
-    const items = await all(flags, (at, cursor) => at.listCampaigns({ cursor, limit: PAGE_ITEMS }));
+    const { items } = await all(flags, (at, cursor) => at.listCampaigns({ cursor, limit: PAGE_ITEMS }));
     print(io, flags.output, { items }, () => formatCampaigns(items));
   });
   for (const [verb, description, method] of CALLS)
@@ -31,20 +32,26 @@ export function registerCampaigns(hub: Command, io: StreamingIo): void {
       const info = await withHub(flags, (at) => at[method](checked(name)));
       print(io, flags.output, info, () => formatCampaigns([info]));
     });
-  clientCommand(parent, "failed <name>", "list the recipients whose messages have failed").action(
-    async (name: string, flags: ClientFlags) => {
-      const read = (at: Hub, cursor?: string) => at.listCampaignFailures(checked(name), { cursor, limit: PAGE_ITEMS });
-      const items = await all(flags, read);
-      const rows = items.map(({ person, id, error }) => ({ person, id, ...error }));
-      print(io, flags.output, { items }, () => formatTable(["person", "id", "reason", "code", "detail"], rows));
-    },
-  );
+  clientCommand(parent, "failed <name>", "list the recipients whose messages have failed")
+    .option("--partial", "go on without the people who cannot be read, and name them")
+    .action(async (name: string, flags: ClientFlags & { readonly partial?: boolean }) => {
+      const options = { limit: PAGE_ITEMS, partial: flags.partial };
+      const list = await all(flags, (at, cursor) => at.listCampaignFailures(checked(name), { ...options, cursor }));
+      const rows = list.items.map(({ person, id, error }) => ({ person, id, ...error }));
+      print(io, flags.output, list, () => formatTable(["person", "id", "reason", "code", "detail"], rows));
+      warnOfMissing(io, list);
+    });
   clientCommand(parent, "retry <name>", "send the failed messages again")
     .addOption(repeatable("--reason <reason>", "only these; the default is all except cancelled and opted_out", TEXT))
     .action(async (name: string, flags: ClientFlags & { readonly reason?: string[] }) => {
       const request = flags.reason?.length ? { reasons: flags.reason } : {};
       const report = await withHub(flags, (at) => at.retryCampaign(checked(name), request));
-      print(io, flags.output, report, () => `Messages of "${oneLine(name)}" that wait again: ${report.retried}\n`);
+      const { retried, delayed, missing } = report;
+      const later = delayed === undefined ? "" : `Held back, and due 24 hours after their failure: ${delayed}\n`;
+      print(io, flags.output, report, () => `Messages of "${oneLine(name)}" that wait again: ${retried}\n${later}`);
+      warnOfMissing(io, report);
+      const message = "The retry has left out people who cannot be read. Repeat it after the repair";
+      if (missing !== undefined) throw new ConcordError("CONCORD_STORAGE_DAMAGED", message);
     });
 }
 
@@ -54,12 +61,21 @@ function checked(name: string): string {
   return name;
 }
 
-function all<Item>(flags: ClientFlags, read: (hub: Hub, cursor?: string) => Promise<Page<Item>>): Promise<Item[]> {
+function warnOfMissing(io: StreamingIo, { missing = [] }: { readonly missing?: readonly MissingPerson[] }): void {
+  for (const { person = "A person", message } of missing) io.stderr(`${oneLine(`${person} is missing: ${message}`)}\n`);
+}
+
+function all<Item>(
+  flags: ClientFlags,
+  read: (hub: Hub, cursor?: string) => Promise<FailedPage<Item>>,
+): Promise<FailedPage<Item>> {
   return withHub(flags, async (hub) => {
     const items: Item[] = [];
+    const missing: MissingPerson[] = [];
     for (let page = await read(hub); ; page = await read(hub, page.cursor)) {
       items.push(...page.items);
-      if (page.cursor === undefined) return items;
+      missing.push(...(page.missing ?? []));
+      if (page.cursor === undefined) return { items, ...missingField(missing) };
     }
   });
 }

@@ -9,6 +9,8 @@ export type {
   EndpointInfo,
   EndpointRequest,
   FailedEvent,
+  FailedOptions,
+  FailedPage,
   RetryReport,
   SendRequest,
   TypingRequest,

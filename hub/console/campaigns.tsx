@@ -59,7 +59,11 @@ export function Campaigns(): VNode {
     const post = (): Promise<RetryReport> =>
       call("POST", "v1/campaigns/-/retry", { query: { name: failed }, body: {}, timeoutMs: LONG_TIMEOUT_MS });
     const outcome = await saving.run(post, { once: true });
-    if (outcome.state === "saved") announce(`Queued ${formatCount(outcome.result.retried, "message")} again.`);
+    if (outcome.state !== "saved") return;
+    const { retried, delayed, missing } = outcome.result;
+    const later = delayed === undefined ? "" : ` Held back for up to a day: ${delayed}.`;
+    const rest = missing === undefined ? "" : ` People left out because of damaged files: ${missing.length}.`;
+    announce(`Queued ${formatCount(retried, "message")} again.${later}${rest}`);
   };
   const actions = ({ name, state, counts }: CampaignInfo): VNode | undefined => {
     if (state === "cancelled" || (state === "active" && counts.accepted === 0)) return undefined;

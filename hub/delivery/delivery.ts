@@ -6,15 +6,7 @@ import type { Logger } from "../../common/observability/log.ts";
 import { gathered } from "../cluster/hubs.ts";
 import { within } from "../../common/timers.ts";
 import type { Connector, Hook } from "../connectors/connector.ts";
-import {
-  type Appended,
-  type Engine,
-  type FeedItem,
-  isStoreFull,
-  type Message,
-  type Page,
-  type PageOptions,
-} from "../history/internal.ts";
+import { type Appended, type Engine, type FeedItem, isStoreFull, type Message } from "../history/internal.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { Outbox, type SendOptions } from "./send/outbox.ts";
 import { Accounts } from "./accounts/accounts.ts";
@@ -38,7 +30,7 @@ import type { Health } from "./queue/queue.ts";
 import { Queues } from "./queue/queues.ts";
 import { Capacity, type Space } from "./queue/capacity.ts";
 import type { Scope } from "./registry/registry.ts";
-import { DELIVERY_LIMITS } from "./schema.ts";
+import { DELIVERY_LIMITS, type FailedOptions, type FailedPage } from "./schema.ts";
 import type { Cancels } from "./send/cancels.ts";
 import type { Changes } from "./send/changes.ts";
 import { Sender } from "./send/sender.ts";
@@ -150,7 +142,7 @@ export class Delivery {
       logger,
       hooks: {
         changed: (name) => delivery.#accountChanged(name),
-        health: (name) => delivery.#health(`send/${name}`),
+        health: (name) => delivery.#accountHealth(name),
         ingest: (account, received) => delivery.#inbox.ingest(account, received),
       },
     });
@@ -242,7 +234,7 @@ export class Delivery {
   }
 
   /** Lists an account's failed messages of the last week, newest first. */
-  async failed(name: string, options: PageOptions = {}): Promise<Page<Message>> {
+  async failed(name: string, options: FailedOptions = {}): Promise<FailedPage<Message>> {
     return listFailed(this.#context, this.accounts.require(name).name, options);
   }
 
@@ -282,6 +274,9 @@ export class Delivery {
         // Each attempt reads all histories again.
         if (problem !== undefined) await this.#pause(SURVEY_RETRY_CHECKPOINTS * times.checkpointMs);
         if (this.#traces.hasExpiredAliases) await this.#sweepAliases();
+      }),
+      this.#repeat(SURVEY_RETRY_CHECKPOINTS * times.checkpointMs, async () => {
+        await this.#logged("search of repaired histories", () => this.#survey.readRepaired());
       }),
       this.#repeat(PRUNE_MS, async () => {
         await this.#sweepAliases();
@@ -348,6 +343,11 @@ export class Delivery {
   async #health(queue: string): Promise<Health> {
     await this.#context.backlogs.caughtUp();
     return this.#context.queues.get(queue).health;
+  }
+
+  async #accountHealth(name: string): Promise<Health> {
+    const [health, problem] = [await this.#health(`send/${name}`), this.#inbox.setAside.problemOf(name)];
+    return problem === undefined || health.state !== "active" ? health : { ...health, state: "attention", problem };
   }
 
   async #ownHealth(endpoint: string): Promise<Health> {

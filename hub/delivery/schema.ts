@@ -1,4 +1,4 @@
-import { type Static, Type } from "typebox";
+import { type Static, type TSchema, Type } from "typebox";
 import {
   callerFields,
   channelFields,
@@ -6,9 +6,15 @@ import {
   count,
   MESSAGE_EVENT_TYPES,
   MessageEvent,
+  MISSING,
+  type MissingPerson,
   name,
   NewChoice,
+  type Page,
   optional,
+  pageOf,
+  PageOptions,
+  PARTIAL,
   text,
 } from "../history/model/schema.ts";
 
@@ -155,5 +161,15 @@ export const RetryRequest = Type.Object(
   { ids: optional(Type.Array(Type.String(), { description: "The events to send again. The default is all." })) },
   CLOSED,
 );
-export const RetryReport = Type.Object({ retried: count("The number of events that were returned to the queue.") });
+export const RetryReport = Type.Object({
+  retried: count("The number of events or messages that were returned to the queue."),
+  delayed: optional(count("How many of these messages were `held_back`, and wait until their new `sendAt`.")),
+  missing: optional(MISSING),
+});
 export type RetryReport = Static<typeof RetryReport>;
+
+export const FailedOptions = Type.Object({ ...PageOptions.properties, partial: optional(PARTIAL) }, CLOSED);
+export type FailedOptions = PageOptions & { partial?: boolean | undefined };
+export const failedPageOf = (item: TSchema): TSchema =>
+  Type.Object({ ...pageOf(item).properties, missing: optional(MISSING) });
+export type FailedPage<Item> = Page<Item> & { missing?: MissingPerson[] };

@@ -22,6 +22,7 @@ export {
 export { LIMITS } from "./model/limits.ts";
 export { deletedMessage, type MessageInput, newMessage, patchedMessage, withoutContent } from "./model/messages.ts";
 export { unknownMessage } from "./model/missing.ts";
+export { isUnreadable, leaveOut, missingField, type MissingPerson } from "./model/partial.ts";
 export { attachmentsOf, isLive, isPersonsOwn, messageOf, partsOf, type Row, withRole } from "./model/row.ts";
 export {
   type Diagnosis,

@@ -1,5 +1,5 @@
 import { CampaignInfo, CampaignRetry } from "../../delivery/campaign-schema.ts";
-import { RetryReport } from "../../delivery/schema.ts";
+import { FailedOptions, failedPageOf, RetryReport } from "../../delivery/schema.ts";
 import { checkedName } from "../../history/model/input.ts";
 import { Message, pageOf, PageOptions } from "../../history/model/schema.ts";
 import type { Admission } from "../access/access.ts";
@@ -76,8 +76,8 @@ export const CAMPAIGN_ROUTES: readonly Route[] = [
     path: `${CAMPAIGN}/failed`,
     ...READS,
     summary: "Lists a campaign's failed messages. A message's content requires permission to read its person",
-    query: PageOptions,
-    response: json(pageOf(Message)),
+    query: FailedOptions,
+    response: json(failedPageOf(Message)),
     async handle(call) {
       const page = await call.delivery.campaigns.failed(await permitted(call, call.names.name), call.query);
       return { ...page, items: page.items.map((message) => call.access.visible(call.admission, message)) };
@@ -94,7 +94,7 @@ export const CAMPAIGN_ROUTES: readonly Route[] = [
     async handle(call) {
       const name = await permitted(call, call.names.name);
       const retry = (): Promise<RetryReport> => call.delivery.campaigns.retry(name, call.body);
-      return call.access.audited(call.admission, retry, { name }, (report) => report);
+      return call.access.audited(call.admission, retry, { name }, ({ retried }) => ({ retried }));
     },
   }),
 ];

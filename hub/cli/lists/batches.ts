@@ -14,7 +14,12 @@ type Rejection = Readonly<{ index?: number; code: string; detail: string }>;
 
 /** A conflict shows that a row has changed since its recipient got the message. */
 const CONFLICT = "CONCORD_IDEMPOTENCY_CONFLICT";
-const CODES_OF_ROWS = new Set([CONFLICT, "CONCORD_INVALID_ARGUMENT", "CONCORD_REQUEST_TOO_LARGE"]);
+const CODES_OF_ROWS = new Set([
+  CONFLICT,
+  "CONCORD_INVALID_ARGUMENT",
+  "CONCORD_REQUEST_TOO_LARGE",
+  "CONCORD_STORAGE_DAMAGED",
+]);
 
 /** Hands the messages of a list to the hub, one batch at a time, and waits for as long as the hub is busy. */
 export async function submit(

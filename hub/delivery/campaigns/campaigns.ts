@@ -12,17 +12,19 @@ import {
   isStoreFull,
   type Message,
   messageOf,
+  missingField,
+  type MissingPerson,
   type Page,
   PageOptions,
   type Person,
 } from "../../history/internal.ts";
 import { type CampaignInfo, CampaignRetry } from "../campaign-schema.ts";
-import { type Context, pointerTo, rowFor } from "../context.ts";
+import { type Context, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
 import { pagesBelow } from "../queue/rows.ts";
-import { DELIVERY_LIMITS, type RetryReport } from "../schema.ts";
+import { DELIVERY_LIMITS, type FailedOptions, type FailedPage, type RetryReport } from "../schema.ts";
 import { isCancellation } from "../send/cancels.ts";
-import { pageOfRows } from "../send/failed-messages.ts";
+import { failedMessagesBelow, leavingOut } from "../send/failed-messages.ts";
 import { checkShelves } from "../send/outbox.ts";
 import { type Failed, KEEP_MS, KEEP_SENT_MS, Ledger } from "./ledger.ts";
 import { type Campaign, checkNotCancelled, quoted } from "../registry/campaign-states.ts";
@@ -33,8 +35,15 @@ const RUNNING_CALLS_MS = 5000;
 const CANCELLING_MS = 2000;
 /** This many messages are retried at once. */
 const RETRIES = 128;
+/** Meta asks for this pause after it has held a message back, and can extend its block if the pause is ignored. */
+const HELD_BACK_MS = 86_400_000;
 /** A cancellation promises that the message is never sent. */
 const RETRYABLE: readonly string[] = FAILURE_REASONS.filter((reason) => reason !== "cancelled");
+
+interface Retried extends Failed {
+  /** A later time before which the message must not be sent. */
+  readonly notBeforeMs?: number | undefined;
+}
 
 interface Sync {
   readonly partition: number;
@@ -47,7 +56,7 @@ export class Campaigns {
   readonly ledger: Ledger;
   readonly #context: Context;
   readonly #syncAtOwner: AtOwner<Sync, void>;
-  readonly #retry: ForPerson<Failed, boolean>;
+  readonly #retry: ForPerson<Retried, boolean>;
 
   /** @param settled - applies the new state of a campaign to the queues, and waits for its running calls */
   constructor(context: Context, settled: (id: string) => Promise<unknown>) {
@@ -67,7 +76,7 @@ export class Campaigns {
       if (!backlogs.all().includes(backlog)) throw movedError();
     };
     this.#syncAtOwner = engine.hubs.atOwner("syncCampaigns", sync, { isRepeatable: true });
-    this.#retry = engine.runner.define("retryMessage", async (pseudonym, failed: Failed) => {
+    this.#retry = engine.runner.define("retryMessage", async (pseudonym, failed: Retried) => {
       await engine.runner.admitBulk(pseudonym);
       return engine.runner.write(pseudonym, (person) => retry(context, person, failed));
     });
@@ -139,17 +148,11 @@ export class Campaigns {
   }
 
   /** Returns a page of the failed messages, in no particular order. */
-  async failed(name: string, options: PageOptions = {}): Promise<Page<Message>> {
+  async failed(name: string, options: FailedOptions = {}): Promise<FailedPage<Message>> {
     const context = this.#context;
     await this.#require(name);
     await this.#sync();
-    const page = await pageOfRows(context, this.ledger.failedPrefix(context.campaigns.idOf(name)), options);
-    const messages = await mapInParallel(page.items, async (json) => {
-      const failed = JSON.parse(json) as Failed;
-      const row = await context.findRow(failed.pseudonym, pointerTo(failed));
-      return row?.status === "failed" ? [messageOf(row)] : [];
-    });
-    return { ...page, items: messages.flat() };
+    return failedMessagesBelow(context, this.ledger.failedPrefix(context.campaigns.idOf(name)), options);
   }
 
   /** Makes failed messages wait again. It can be repeated, because it changes only those that are still failed. */
@@ -162,15 +165,22 @@ export class Campaigns {
     // A replay of the earlier results would remove the records of the new attempts.
     await this.#sync().then(checkpointAll);
     const wanted = new Set<string>(reasons);
-    let retried = 0;
+    const missing: MissingPerson[] = [];
+    let [retried, delayed] = [0, 0];
+    const retryOne = async (failed: Failed): Promise<void> => {
+      const allowedMs = failed.reason === "held_back" ? (await this.ledger.failedMsOf(failed)) + HELD_BACK_MS : 0;
+      const notBeforeMs = allowedMs > Date.now() ? allowedMs : undefined;
+      const done = this.#retry(failed.pseudonym, { ...failed, notBeforeMs });
+      if (!(await done.catch(leavingOut(this.#context, missing, failed.pseudonym)))) return;
+      retried += 1;
+      if (notBeforeMs !== undefined) delayed += 1;
+    };
     for await (const rows of pagesBelow(store, this.ledger.failedPrefix(campaigns.idOf(name)), { limit: RETRIES })) {
       const due = rows.map((row) => row.json() as Failed).filter(({ reason }) => wanted.has(reason));
-      for (const outcome of await Promise.allSettled(due.map((failed) => this.#retry(failed.pseudonym, failed)))) {
+      for (const outcome of await Promise.allSettled(due.map(retryOne)))
         if (outcome.status === "rejected") throw outcome.reason;
-        retried += Number(outcome.value);
-      }
     }
-    return { retried };
+    return { retried, ...(delayed > 0 && { delayed }), ...missingField(missing) };
   }
 
   /** Removes old rows, and the campaigns that have been finished for `KEEP_MS`. One hub does this for all. */
@@ -220,7 +230,7 @@ export class Campaigns {
 }
 
 /** Returns whether the message waits again. The caller holds the person's lock. */
-async function retry(context: Context, person: Person, failed: Failed): Promise<boolean> {
+async function retry(context: Context, person: Person, failed: Retried): Promise<boolean> {
   const row = await rowFor(person, failed);
   if (row?.status !== "failed") return false;
   const { error, channelId: _, sent: __, ...message } = messageOf(row);
@@ -231,6 +241,7 @@ async function retry(context: Context, person: Person, failed: Failed): Promise<
   if (error?.reason !== failed.reason || channelIds !== undefined || !context.accounts.find(account)) return false;
   checkShelves(context, account, 0);
   await context.campaigns.admit(campaign, account);
+  if (failed.notBeforeMs !== undefined) message.sendAt = isoTime(failed.notBeforeMs);
   const startMs = Math.max(Date.now(), Date.parse(message.sendAt ?? message.time));
   const expires = isoTime(startMs + 1000 * DELIVERY_LIMITS.ttlSeconds);
   commitStep(person, row, { type: "accepted", message: { ...message, status: "accepted", expires } });

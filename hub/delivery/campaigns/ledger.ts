@@ -57,6 +57,13 @@ export class Ledger {
     return `${this.#prefix}failed/${id}/`;
   }
 
+  /** Returns when a failure was counted, which is at most a checkpoint after it happened unless the hub was down. */
+  async failedMsOf({ personId, position }: Pointer): Promise<number> {
+    const row = await this.#context.store.read(`${this.#prefix}messages/${personId}/${position}`);
+    // The failure may come from a clock that was ahead.
+    return Math.min(Date.now(), (row?.json() as Counted | undefined)?.[3] ?? Infinity);
+  }
+
   consume({ pseudonym, personId, change: { type, message } }: Changed): void {
     const { campaigns, backlogs } = this.#context;
     const { campaign: name, account, position, changed } = message;
@@ -180,7 +187,9 @@ export class Ledger {
       const failedKey = this.#failedKey(id, key);
       if (isErased) writes.push(op.delete(key));
       if (isFailure(old?.[1]) && (isDeleted || !isFailure(state))) writes.push(op.delete(failedKey));
-      if (state === old?.[1] || campaigns.find(id) === undefined) continue;
+      // A retry can be held back again before it was counted as waiting, and the next one needs that time.
+      const isUnchanged = state === old?.[1] && !(isNews && state === "held_back");
+      if (isUnchanged || campaigns.find(id) === undefined) continue;
       if (!isErased) writes.push(op.put(key, JSON.stringify([id, state, changed, Date.now()] satisfies Counted)));
       if (isFailure(state) && !isDeleted)
         writes.push(op.put(failedKey, JSON.stringify({ pseudonym, personId, position, reason: state })));

@@ -1,6 +1,7 @@
-import { lookup } from "node:dns/promises";
 import { BlockList, isIP } from "node:net";
 import { invalidArgument } from "../../../common/errors.ts";
+import { LOOKUPS } from "./lookups.ts";
+import { UnreachableError } from "./unreachable-error.ts";
 
 export interface AddressOptions {
   /** Private addresses, CIDR ranges and host names that the hub may call. `*.example.com` is any subdomain. */
@@ -10,9 +11,6 @@ export interface AddressOptions {
 }
 
 export const PRIVATE_ADVICE = "has a private address. To allow it, add it to --allow-addresses";
-
-/** A host was not called. The message continues a sentence that starts with the host, and holds no secret. */
-export class UnreachableError extends Error {}
 
 const familyOf = (address: string): "ipv4" | "ipv6" => (isIP(address) === 4 ? "ipv4" : "ipv6");
 export const hostOf = (text: string): string => text.toLowerCase().replace(/^\[(.*)\]$|\.$/, "$1");
@@ -48,9 +46,6 @@ export function isLoopback(hostname: string): boolean {
   return host === "localhost" || (isIP(host) !== 0 && LOOPBACK.check(host, familyOf(host)));
 }
 
-export const addressesOf = async (host: string): Promise<string[]> =>
-  (await lookup(host, { all: true })).map(({ address }) => address);
-
 /** Keeps a URL in a setting or in a channel's response from reaching the hub's own network. */
 export class AddressGuard {
   readonly #names: readonly string[];
@@ -83,7 +78,7 @@ export class AddressGuard {
    * record that changes cannot bypass the check.
    */
   async resolve(host: string): Promise<string[]> {
-    const found = await addressesOf(host);
+    const found = await LOOKUPS.addressesOf(host);
     const allowed = this.allowsName(host) ? found : found.filter((address) => this.allows(address));
     if (allowed.length === 0) throw new UnreachableError(PRIVATE_ADVICE);
     return allowed;

@@ -4,10 +4,12 @@ import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { LRUCache } from "lru-cache";
 import { ignore } from "../../../common/concurrency.ts";
-import { type AddressGuard, addressesOf, hostOf, UnreachableError } from "./addresses.ts";
+import { type AddressGuard, hostOf } from "./addresses.ts";
+import { LOOKUPS } from "./lookups.ts";
 import { type Proxy, usesProxy } from "./proxy.ts";
+import { UnreachableError } from "./unreachable-error.ts";
 
-/** The time for resolving a name and opening a connection or a tunnel. TLS has the same time again. */
+/** The time for opening a connection or a tunnel. TLS has the same time again. */
 const CONNECT_MS = 10_000;
 /** The next address is tried after this time (RFC 8305, section 5). */
 const NEXT_ADDRESS_MS = 250;
@@ -32,7 +34,6 @@ export class Connections {
   }
 
   async open(origin: URL): Promise<Socket> {
-    const signal = AbortSignal.timeout(CONNECT_MS);
     const proxyFor = (host: string): Proxy | undefined =>
       this.#proxy !== undefined && usesProxy(this.#proxy, origin, host) ? this.#proxy : undefined;
     const socket = await firstToOpen(
@@ -41,7 +42,7 @@ export class Connections {
         const proxy = proxyFor(host);
         return proxy === undefined ? dial(host, portOf(origin), lost) : this.#tunnel(proxy, host, portOf(origin), lost);
       },
-      signal,
+      AbortSignal.timeout(CONNECT_MS),
     );
     return this.#secured(socket, origin);
   }
@@ -64,7 +65,7 @@ export class Connections {
     let socket: Socket | undefined;
     let status: number | undefined;
     try {
-      const addresses = await addressesOf(hostOf(url.hostname));
+      const addresses = await LOOKUPS.addressesOf(hostOf(url.hostname));
       socket = await firstToOpen(addresses, (address, lost) => dial(address, portOf(url), lost), signal);
       socket = await this.#secured(socket, url);
       const options = { method: "CONNECT", path, headers: { ...headers, host: path }, createConnection: () => socket };

@@ -29,6 +29,10 @@ export interface Task {
   readonly isBulk?: boolean | undefined;
   /** Every attempt of this send leaves a record in `Attempts`. Version 0.2.0 left none. */
   readonly isTracked?: boolean;
+  /** This deferred event waits until its person's history can be read. */
+  readonly isSetAside?: boolean;
+  /** This deferred event may contain an opt-out that could not be stored yet. */
+  readonly holdsBulk?: boolean;
   /** The size of the payload. */
   readonly bytes: number;
   /** Encrypted data. It is dropped from memory once the task is saved: use `Backlog.payloadOf`. */

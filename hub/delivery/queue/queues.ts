@@ -65,6 +65,12 @@ export class Queues {
     return [...this.#queues.values()];
   }
 
+  /** Returns whether a person's bulk messages must wait for an event that may contain an opt-out. */
+  holdsBulk(pseudonym: string): boolean {
+    const tasks = this.names("early").flatMap((name) => this.get(`early/${name}`).tasksOf(pseudonym));
+    return tasks.some(({ holdsBulk }) => holdsBulk === true);
+  }
+
   /** Counts the parked messages of each account. */
   countParked(): Map<string, number> {
     const counts = new Map<string, number>();

@@ -87,6 +87,14 @@ export class Conversation {
     }
   }
 
+  /** Applies only the opt-out that an event may contain, which needs none of the history's files. */
+  async applyRefusal(event: ChannelEvent): Promise<void> {
+    if (event.kind === "notice" && event.optedOut === true) await optOut(this.#person, "channel", event.timeMs);
+    if (event.kind !== "message" || event.synced === true || (event.sender ?? event.address) !== event.address) return;
+    const { text = "" } = storable(event).content;
+    if (this.#account.optOutWords.has(plainWords(text))) await optOut(this.#person, "word", event.timeMs);
+  }
+
   async #echo(event: MessageReceived, reference: Reference | undefined, isSending: boolean): Promise<boolean> {
     if (reference !== undefined) {
       const row = await this.#referenced(reference);

@@ -17,6 +17,7 @@ import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { parseReference, type Reference } from "../reference.ts";
 import type { Call, Sender } from "../send/sender.ts";
 import { anonymous, SAME_DIGITS } from "../anonymous.ts";
+import { SetAside } from "./set-aside.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { erasedAmong, isUnplaced, PLACEHOLDER_WAIT_MS, placeholderAliasOf } from "./sync.ts";
 
@@ -57,6 +58,7 @@ interface Question {
 
 /** Makes the events of channels durable. */
 export class Inbox {
+  readonly setAside: SetAside;
   readonly #context: Context;
   readonly #sender: Sender;
   readonly #key: KeyObject;
@@ -74,6 +76,7 @@ export class Inbox {
   constructor(context: Context, sender: Sender) {
     this.#context = context;
     this.#sender = sender;
+    this.setAside = new SetAside(context, (...args) => this.#deferred(...args));
     this.#key = context.engine.secret("early-events");
     const { runner, hubs } = context.engine;
     const sendsFor = ({ account, pseudonym, events }: Question): Call[] =>
@@ -220,9 +223,10 @@ export class Inbox {
     const synced = routed.map(({ event }) => event).filter((event) => event.synced === true);
     let handled = 0;
     let isErased: (event: ChannelEvent) => boolean = () => false;
-    const { receipts, lane } = await engine.runner.write(pseudonym, async (person) => {
+    const written = engine.runner.write(pseudonym, async (person) => {
       const conversation = new Conversation(person, name, account);
       if (synced.length > 0) isErased = await erasedAmong(engine, account, name, synced);
+      this.setAside.checkNoneWaits(account.name, person);
       for (const { event, reference } of routed) {
         // One receipt can cover thousands of messages.
         if (handled > 0) await personSlice(pseudonym);
@@ -236,6 +240,12 @@ export class Inbox {
         handled += 1;
       }
       return { receipts: conversation.receipts, lane: person.key?.id ?? "" };
+    });
+    const { receipts, lane } = await written.catch(async (error: unknown) => {
+      const rest = routed.slice(handled).flatMap(({ event }) => (isErased(event) ? [] : event));
+      await this.setAside.add(account, pseudonym, rest, error);
+      handled = routed.length;
+      return { receipts: [], lane: "" };
     });
     for (const { event, isBack } of routed.slice(0, handled)) {
       if ((event.kind === "notice" || event.kind === "receipt") && event.problem !== undefined)
@@ -304,6 +314,7 @@ export class Inbox {
     const account = this.#context.accounts.find(name);
     // The event must not bring back a person who was erased while it waited.
     if (account === undefined || backlog.isDropped(task)) return SKIPPED;
+    if (task.isSetAside === true) return this.setAside.retry(account, task, event);
     const alias = personAt(account, placeholderAliasOf(event) ?? "");
     const isLost = isUnplaced(event) && (await this.#context.resolver.alias(alias)) === undefined;
     if (isLost && waitedMsOf(task) < PLACEHOLDER_WAIT_MS)

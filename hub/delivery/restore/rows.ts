@@ -1,7 +1,7 @@
 import { blocksIn, isDamaged, type Person, type Row } from "../../history/internal.ts";
 
 /** Yields a history block by block, oldest first. It skips damaged files, which the hub's status lists. */
-export async function* readableBlocks(person: Person): AsyncGenerator<readonly Row[]> {
+export async function* readableBlocks(person: Person, skipped?: () => void): AsyncGenerator<readonly Row[]> {
   const { key, partition } = person;
   if (key === undefined) return;
   const blocks = blocksIn(person, { first: 1, last: person.tail.changed }, (file) =>
@@ -9,6 +9,7 @@ export async function* readableBlocks(person: Person): AsyncGenerator<readonly R
       () => false,
       (error: unknown) => {
         if (!isDamaged(error)) throw error;
+        skipped?.();
         return true;
       },
     ),

@@ -7,13 +7,15 @@ import { personSlice } from "../../load/time-slices.ts";
 import { channelOf } from "../accounts/address-resolver.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
+import { pagesBelow } from "../queue/rows.ts";
 import { readableBlocks } from "./rows.ts";
 
 /**
  * Reads every history once after a restore, and once after an upgrade from 0.2.0. The files can then have messages of
  * which the store knows nothing: they wait in no queue, stay open, or belong to a group chat that is not listed.
  *
- * A row for each partition records the restore after which it was read.
+ * A row for each partition records the restore after which it was read. A history with a damaged file gets a row of its
+ * own, and is read again until the file has been repaired.
  */
 export class Survey {
   readonly #context: Context;
@@ -49,6 +51,19 @@ export class Survey {
     return this.#running.run(() => this.#run());
   }
 
+  /** Reads the histories of this hub again that had a damaged file. */
+  async readRepaired(): Promise<void> {
+    const { store, backlogs } = this.#context;
+    for await (const rows of pagesBelow(store, this.#damagedKey("")))
+      for (const { key } of rows) {
+        const pseudonym = key.slice(this.#damagedKey("").length);
+        const backlog = this.#stopping.aborted ? undefined : backlogs.find(pseudonym);
+        if (backlog === undefined || !(await this.#read(pseudonym).catch(() => false))) continue;
+        await backlog.checkpoint();
+        await writeAsOwner(store, backlog.claim, [op.delete(key)]);
+      }
+  }
+
   /** Resolves when a partition has been read. */
   async require(backlog: Backlog): Promise<void> {
     if (!this.#isDone(backlog)) await this.run();
@@ -81,6 +96,10 @@ export class Survey {
     return `${this.#context.prefix}surveyed/${this.#context.engine.hubs.ownership.partitions}/${claim.number}`;
   }
 
+  #damagedKey(pseudonym: string): string {
+    return `${this.#context.prefix}unsurveyed/${pseudonym}`;
+  }
+
   async #run(): Promise<void> {
     const { engine, backlogs, store } = this.#context;
     const { restoredAt } = engine;
@@ -90,34 +109,51 @@ export class Survey {
     if (due.size === 0) return;
     // A hub of 0.2.0 could take a partition afterwards, and would not list new group chats.
     if ((await Promise.allSettled(this.#probe(undefined))).some(({ status }) => status === "rejected")) return;
+    const unfinished = new Set<Backlog | undefined>();
+    let failure: Error | undefined;
     try {
       await engine.forEachPseudonym(async (pseudonym) => {
         this.#stopping.throwIfAborted();
         const backlog = backlogs.find(pseudonym);
         if (!due.has(backlog)) return;
-        await this.#read(pseudonym).catch((error: unknown) => {
-          if (isMoved(error)) due.delete(backlog);
-          else if (!isDamaged(error)) throw error;
-        });
+        try {
+          if (!(await this.#read(pseudonym))) await store.put(this.#damagedKey(pseudonym), "");
+        } catch (error) {
+          // The other histories are still read, but an erasure must not rely on this partition yet.
+          unfinished.add(backlog);
+          if (!isMoved(error)) failure ??= error as Error;
+        }
       });
-      for (const backlog of backlogs.all().filter((each) => due.has(each))) {
+      for (const backlog of backlogs.all().filter((each) => due.has(each) && !unfinished.has(each))) {
         await backlog.checkpoint();
         await writeAsOwner(store, backlog.claim, [op.put(this.#keyOf(backlog), String(restoredAt))]);
         this.#done.set(backlog, restoredAt);
         this.#early.delete(backlog);
       }
+      if (failure !== undefined) throw failure;
     } catch (error) {
       if (!this.#stopping.aborted && !isMoved(error)) throw error;
     }
   }
 
-  async #read(pseudonym: string): Promise<void> {
+  /** Returns false if damage has kept a part of the history from being read. */
+  async #read(pseudonym: string): Promise<boolean> {
+    let isComplete = true;
+    const skipped = (): void => void (isComplete = false);
+    await this.#readIntact(pseudonym, skipped).catch((error: unknown) => {
+      if (!isDamaged(error)) throw error;
+      skipped();
+    });
+    return isComplete;
+  }
+
+  async #readIntact(pseudonym: string, skipped: () => void): Promise<void> {
     const { engine } = this.#context;
     // Without a restore, only the histories of channels matter.
     if (engine.restoredAt === 0 && channelOf((await engine.keyOf(pseudonym))?.name ?? "") === "") return;
     await engine.runner.use(pseudonym, async (person) => {
       const personId = person.key?.id ?? "";
-      for await (const rows of readableBlocks(person))
+      for await (const rows of readableBlocks(person, skipped))
         for (const row of rows) {
           if (row.status === "open" && !person.tail.open.has(row.position)) await this.#interrupt(person, row);
           // A deleted message has an account only while it waits to be deleted on its channel.

@@ -1,7 +1,17 @@
-import { checked, type FeedItem, type Message, messageOf, type Page, PageOptions } from "../../history/internal.ts";
-import { mapInParallel } from "../../../common/concurrency.ts";
-import { decodeTask, encodeTask, taskFor } from "../queue/backlog.ts";
+import {
+  checked,
+  type FeedItem,
+  isStoreFull,
+  leaveOut,
+  type Message,
+  messageOf,
+  missingField,
+  type MissingPerson,
+} from "../../history/internal.ts";
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { decodeTask, encodeTask, type Task, taskFor } from "../queue/backlog.ts";
 import { type Context, newestFirst, pointerTo } from "../context.ts";
+import { FailedOptions, type FailedPage } from "../schema.ts";
 
 // Each account has a list of its failed messages. The rows point to the messages, so they reveal nothing.
 
@@ -24,14 +34,19 @@ export function noteFailure(context: Context, item: FeedItem): void {
  * Returns a page of an account's failed messages. Those that have been delivered or deleted since are left out, so a
  * page can be shorter than its limit.
  */
-export async function listFailed(context: Context, account: string, options: PageOptions): Promise<Page<Message>> {
-  const { items, cursor } = await pageOfRows(context, prefixOf(context, account), options);
-  const messages = await mapInParallel(items.map(decodeTask), async (task) => {
+export const listFailed = (context: Context, account: string, options: FailedOptions): Promise<FailedPage<Message>> =>
+  failedMessagesBelow(context, prefixOf(context, account), options);
+
+/** Returns a page of the messages that the rows below a prefix point to, if they are still failed. */
+export const failedMessagesBelow = (
+  context: Context,
+  prefix: string,
+  options: FailedOptions,
+): Promise<FailedPage<Message>> =>
+  pageOfFailures(context, prefix, options, async (task) => {
     const row = await context.findRow(task.pseudonym, pointerTo(task));
     return row?.status === "failed" ? [messageOf(row)] : [];
   });
-  return { items: messages.flat(), ...(cursor !== undefined && { cursor }) };
-}
 
 /** Removes the old rows of an account, or all of them if it no longer exists. */
 export async function pruneFailed(context: Context, account: string): Promise<void> {
@@ -40,11 +55,35 @@ export async function pruneFailed(context: Context, account: string): Promise<vo
   await context.store.delete({ from: prefix + from, to: `${prefix}~` });
 }
 
-/** Returns the values below a prefix, after saving the rows that are waiting for a checkpoint. */
-export async function pageOfRows(context: Context, prefix: string, options: PageOptions): Promise<Page<string>> {
-  const { limit = PAGE_ITEMS, cursor = "" } = checked("options", PageOptions, options);
-  await context.checkpointAll();
+/** Returns an error handler that applies `leaveOut` to the person with a pseudonym. */
+export function leavingOut({ engine }: Context, missing: MissingPerson[] | undefined, pseudonym: string) {
+  return async (error: unknown): Promise<undefined> => {
+    leaveOut(missing, (await engine.keyOf(pseudonym).catch(ignore))?.name, error);
+  };
+}
+
+/** Reads the rows below a prefix, after saving those that are waiting for a checkpoint, and turns them into items. */
+export async function pageOfFailures<Item>(
+  context: Context,
+  prefix: string,
+  options: FailedOptions,
+  itemsOf: (task: Task) => Promise<Item[]>,
+): Promise<FailedPage<Item>> {
+  const { limit = PAGE_ITEMS, cursor = "", partial = false } = checked("options", FailedOptions, options);
+  // With a full store, the rows that have been saved are better than an error.
+  await context.checkpointAll().catch((error: unknown) => {
+    if (!isStoreFull(error)) throw error;
+  });
   const page = await context.store.page({ from: `${prefix}${cursor}\0`, to: `${prefix}~` }, { limit });
   const last = page.cursor === undefined ? undefined : page.rows.at(-1)?.key.slice(prefix.length);
-  return { items: page.rows.map((row) => row.text()), ...(last !== undefined && { cursor: last }) };
+  const missing = partial ? ([] as MissingPerson[]) : undefined;
+  const items = await mapInParallel(page.rows, (row) => {
+    const task = decodeTask(row.text());
+    return itemsOf(task).catch(leavingOut(context, missing, task.pseudonym));
+  });
+  return {
+    items: items.flatMap((each) => each ?? []),
+    ...(last !== undefined && { cursor: last }),
+    ...missingField(missing),
+  };
 }

@@ -25,7 +25,7 @@ import { isParked } from "../queue/shelves.ts";
 import { anonymous } from "../anonymous.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { callChannel, failureOf, isRefusal, limitsOf, outgoingOf, persistently } from "./calls.ts";
-import { Cancels, isCancellation, reportOf } from "./cancels.ts";
+import { Cancels, dueMsOf, isCancellation, reportOf } from "./cancels.ts";
 import { Changes, isChange, noteLateId } from "./changes.ts";
 import { Hints } from "./hints.ts";
 import { isForShelf, Scheduler } from "./scheduler.ts";
@@ -147,6 +147,8 @@ export class Sender {
     if (wasRestored && (await this.#addStranded(task.pseudonym))) return { result: "skipped", more: true };
     if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
     if (isChange(task)) return this.changes.run(name, task);
+    if (task.isBulk === true && this.#context.queues.holdsBulk(task.pseudonym))
+      return { result: "retry", cause: "conversation", detail: "The person's events wait for a repair" };
     const backlog = this.#context.backlogs.of(task.pseudonym);
     const run = { backlog, mayHaveArrived: backlog.attempts.has(task) };
     if (!this.scheduler.keeps(task)) return SKIPPED;
@@ -322,6 +324,8 @@ async function dueFor({ queues }: Context, person: Person, task: Task): Promise<
   const row = await rowFor(person, task);
   if (row?.status !== "accepted" && row?.status !== "open") return undefined;
   const message = await outgoingOf(person, messageOf(row));
+  // A retry has postponed the message, which has another task for that time.
+  if (isParked(task) && task.parked.dueMs < dueMsOf(message)) return undefined;
   return { message, changedMs: person.tail.open.get(row.position) ?? 0, person };
 }
 

@@ -13,8 +13,6 @@ import {
   encrypt,
   type FeedItem,
   type MessageEvent,
-  type Page,
-  type PageOptions,
   withRole,
 } from "../../history/internal.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
@@ -24,10 +22,10 @@ import { type Context, newestFirst, pointerTo } from "../context.ts";
 import { retryAfter } from "../retry-after.ts";
 import { OTHER_HUBS_MS } from "../times.ts";
 import { type Endpoint, type Endpoints, GONE } from "./endpoints.ts";
-import { pageOfRows } from "../send/failed-messages.ts";
+import { pageOfFailures } from "../send/failed-messages.ts";
 import { type Attempt, DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { bytesOf } from "../queue/capacity.ts";
-import { type FailedEvent, RetryRequest, type RetryReport } from "../schema.ts";
+import { type FailedEvent, type FailedOptions, type FailedPage, RetryRequest, type RetryReport } from "../schema.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
@@ -178,12 +176,11 @@ export class Webhooks {
    */
   async failed(
     name: string,
-    options: PageOptions = {},
+    options: FailedOptions = {},
     mayRead?: (person: string) => boolean,
-  ): Promise<Page<FailedEvent>> {
+  ): Promise<FailedPage<FailedEvent>> {
     this.#endpoints.require(name);
-    const page = await pageOfRows(this.#context, this.#failedPrefix(name), options);
-    const events = await mapInParallel(page.items.map(decodeTask), async (task: FailedTask) => {
+    return pageOfFailures(this.#context, this.#failedPrefix(name), options, async (task: FailedTask) => {
       const event = await this.eventOf(task);
       if (event === undefined) return this.#context.store.delete(this.#failedKey(name, task)).then(() => []);
       // The list must not show content that has been deleted since.
@@ -193,7 +190,6 @@ export class Webhooks {
       const problem = [task.problem ?? "", ...(detail === undefined ? [] : [detail])].join(": ");
       return [{ id: idOf(task), ...event, data, problem }];
     });
-    return { ...page, items: events.flat() };
   }
 
   /** Stores events for a manual retry. Their tasks must be finished afterwards. */

@@ -94,10 +94,13 @@ export class Flusher implements FlushControl {
 
   /** Flushes all people in these partitions who have changes now, unless the deadline passes first. */
   async flushAll(partitions: readonly Partition[], deadlineMs = Infinity): Promise<void> {
-    await mapInParallel(
-      partitions.flatMap(({ retaining }) => [...retaining]),
-      async (person) => (Date.now() < deadlineMs ? this.flush(person) : undefined),
-    );
+    let failure: Error | undefined;
+    const people = partitions.flatMap(({ retaining }) => [...retaining]);
+    await mapInParallel(people, async (person) => {
+      // One person's problem must not keep the others from being flushed.
+      if (Date.now() < deadlineMs) await this.flush(person).catch((error: unknown) => (failure ??= error as Error));
+    });
+    if (failure !== undefined) throw failure;
     await Promise.all(partitions.map((partition) => partition.trim()));
   }
 

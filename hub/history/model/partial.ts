@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import type { ConcordError } from "../../../common/errors.ts";
+import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
 import { name, optional, text } from "./schema-fields.ts";
 
 // The JSON with which work for many people names those whom it has gone on without.
@@ -26,5 +26,26 @@ export const missingPerson = (person: string | undefined, { code, message }: Con
 });
 
 /** Returns the field `missing` of a result. A complete result does not have it. */
-export const missingField = (missing: readonly MissingPerson[]): { missing?: MissingPerson[] } =>
+export const missingField = (missing: readonly MissingPerson[] = []): { missing?: MissingPerson[] } =>
   missing.length === 0 ? {} : { missing: [...missing] };
+
+/** A storage or a hub that does not respond has other codes, because it concerns everybody. */
+const UNREADABLE: readonly ErrorCode[] = ["CONCORD_STORAGE_DAMAGED", "CONCORD_FILE_FAILED", "CONCORD_DATA_NEWER"];
+
+/** Returns whether an error concerns only the stored data of the person who was read. */
+export const isUnreadable = (error: unknown): error is ConcordError =>
+  ConcordError.is(error) && UNREADABLE.includes(error.code);
+
+/** Adds an unreadable person to a list, once. It throws any other error, and every error if there is no list. */
+export function leaveOut(missing: MissingPerson[] | undefined, person: string | undefined, error: unknown): undefined {
+  if (missing === undefined || !isUnreadable(error)) throw error;
+  if (!isListed(missing, person)) missing.push(missingPerson(person, error));
+}
+
+export const isListed = (missing: readonly MissingPerson[] | undefined, name: string | undefined): boolean =>
+  name !== undefined && missing?.some(({ person }) => person === name) === true;
+
+/** Throws the error of the first missing person. */
+export function requireComplete([first]: readonly MissingPerson[]): void {
+  if (first !== undefined) throw new ConcordError(first.code as ErrorCode, first.message);
+}

@@ -159,6 +159,25 @@ test("failed recipients can be listed and retried, and nobody else gets a second
   expect(await rig.history("shop:p1")).toEqual([expect.not.objectContaining({ error: expect.anything() as object })]);
 });
 
+test("a retry delays a message that was held back until a day after its latest failure", async () => {
+  const rig = await TestDelivery.open();
+  rig.channel.fault(rejection("held_back"), { address: "ann", times: 2 });
+  const message = await rig.reached("failed", await rig.send("ann", "Offer", SPRING));
+  for (const requests of [1, 2]) {
+    await settle(rig, { failed: 1, held_back: 1 });
+    skipTime(DAY_MS / 2);
+    expect(await rig.delivery.campaigns.retry("spring")).toEqual({ retried: 1, delayed: 1 });
+    await rig.crash();
+    await rig.reached("sent", await rig.send("bob", "Later", { bulk: true }));
+    const { sendAt = "", expires = "" } = await rig.reached("accepted", message);
+    expect(Math.round((Date.parse(sendAt) - Date.now()) / 3_600_000)).toBe(12);
+    expect(Date.parse(expires) - Date.parse(sendAt)).toBe(DAY_MS);
+    expect(rig.channel.requests.filter(({ body }) => String(body).includes("Offer"))).toHaveLength(requests);
+    skipTime(DAY_MS / 2 + 1000);
+  }
+  await settle(rig, { sent: 1 });
+});
+
 test("repeated receipts of an earlier attempt neither end nor fail a retried message", async () => {
   const rig = await TestDelivery.open();
   const { campaigns } = rig.delivery;
@@ -227,7 +246,7 @@ test("a retried message whose call a crash has interrupted cannot be cancelled",
   const [paused] = await store.list({ prefix: "hub/data/campaigns/" });
   await rig.delivery.campaigns.setState("spring", "active");
   const message = await rig.reached("sent", await rig.send("ann", "Offer", SPRING));
-  await receipt(rig, message, "failed", { reason: "held_back" });
+  await receipt(rig, message, "failed", { reason: "template" });
   rig.channel.fault("hang");
   await rig.delivery.campaigns.retry("spring");
   await expect.poll(() => rig.channel.requests.length).toBe(3);

@@ -1,0 +1,177 @@
+import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { ConcordError } from "../../../common/errors.ts";
+import type { Engine } from "../../../hub/history/engine.ts";
+import { runAtHub } from "../../support/hub/command.ts";
+import { ALWAYS, QUICK, started, TestDelivery } from "../../support/hub/delivery.ts";
+import { startTestHub } from "../../support/hub/hub.ts";
+import { temporaryFolder } from "../../support/folder.ts";
+import { MockTelegram } from "../channels/telegram-mock.ts";
+import { MockService } from "../channels/webhook-mock.ts";
+import { MockEndpoint } from "./endpoint-mock.ts";
+
+const DAMAGED = { code: "CONCORD_STORAGE_DAMAGED" };
+const WORDS = { optOutWords: ["STOP"] };
+
+/** Flushes a history, and returns functions that damage and repair the person's newest file. */
+async function fileOf(engine: Engine, directory: string, person: string) {
+  await engine.flush();
+  const { id } = (await engine.keyOf(engine.pseudonymOf(person)))!;
+  const paths = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  const path = join(
+    directory,
+    paths.findLast((each) => each.includes(id) && each.endsWith(".parquet"))!,
+  );
+  const content = readFileSync(path);
+  return { id, damage: () => truncateSync(path, 100), repair: () => writeFileSync(path, content) };
+}
+
+const textsOf = async (rig: TestDelivery, person: string) => (await rig.history(person)).map(({ text }) => text);
+const write = (rig: TestDelivery, ...messages: [from: string, text: string][]) =>
+  rig.receive(rig.channel.hook({ messages: messages.map(([from, text]) => ({ from, text, channelId: text })) }));
+const setAsideRows = (rig: TestDelivery) =>
+  rig.storage.store.list({ prefix: "hub/data/tasks/" }).then((rows) => rows.filter(({ key }) => key.includes("early")));
+
+/** Ann has written once on the account `shop`. */
+async function rigWithAnn(limits = {}) {
+  const rig = await TestDelivery.open({}, WORDS, {}, limits);
+  await write(rig, ["ann", "Hello"]);
+  return { rig, file: await fileOf(rig.engine, rig.storage.directory, "shop:ann") };
+}
+
+test("a poll passes a damaged history, whose events survive a crash and arrive in order after the repair", async () => {
+  const rig = await TestDelivery.open();
+  const telegram = await rig.addAccount("bot", new MockTelegram(), WORDS);
+  telegram.say("1", "Hello");
+  await expect.poll(() => textsOf(rig, "telegram:1")).toEqual(["Hello"]);
+  const file = await fileOf(rig.engine, rig.storage.directory, "telegram:1");
+  await rig.restart(file.damage);
+  for (const text of ["A secret", "STOP"]) telegram.say("1", text);
+  telegram.say("2", "Hi");
+  await expect.poll(() => telegram.updates).toEqual([]);
+  await rig.crash();
+
+  expect(await textsOf(rig, "telegram:2")).toEqual(["Hi"]);
+  const problem = expect.stringMatching(`^Events from 1 person wait .*${file.id}`) as string;
+  await expect.poll(() => rig.delivery.accounts.get("bot")).toMatchObject({ state: "attention", problem });
+  expect(rig.errors).toContain("The events of a person wait for a repair");
+  const offer = await rig.reached("failed", await rig.send("1", "Offer", { account: "bot", campaign: "spring" }));
+  expect(offer.error).toEqual({ reason: "opted_out" });
+
+  file.repair();
+  telegram.say("1", "Bye");
+  await expect.poll(() => textsOf(rig, "telegram:1")).toEqual(["Hello", "Offer", "A secret", "STOP", "Bye"]);
+  await expect.poll(async () => (await rig.delivery.accounts.get("bot")).state).toBe("active");
+});
+
+test("a hook is refused only if the events cannot be kept, and an erasure removes them but not their STOP", async () => {
+  const { rig, file } = await rigWithAnn({ quotaBytes: 4 * 2 ** 20 });
+  await rig.restart(file.damage);
+  await write(rig, ["ann", "STOP"], ["bob", "Hi"]);
+  const free = await rig.storage.fillStore();
+  await expect(write(rig, ["ann", "Refused"])).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  await free();
+  await expect.poll(() => write(rig, ["bob", "Again"]).then(() => true)).toBe(true);
+  await rig.checkpoint();
+  expect(await setAsideRows(rig)).toHaveLength(1);
+
+  rig.space = { quotaBytes: 2 ** 20, usedBytes: 0 };
+  let count = 0;
+  const writeMore = () => write(rig, ["ann", `${count++}`], ["bob", `${count}`]);
+  const long = { from: "ann", text: "x".repeat(60_000) };
+  await rig.receive(rig.channel.hook({ messages: Array.from({ length: 10 }, () => long) }));
+  await expect.poll(() => writeMore().catch(String)).toContain("No more events");
+
+  await rig.engine.erase("shop:ann");
+  expect(await setAsideRows(rig)).toEqual([]);
+  const offer = await rig.reached("failed", await rig.send("ann", "Offer", { campaign: "spring" }));
+  expect([offer.error?.reason, await textsOf(rig, "shop:ann")]).toEqual(["opted_out", ["Offer"]]);
+});
+
+test("a campaign does not overtake the STOP of a person whose folder could not be listed", async () => {
+  const { rig, file } = await rigWithAnn();
+  await rig.reached("sent", await rig.send("bob", "Offer", { campaign: "spring" }));
+  await rig.delivery.campaigns.setState("spring", "paused");
+  const offer = await rig.send("ann", "Offer", { campaign: "spring" });
+  let isBroken = true;
+  await rig.restart(() => {
+    rig.storage.intercept = (name, perform) =>
+      isBroken && name.includes(file.id) ? Promise.reject(new ConcordError("CONCORD_FILE_FAILED")) : perform();
+  });
+  await write(rig, ["ann", "STOP"]);
+  await rig.delivery.campaigns.setState("spring", "active");
+  isBroken = false;
+  expect((await rig.reached("failed", offer)).error?.reason).toBe("opted_out");
+});
+
+test("after a restore, a damaged history holds up nobody, and its stranded message is sent after the repair", async () => {
+  const { rig } = await rigWithAnn();
+  await write(rig, ["bob", "Hi"], ["cem", "Hi"]);
+  const restore = await rig.backUpStore();
+  const recover = rig.channel.fault("fail", ALWAYS);
+  const [ann, bob] = await rig.sendMany(2, (at) => ({ to: ["ann", "bob"][at] }));
+  const file = await fileOf(rig.engine, rig.storage.directory, "shop:ann");
+  file.damage();
+  await restore();
+  recover();
+  await rig.reached("sent", bob!);
+  await rig.engine.erase("shop:cem");
+  await rig.restart();
+  file.repair();
+  await rig.reached("sent", ann!);
+  await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/unsurveyed/" })).toBe(0);
+});
+
+test("lists of failures, retries, batches, cancels, flushes and backups go on without a damaged history", async () => {
+  const [channel, endpoint] = [await started(new MockService()), await started(new MockEndpoint())];
+  const options = { dataDir: temporaryFolder(), delivery: { testing: { ...QUICK, setAsideMs: 0 } } };
+  const offers = (...people: string[]) =>
+    people.map((to, at) => ({ account: "shop", to, text: "Offer", campaign: "spring", id: `${people.length}-${at}` }));
+  let file;
+  {
+    await using first = await startTestHub(options);
+    await first.delivery.accounts.put("shop", channel.account);
+    await first.delivery.endpoints.put("app", { ...endpoint.endpoint, types: ["message.failed", "message.stored"] });
+    endpoint.fault("fail", { ...ALWAYS, when: ({ body }) => String(body).includes("shop:ann") });
+    channel.fault({ respond: { status: 400, json: { reason: "template" } } }, { times: 2 });
+    await first.delivery.send(offers("ann", "bob"));
+    await expect
+      .poll(async () => {
+        await first.engine.append("other", [{ text: "Gets through" }]);
+        const { counts } = await first.delivery.campaigns.get("spring");
+        return [counts.failed, (await first.delivery.endpoints.get("app")).failed];
+      })
+      .toEqual([2, 1]);
+    file = await fileOf(first.engine, options.dataDir, "shop:ann");
+  }
+  file.damage();
+  await using hub = await startTestHub(options);
+  const call = async (line: string, body?: unknown) => (await hub.call(hub.token, line, body)).json;
+  const missing = [{ person: "shop:ann", ...DAMAGED, message: expect.stringContaining(file.id) as string }];
+
+  const bob = [{ person: "shop:bob" }];
+  for (const [path, items] of Object.entries({ "campaigns/spring": bob, "accounts/shop": bob, "endpoints/app": [] })) {
+    expect(await call(`GET /v1/${path}/failed`)).toMatchObject(DAMAGED);
+    expect(await call(`GET /v1/${path}/failed?partial=true`)).toMatchObject({ items, missing });
+  }
+  const listed = await runAtHub(hub, ["campaign", "failed", "spring", "--partial"]);
+  expect([listed.out, listed.err]).toEqual([expect.stringContaining("shop:bob"), expect.stringContaining("shop:ann")]);
+  expect(await call("POST /v1/campaigns/spring/retry")).toEqual({ retried: 1, missing });
+  expect((await runAtHub(hub, ["campaign", "retry", "spring"])).status).not.toBe(0);
+
+  const batch = await call("POST /v1/messages", { messages: offers("cem", "ann", "ann") });
+  expect(batch).toMatchObject({ ...DAMAGED, errors: [{ index: 1 }, { index: 2 }] });
+  const list = join(options.dataDir, "list.csv");
+  writeFileSync(list, "to\nann\ndan\n");
+  const sent = await runAtHub(hub, ["send", "shop", `--csv=${list}`, "--column=to", "--campaign=spring", "Offer"]);
+  expect(sent).toMatchObject({ status: 1, err: expect.stringMatching(/Line 2: .* is damaged/) as string });
+  await expect.poll(() => call("GET /v1/campaigns/spring")).toMatchObject({ counts: { sent: 2, failed: 1 } });
+  expect(["ann", "bob", "cem", "dan"].map((to) => channel.texts(to).length)).toEqual([0, 1, 0, 1]);
+
+  expect(await call("POST /v1/campaigns/spring/cancel")).toMatchObject({ state: "cancelled" });
+  expect((await hub.call(hub.token, "POST /v1/flush")).status).toBeLessThan(300);
+  const damagedFiles = [expect.stringContaining(file.id) as string];
+  expect(await call("POST /v1/convert")).toMatchObject({ damagedFiles });
+  expect(await call("POST /v1/backup", { target: temporaryFolder() })).toMatchObject({ damagedFiles });
+});
