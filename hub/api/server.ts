@@ -269,6 +269,7 @@ class Router {
       }
     } catch (error) {
       failure = error;
+      this.services.delivery.refusals.noteFailure(observation.route.id, error);
       exchange.fail(error);
     }
     const finished = exchange.finish();

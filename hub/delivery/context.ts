@@ -9,6 +9,7 @@ import type { AddressResolver } from "./accounts/address-resolver.ts";
 import type { HttpClient } from "./http/http-client.ts";
 import type { Queues } from "./queue/queues.ts";
 import type { Capacity } from "./queue/capacity.ts";
+import type { Refusals } from "./refusals.ts";
 import type { Times } from "./times.ts";
 
 /** The components that the delivery code shares. */
@@ -20,6 +21,7 @@ export interface Context {
   readonly backlogs: Backlogs;
   readonly queues: Queues;
   readonly capacity: Capacity;
+  readonly refusals: Refusals;
   readonly accounts: Accounts;
   readonly campaigns: CampaignStates;
   readonly resolver: AddressResolver;

@@ -19,7 +19,8 @@ import { type Context, rowFor } from "./context.ts";
 import { Diagnoses } from "./accounts/diagnosis.ts";
 import { AddressResolver } from "./accounts/address-resolver.ts";
 import { Downloads } from "./receive/downloads.ts";
-import { OTHER_HUBS_MS, TIMES, type Times } from "./times.ts";
+import { Refusals } from "./refusals.ts";
+import { OTHER_HUBS_MS, type Times, timesWith } from "./times.ts";
 import { type EndpointHealth, Endpoints } from "./webhooks/endpoints.ts";
 import { listFailed, noteFailure, pruneFailed } from "./send/failed-messages.ts";
 import { HttpClient } from "./http/http-client.ts";
@@ -71,6 +72,7 @@ export class Delivery {
   readonly changes: Changes;
   readonly cancels: Cancels;
   readonly campaigns: Campaigns;
+  readonly refusals: Refusals;
   /** The reason why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
   readonly #context: Context;
@@ -95,6 +97,7 @@ export class Delivery {
     setMaxListeners(0, this.#aborting.signal);
     const context = (this.#context = { ...parts, signal: this.#aborting.signal });
     this.accounts = context.accounts;
+    this.refusals = context.refusals;
     this.endpoints = endpoints;
     this.webhooks = new Webhooks(context, endpoints, () => this.turns, waitingBytesForEndpoint);
     this.turns = new Turns(context, endpoints, this.webhooks, (account, to) =>
@@ -130,7 +133,9 @@ export class Delivery {
 
   static async open(options: DeliveryOptions): Promise<Delivery> {
     const { engine, store, connectors, publicUrl, logger, testing } = options;
-    const { waitingBytesForEndpoint = DELIVERY_LIMITS.waitingBytesForEndpoint, ...times } = { ...TIMES, ...testing };
+    const { waitingBytesForEndpoint = DELIVERY_LIMITS.waitingBytesForEndpoint, ...given } = testing ?? {};
+    const times = timesWith(given);
+    const refusals = new Refusals(engine, times);
     const prefix = `${options.prefix}data/`;
     const http = new HttpClient(options);
     const { hubs } = engine;
@@ -143,7 +148,7 @@ export class Delivery {
       hooks: {
         changed: (name) => delivery.#accountChanged(name),
         health: (name) => delivery.#accountHealth(name),
-        ingest: (account, received) => delivery.#inbox.ingest(account, received),
+        ingest: (account, received) => refusals.watchPoll(account.name, delivery.#inbox.ingest(account, received)),
       },
     });
     const endpoints = await Endpoints.open({
@@ -188,7 +193,8 @@ export class Delivery {
       prefix,
       backlogs,
       queues,
-      capacity: new Capacity(queues, hubs, options.space),
+      capacity: new Capacity(queues, engine, options.space),
+      refusals,
       accounts,
       campaigns,
       resolver,
@@ -262,6 +268,7 @@ export class Delivery {
           await Promise.all([backlogs.checkpoint(), this.#refresh()]);
         });
       }),
+      this.#repeat(times.checkpointMs, () => Promise.resolve().then(() => this.refusals.update())),
       // These jobs free space, so they must also run while checkpoints fail.
       this.#repeat(times.checkpointMs, async () => {
         await this.#logged("expiry of messages", () => this.#sender.sweep());

@@ -12,9 +12,11 @@ export interface Times extends Timing {
   readonly streamAbandonedMs: number;
   /** How long a shutdown waits for running calls. */
   readonly graceMs: number;
+  /** How long bulk messages wait after the hub has refused writes, while channels repeat them. */
+  readonly catchUpMs: number;
 }
 
-export const TIMES: Times = {
+export const TIMES: Omit<Times, "catchUpMs"> = {
   retryMs: 1000,
   retryMaxMs: 600_000,
   checkpointMs: 1000,
@@ -24,6 +26,11 @@ export const TIMES: Times = {
   streamAbandonedMs: 60_000,
   graceMs: 10_000,
 };
+
+export function timesWith(given: Partial<Times>): Times {
+  const times = { ...TIMES, ...given };
+  return { catchUpMs: 30 * Math.min(times.retryMs, times.checkpointMs), ...times };
+}
 
 /** How long a request waits for the other hubs when it can do without them. */
 export const OTHER_HUBS_MS = 2000;

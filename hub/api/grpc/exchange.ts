@@ -62,6 +62,7 @@ export async function dispatch(stream: Stream, context: GrpcContext): Promise<vo
     await exchange.run(route);
     observation.end(statusOf(route));
   } catch (error) {
+    context.services.delivery.refusals.noteFailure(route.id, error);
     observation.end(problemOf(error, "").status, error);
     throw error;
   }

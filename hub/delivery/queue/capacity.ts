@@ -1,5 +1,5 @@
 import { totalmem } from "node:os";
-import type { Hubs } from "../../cluster/hubs.ts";
+import type { Engine } from "../../history/internal.ts";
 import type { Queue } from "./queue.ts";
 import type { Queues } from "./queues.ts";
 import type { Shelf } from "./shelves.ts";
@@ -32,7 +32,7 @@ const DISK_FACTOR = 3;
  */
 export class Capacity {
   readonly #queues: Queues;
-  readonly #hubs: Hubs;
+  readonly #engine: Engine;
   readonly #measure: (() => Promise<Space>) | undefined;
   readonly #memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity) / 2;
   #allowedBytes = Infinity;
@@ -43,9 +43,9 @@ export class Capacity {
   #freeForParked = Infinity;
   #isMeasured = false;
 
-  constructor(queues: Queues, hubs: Hubs, measure: (() => Promise<Space>) | undefined) {
+  constructor(queues: Queues, engine: Engine, measure: (() => Promise<Space>) | undefined) {
     this.#queues = queues;
-    this.#hubs = hubs;
+    this.#engine = engine;
     this.#measure = measure;
   }
 
@@ -57,16 +57,16 @@ export class Capacity {
     const isShort = Math.max(ownBytes, parkedBytes) < LEAST_BYTES / 4;
     if (isShort) this.#allowedBytes = this.#freeForParked = Infinity;
     else if (this.#measure !== undefined) {
-      const { claims, partitions } = this.#hubs.ownership;
+      const { claims, partitions } = this.#engine.hubs.ownership;
       // The other hubs are assumed to have queues like this one.
       const allBytes = (ownBytes * partitions) / Math.max(1, claims.size);
       const space = await this.#measure();
       const capacity = this.#capacityOf(space);
       const free = capacity - Math.max(0, space.usedBytes - allBytes);
       const allowed = Math.max(QUEUES_PART * free, LEAST_PART * capacity);
-      this.#allowedBytes = Math.max(LEAST_BYTES, this.#hubs.shareOf(allowed));
+      this.#allowedBytes = Math.max(LEAST_BYTES, this.#engine.hubs.shareOf(allowed));
       // To the queues, parked messages are other data, so each leaves space for the other.
-      const freeOfParked = this.#hubs.shareOf(capacity - space.usedBytes) + parkedBytes;
+      const freeOfParked = this.#engine.hubs.shareOf(capacity - space.usedBytes) + parkedBytes;
       this.#freeForParked = (QUEUES_PART * freeOfParked - parkedBytes) / PARKED_BYTES;
     }
     this.#isMeasured = !isShort;
@@ -95,7 +95,7 @@ export class Capacity {
    */
   hasRoom(queue: Queue, { campaign }: Shelf, waitingMax: number): boolean {
     if (!this.#isMeasured && bytesOf(queue) > LEAST_BYTES / 2 - ROW_BYTES) return false;
-    const limit = this.#hubs.shareOf(waitingMax);
+    const limit = this.#engine.hubs.shareOf(waitingMax);
     return Math.max(queue.size / limit, 2 * this.#sizeOf(queue)) < (campaign === undefined ? 0.75 : 0.5);
   }
 
@@ -132,7 +132,9 @@ export class Capacity {
   #capacityOf({ quotaBytes, usedBytes, freeDiskBytes }: Space): number {
     const quota = quotaBytes > 0 ? quotaBytes : Infinity;
     if (freeDiskBytes === undefined) return quota;
-    return Math.min(quota, usedBytes + freeDiskBytes / DISK_FACTOR, this.#memoryBytes);
+    // The queues hardly grow while the hub refuses writes, so a disk that fills further must not cost them their work.
+    const disk = this.#engine.space.isRefusingChannels ? Infinity : usedBytes + freeDiskBytes / DISK_FACTOR;
+    return Math.min(quota, disk, this.#memoryBytes);
   }
 
   #sizeOf(queue: Queue): number {

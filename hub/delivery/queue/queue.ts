@@ -66,6 +66,8 @@ export interface QueueOptions extends Timing {
   readonly sharedPace?: SharedPace | undefined;
   /** The queue of the same account whose rate limit also stops this one. */
   readonly throttledBy?: Queue | undefined;
+  /** Returns how long no bulk task may start. */
+  readonly bulkWaitMs?: (() => number) | undefined;
   /** It must not reject. */
   readonly run: (task: Task, attempt: Attempt) => Promise<Outcome>;
   readonly finished: (task: Task) => void;
@@ -317,7 +319,9 @@ export class Queue {
       if (line === undefined || lane === undefined || task === undefined) return;
       const nowMs = performance.now();
       const throttledUntilMs = Math.max(this.#throttledUntilMs, (this.#options.throttledBy ?? this).#throttledUntilMs);
-      const waitMs = Math.max(this.#nextStartMs, throttledUntilMs, this.#isPaused ? this.#probeAtMs : 0) - nowMs;
+      const heldUntilMs = line === this.#lines.bulk ? nowMs + (this.#options.bulkWaitMs?.() ?? 0) : 0;
+      const waitMs =
+        Math.max(this.#nextStartMs, throttledUntilMs, heldUntilMs, this.#isPaused ? this.#probeAtMs : 0) - nowMs;
       if (waitMs > 0) return void (this.#timer = setTimeout(() => this.#pump(), Math.min(waitMs, TIMER_MS_MAX)));
       const intervalMs = 1000 / (this.#options.perSecond?.() ?? Infinity);
       if (this.#options.sharedPace?.take(line.length, intervalMs, () => this.#pump()) === false) return;

@@ -18,6 +18,7 @@ export interface Worker {
   dropped?(name: string, task: Task): void;
   perSecond?(name: string): number;
   sharedPace?(name: string): SharedPace | undefined;
+  readonly bulkWaitMs?: () => number;
   /** The kind of work whose rate limit for an account also stops this one. */
   readonly throttledBy?: string;
 }
@@ -110,6 +111,7 @@ export class Queues {
       perSecond: () => worker.perSecond?.(name) ?? Infinity,
       sharedPace: worker.sharedPace?.(name),
       throttledBy: worker.throttledBy === undefined ? undefined : this.get(`${worker.throttledBy}/${name}`),
+      bulkWaitMs: worker.bulkWaitMs,
       run,
       finished: (task) => this.finish(task),
     });

@@ -14,7 +14,7 @@ import type { ActiveAccount } from "../accounts/accounts.ts";
 import { type Changed, type Task, taskFor, waitedMsOf } from "../queue/backlog.ts";
 import { type Context, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
-import { type Attempt, type Outcome, SKIPPED } from "../queue/queue.ts";
+import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { retryAfter } from "../retry-after.ts";
 import { storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
@@ -32,10 +32,12 @@ type Result = { readonly result: "stored"; readonly info: FileInfo } | Retry | R
 /** Copies received files into the history, because the links of channels expire and need their tokens. */
 export class Downloads {
   readonly #context: Context;
+  /** How often the channel has lacked the file of a task. Other failures, such as a full disk, do not count. */
+  readonly #misses = new WeakMap<Task, number>();
 
   constructor(context: Context) {
     this.#context = context;
-    const run = (name: string, task: Task, attempt: Attempt): Promise<Outcome> => this.#run(name, task, attempt);
+    const run = (name: string, task: Task): Promise<Outcome> => this.#run(name, task);
     context.queues.register("download", { parallel: PARALLEL_DOWNLOADS, throttledBy: "send", run });
   }
 
@@ -47,7 +49,7 @@ export class Downloads {
   }
 
   /** Downloads the first pending file. If the message has more, its change becomes the next task. */
-  async #run(name: string, task: Task, { failures }: Attempt): Promise<Outcome> {
+  async #run(name: string, task: Task): Promise<Outcome> {
     const { engine, accounts, queues, capacity } = this.#context;
     const row = await engine.runner.read(task.pseudonym, (person) => rowFor(person, task));
     const file = row && messageOf(row).files?.find(({ pending }) => pending);
@@ -60,7 +62,7 @@ export class Downloads {
     }
     const account = accounts.find(name);
     const startedMs = performance.now();
-    const outcome = await this.#download(account, task, file, failures);
+    const outcome = this.#counted(task, await this.#download(account, task, file));
     const isRetried = outcome.result === "retry" && waitedMsOf(task) < GIVE_UP_MS;
     const result = outcome.result === "stored" ? "ok" : isRetried ? "retry" : "failed";
     const code = outcome.result === "stored" ? undefined : outcome.code;
@@ -75,22 +77,24 @@ export class Downloads {
     return { result: "done" };
   }
 
-  async #download(
-    account: ActiveAccount | undefined,
-    task: Task,
-    file: MessageFile,
-    failures: number,
-  ): Promise<Result> {
+  #counted(task: Task, result: Result | Missing): Result {
+    if (result.result !== "missing") return result;
+    const [{ code, detail }, misses] = [result, (this.#misses.get(task) ?? 0) + 1];
+    this.#misses.set(task, misses);
+    if (misses < LINK_ATTEMPTS) return { result: "retry", cause: "conversation", code, detail };
+    return { result: "rejected", reason: "channel", detail, ...(code !== undefined && { code }) };
+  }
+
+  async #download(account: ActiveAccount | undefined, task: Task, file: MessageFile): Promise<Result | Missing> {
     const { engine, http, signal } = this.#context;
     if (account?.connector.download === undefined)
       return { result: "rejected", reason: "account_removed", detail: "The account was removed before the download" };
     try {
       const located = await http.run(account.connector.download(file.channelId ?? "", account), { account, signal });
-      if (located.result === "missing") return missing(located, failures);
       if (located.result !== "located") return located;
       const response = await openLink(http, located.request, { account, signal, fileBytes: located.bytes });
       try {
-        if (response.status !== 200) return linkFailure(response.status, failures);
+        if (response.status !== 200) return linkFailure(response.status);
         const options = describe(file, located, response.headers["content-type"]);
         const key = await engine.keyOf(task.pseudonym);
         if (key?.id !== task.personId)
@@ -103,7 +107,7 @@ export class Downloads {
         response.discard();
       }
     } catch (error) {
-      if (error instanceof WrongFileError) return missing({ code: "wrong_file", detail: error.message }, failures);
+      if (error instanceof WrongFileError) return { result: "missing", code: "wrong_file", detail: error.message };
       if (isNotFound(error) || (ConcordError.is(error) && error.code === "CONCORD_REQUEST_TOO_LARGE"))
         return { result: "rejected", reason: "content", detail: (error as Error).message };
       return retryAfter(error);
@@ -125,15 +129,10 @@ export class Downloads {
   }
 }
 
-function linkFailure(status: number, failures: number): Retry | Rejected {
+function linkFailure(status: number): Retry | Missing {
   const cause = { code: String(status), detail: `The link to the file returned the status ${status}` };
   const isTemporary = status >= 500 || status === 408 || status === 429;
-  return isTemporary ? { result: "retry", cause: "channel", ...cause } : missing(cause, failures);
-}
-
-function missing({ code, detail }: Omit<Missing, "result">, failures: number): Retry | Rejected {
-  if (failures + 1 < LINK_ATTEMPTS) return { result: "retry", cause: "conversation", code, detail };
-  return { result: "rejected", reason: "channel", detail, ...(code !== undefined && { code }) };
+  return isTemporary ? { result: "retry", cause: "channel", ...cause } : { result: "missing", ...cause };
 }
 
 /**

@@ -70,7 +70,12 @@ export class Scheduler {
     if (state === "removed") return { reason: "account_removed" };
     if (state === "cancelled") return CANCELLED;
     if (state === "paused" || parked.dueMs > Date.now()) return "wait";
-    return this.#expiryOf(shelf, parked) > Date.now() ? "send" : { reason: "expired" };
+    const expiresMs = this.#expiryOf(shelf, parked);
+    return this.hasExpired({ expiresMs, isBulk: parked.isBulk }) ? { reason: "expired" } : "send";
+  }
+
+  hasExpired({ expiresMs = Infinity, isBulk }: Pick<Task, "expiresMs" | "isBulk">): boolean {
+    return expiresMs <= (isBulk === true ? this.#context.refusals.bulkClockMs : Date.now());
   }
 
   /** Returns whether a task may call its channel. If not, it goes back to its shelf and must end without a result. */

@@ -82,6 +82,7 @@ export class Sender {
       parallel: PARALLEL_CALLS,
       perSecond: (name) => context.accounts.find(name)?.limits.perSecond ?? Infinity,
       sharedPace: (name) => paces.of(name),
+      bulkWaitMs: () => context.refusals.bulkWaitMs,
       run: (name, task, { failure }) => (failure ? this.#giveUp(name, task, failure) : this.#run(name, task)),
     });
     context.queues.register("expire", { parallel: PARALLEL_EXPIRIES, run: (name, task) => this.#expire(name, task) });
@@ -114,10 +115,10 @@ export class Sender {
    * the parked messages that are due.
    */
   async sweep(): Promise<void> {
-    const { queues } = this.#context;
+    const { queues, refusals } = this.#context;
     this.#isUpgraded = undefined;
     for (const name of queues.names("send"))
-      for (const tasks of queues.get(`send/${name}`).takeExpired(Date.now())) {
+      for (const tasks of queues.get(`send/${name}`).takeExpired(refusals.bulkClockMs)) {
         for (const task of tasks) if (!queues.get(`expire/${name}`).add(task)) queues.finish(task);
         await personSlice(`send/${name}`);
       }
@@ -145,7 +146,7 @@ export class Sender {
     if (task.isBulk === true) await this.#context.engine.runner.admitBulk(task.pseudonym);
     const wasRestored = this.#context.engine.restoredAt !== 0;
     if (wasRestored && (await this.#addStranded(task.pseudonym))) return { result: "skipped", more: true };
-    if ((task.expiresMs ?? Infinity) <= Date.now()) return this.#expire(name, task);
+    if (this.scheduler.hasExpired(task)) return this.#expire(name, task);
     if (isChange(task)) return this.changes.run(name, task);
     if (task.isBulk === true && this.#context.queues.holdsBulk(task.pseudonym))
       return { result: "retry", cause: "conversation", detail: "The person's events wait for a repair" };
@@ -185,6 +186,7 @@ export class Sender {
     // Recording the attempt may have needed a write, so these checks follow it.
     if (isOptedOut()) return this.#giveUp(name, task, { reason: "opted_out" }, run);
     if (!this.scheduler.keeps(task) || person.key?.id !== task.personId) return SKIPPED;
+    if (task.isBulk === true && this.#context.refusals.bulkWaitMs > 0) return { result: "skipped", more: true };
     if (this.#context.backlogs.of(task.pseudonym) !== run.backlog) throw movedError();
     const calls = this.#calls.get(name) ?? new InFlight();
     const recorded = this.#send(account, task, message, run);

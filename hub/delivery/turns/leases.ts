@@ -25,6 +25,7 @@ const OUTAGE_PEOPLE = 10;
 /** How long the endpoint's `problem` shows a failure, and how long turns may wait for a worker before it shows that. */
 const PROBLEM_MS = 60_000;
 const AGAIN: Outcome = { result: "skipped", more: true };
+const REFUSED: Outcome = { result: "retry", cause: "conversation", detail: "The hub has refused a worker's request" };
 
 /** Why an attempt has failed. */
 export interface Fault {
@@ -55,7 +56,7 @@ export class Leases {
   readonly #byId = new Map<string, Lease>();
   readonly #byOffer = new Map<Offer, Lease>();
   /** The span and the failures of each turn that has been leased, by its first task. An outage is not counted. */
-  readonly #attempts = new WeakMap<Task, Span & { failures: number; counted: number }>();
+  readonly #attempts = new WeakMap<Task, Span & { failures: number; counted: number; isExcused?: boolean }>();
   /** The lanes that have failed since the last success. */
   readonly #failing = new Set<string>();
   #lastFailure: { readonly problem: string; readonly task: Task; readonly atMs: number } | undefined;
@@ -74,6 +75,10 @@ export class Leases {
   }
 
   run(task: Task): Promise<Outcome> {
+    const { engine, times } = this.#context;
+    // Another attempt would call the shop's model, only to be refused again.
+    if (this.#attempts.get(task)?.isExcused === true && engine.space.isRefusingChannels)
+      return Promise.resolve({ result: "skipped", more: true, hold: { id: "space", ms: times.retryMs } });
     const hasTurns = this.#hooks.hasTurns();
     const newest = this.#queue.newestOf(task.lane) ?? task;
     const offer = new Offer(task, newest, hasTurns && !this.#attempts.has(task));
@@ -82,7 +87,7 @@ export class Leases {
     const skipIfTakenOver = (key: PersonKey | undefined): void => {
       if (key !== undefined && isLeftToHuman(key.profile, task) && !offer.isTaken) this.withdraw(offer, SKIPPED);
     };
-    if (hasTurns) this.#context.engine.keyOf(task.pseudonym).then(skipIfTakenOver, ignore);
+    if (hasTurns) engine.keyOf(task.pseudonym).then(skipIfTakenOver, ignore);
     return offer.ended.promise;
   }
 
@@ -123,12 +128,18 @@ export class Leases {
     this.#end(lease, () => this.#finish(lease.group.tasks, DONE));
   }
 
-  /** Without a fault, the turn is offered again at once, and no attempt is counted. */
+  /** Without a fault, the turn is offered again at once. Only a fault that the hub has not caused uses an attempt. */
   fail(lease: Lease, fault?: Fault): void {
     const { offer, group, terms } = lease;
     const attempts = this.#attempts.get(offer.task);
     if (fault === undefined || attempts === undefined) {
       this.#end(lease, () => AGAIN);
+      return;
+    }
+    const ageMs = performance.now() - lease.startedMs;
+    attempts.isExcused = lease.isRefused || this.#context.refusals.msSince("writes", "workers") <= ageMs;
+    if (attempts.isExcused) {
+      this.#end(lease, () => REFUSED);
       return;
     }
     if (!this.#isOutage) this.#failing.add(offer.task.lane);

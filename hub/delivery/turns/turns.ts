@@ -14,6 +14,7 @@ import {
 import type { Context } from "../context.ts";
 import type { Task } from "../queue/backlog.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
+import { isHubsFault } from "../refusals.ts";
 import type { SendOptions } from "../send/outbox.ts";
 import { storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
@@ -221,9 +222,13 @@ export class Turns implements PulledStep {
         `native can change the recipient, so it needs the permission to write the account "${account}". Grant that`,
       );
     const { traceparent } = options;
-    const message = await context.engine.runner.write(lease.offer.task.pseudonym, (person) =>
-      storeReply(context, person, lease, request, { traceparent }),
-    );
+    lease.isRefused = false;
+    const message = await context.engine.runner
+      .write(lease.offer.task.pseudonym, (person) => storeReply(context, person, lease, request, { traceparent }))
+      .catch((error: unknown) => {
+        lease.isRefused = isHubsFault(error);
+        throw error;
+      });
     // Returning the text with each delta would make a stream quadratic.
     return request.delta !== undefined && request.status !== "complete" ? withoutContent(message) : withRole(message);
   }

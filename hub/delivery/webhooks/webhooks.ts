@@ -289,7 +289,9 @@ export class Webhooks {
     const [startedMs, waitedMs] = [performance.now(), waitedMsOf(task)];
     const failure = await this.#call(endpoint, idOf(task), event, backlog.claim);
     const isGone = failure?.code === SUSPENDED.code;
-    const isSetAside = failure !== undefined && !isGone && failingAloneMs >= times.setAsideMs;
+    // An endpoint that calls the hub fails while the hub refuses writes.
+    const failingMs = Math.min(failingAloneMs, this.#context.refusals.msSince("writes"));
+    const isSetAside = failure !== undefined && !isGone && failingMs >= times.setAsideMs;
     DELIVERIES.publish({
       step: "webhook",
       target: name,

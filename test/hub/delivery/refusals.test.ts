@@ -1,0 +1,107 @@
+import { expect, test, vi } from "vitest";
+import { ConcordError } from "../../../common/errors.ts";
+import type { Engine } from "../../../hub/history/engine.ts";
+import { Overload } from "../../../hub/load/overload.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
+import { ALWAYS, started, TestDelivery } from "../../support/hub/delivery.ts";
+import { send } from "../../support/hub/hub.ts";
+import { Shop } from "../bots/shop.ts";
+import { MockTelegram } from "../channels/telegram-mock.ts";
+import { MockService } from "../channels/webhook-mock.ts";
+
+// What the delivery does while the hub refuses work, and just afterwards.
+
+const SPRING = { campaign: "spring" };
+const WORDS = { optOutWords: ["stop"] };
+
+/** Makes a hub report that it refuses writes, until the returned function is called. */
+function refuse({ engine }: { engine: Engine }): () => void {
+  const spy = vi.spyOn(engine.space, "isRefusingChannels", "get").mockReturnValue(true);
+  return () => spy.mockRestore();
+}
+
+test("bulk messages wait at every hub while one refuses writes, and a repeated STOP comes first", async () => {
+  const cluster = await HubCluster.open({ delivery: { testing: { checkpointMs: 20, catchUpMs: 1000 } } });
+  const [a, b, channel] = [await cluster.join(), await cluster.join(), await started(new MockService())];
+  await a.delivery.accounts.put("shop", { ...channel.account, ...WORDS });
+  const to = b.own("ann-", (name) => `shop:${name}`);
+  const recover = refuse(a);
+  await expect.poll(() => b.delivery.refusals.bulkWaitMs).toBeGreaterThan(0);
+  await b.delivery.send([SPRING, { bulk: true }, {}].map((fields) => ({ account: "shop", to, text: "Hi", ...fields })));
+  await expect.poll(() => channel.texts(to)).toHaveLength(1);
+  recover();
+  await a.receive("shop", channel.hook({ messages: [{ from: to, text: "STOP" }] }));
+  await expect
+    .poll(async () => (await b.engine.list(`shop:${to}`)).items.flatMap(({ error }) => error?.reason ?? []))
+    .toEqual(["opted_out", "opted_out"]);
+});
+
+test("a refused poll catches up before a campaign continues", async () => {
+  const rig = await TestDelivery.open();
+  const write = vi.spyOn(rig.engine.runner, "write");
+  const telegram = await rig.addAccount("tg", new MockTelegram(), WORDS);
+  write.mockRejectedValueOnce(new ConcordError("CONCORD_NO_SPACE"));
+  telegram.emit({ message: telegram.message("7", { text: "STOP" }) });
+  await expect.poll(() => rig.delivery.refusals.msSince("writes")).toBeLessThan(Infinity);
+  const offer = await rig.send("7", "Offer", { account: "tg", ...SPRING });
+  expect((await rig.reached("failed", offer)).error).toEqual({ reason: "opted_out" });
+});
+
+test("the wait after a refusal expires no message", async () => {
+  const rig = await TestDelivery.open({ catchUpMs: 1200 });
+  rig.delivery.refusals.noteFailure("receiveHook", new ConcordError("CONCORD_NO_SPACE"));
+  const offers = await rig.sendMany(2, (at) => ({ to: `p${at}`, ttlSeconds: 1, ...[SPRING, { bulk: true }][at] }));
+  for (const offer of offers) await rig.reached("sent", offer);
+});
+
+test("a campaign that waits for space can be cancelled", async () => {
+  const rig = await TestDelivery.open();
+  refuse(rig);
+  await rig.send("ann", "Offer", SPRING);
+  expect((await rig.delivery.campaigns.setState("spring", "cancelled")).reasons).toEqual({ cancelled: 1 });
+});
+
+test("an event is not set aside while the hub refuses writes", async () => {
+  const rig = await TestDelivery.open({ setAsideMs: 1 });
+  const app = await rig.addEndpoint();
+  const when = ({ body }: { body: unknown }) => String(body).includes("poison");
+  app.fault("fail", { ...ALWAYS, when });
+  const recover = refuse(rig);
+  await rig.engine.append("ann", [{ text: "poison" }]);
+  const afterSuccess = async <Result>(read: () => Result) => rig.engine.append("bob", [{ text: "Hi" }]).then(read);
+  await expect.poll(() => afterSuccess(() => app.requests.filter(when).length), { interval: 2 }).toBeGreaterThan(5);
+  expect(await rig.delivery.webhooks.countFailed("app")).toBe(0);
+  recover();
+  await expect.poll(() => afterSuccess(() => rig.delivery.webhooks.countFailed("app"))).toBe(1);
+});
+
+test("only the hub decides that a failure uses no attempt of a turn", async () => {
+  const shop = await Shop.open();
+  const { server, hub } = shop;
+  const next = async (waitMs = 20_000) => (await hub.next("bot", { quietMs: 0, attempts: 1, waitMs })).items[0];
+  const fail = (lease: string) => hub.fail("bot", { lease, problem: "CONCORD_NO_SPACE" });
+  await shop.say("ann", "Hello");
+
+  let { lease } = (await next())!;
+  const recover = refuse(server);
+  await fail(lease);
+  expect(await next(100)).toBeUndefined();
+  recover();
+
+  ({ lease } = (await next())!);
+  const overload = new Overload();
+  for (let sample = 0; sample < 9; sample++) overload.record(5000, 5000);
+  const { url } = await server.serve({ testing: { overload } });
+  expect((await send(url, server.token, "POST /v1/endpoints/bot/confirm", { leases: [lease] })).status).toBe(503);
+  await fail(lease);
+
+  ({ lease } = (await next())!);
+  vi.spyOn(server.engine.runner, "write").mockRejectedValueOnce(new ConcordError("CONCORD_TOO_MANY_REQUESTS"));
+  expect((await server.call(server.token, "POST /v1/endpoints/bot/reply", { lease, text: "Hi" })).status).toBe(429);
+  await fail(lease);
+
+  const last = (await next())!;
+  expect(last.attempt).toBe(1);
+  await fail(last.lease);
+  await expect.poll(async () => (await hub.getEndpoint("bot")).failed).toBe(1);
+});
