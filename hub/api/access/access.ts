@@ -77,6 +77,8 @@ const NAME_USES: Readonly<Record<string, NameUse>> = {
   erase: "whole",
   export: "whole",
 };
+/** These operations can start a history or prepare that, so they take a name without a channel as it is. */
+const STARTING = new Set(["append", "upload", "importSalt", "createToken"]);
 const NARROW_TOKEN = "A token with post or conversations";
 const BEARER = /^bearer +([!-~]+)$/i;
 const tokenOf = (authorization = ""): string | undefined => BEARER.exec(authorization)?.[1];
@@ -145,9 +147,10 @@ export class Access {
     await this.#authorize(admission);
   }
 
-  /** Returns the person whom a name in `copyTo` stands for. */
-  async memberNamed(admission: Admission, person: string): Promise<string> {
-    return (await this.#resolved({ ...admission, person })).person ?? person;
+  /** Returns the person whom a name in `copyTo` stands for, and the others whom it may mean. */
+  async memberNamed(admission: Admission, name: string): Promise<{ person: string; others: readonly string[] }> {
+    const { person = name, others = [] } = await this.#resolved({ ...admission, person: name, others: [] });
+    return { person, others };
   }
 
   /** See `PersonTokens.untilErased`. */
@@ -168,7 +171,7 @@ export class Access {
   async linkedNamed(admission: Admission, given: string): Promise<string> {
     if (admission.caller.person !== undefined)
       this.#deny(admission, "A person's token cannot change links. Use a user's token");
-    const person = await this.memberNamed(admission, checkedName("person", given));
+    const { person } = await this.memberNamed(admission, checkedName("person", given));
     this.#require({ ...admission, person }, "write");
     return person;
   }
@@ -262,7 +265,9 @@ export class Access {
     };
     const [only, another] = fits;
     if (only === undefined) return admission;
-    if (another === undefined && isPermitted(only))
+    // An application may name its users after their numbers. A person's token can resolve only to its own history.
+    const isOwnName = STARTING.has(operation) && !person.includes(":") && caller.person === undefined;
+    if (another === undefined && !isOwnName && isPermitted(only))
       return { ...admission, person: only, others: related.filter(isPermitted) };
     return { ...admission, others: [...fits, ...related].filter(isPermitted) };
   }

@@ -6,7 +6,7 @@ import { checkedMessages } from "../../history/model/input.ts";
 import { LIMITS } from "../../history/model/limits.ts";
 import { Message, type NewMessage } from "../../history/model/schema.ts";
 import { decodeUtf8 } from "../json.ts";
-import { type Call, json } from "../route.ts";
+import { type Call, json, reportOthers } from "../route.ts";
 
 // Appending and sending both take one message or a batch, and respond in the same form.
 
@@ -39,7 +39,7 @@ export async function addMessages(
 
 /** Returns the messages with the names of the people whom their `copyTo` stands for, if the caller may write to them. */
 export async function withMembers(
-  { access, admission }: Pick<Call, "access" | "admission">,
+  { access, admission, exchange }: Pick<Call, "access" | "admission" | "exchange">,
   given: unknown[],
 ): Promise<NewMessage[]> {
   const typed = namesIn(given, "copyTo");
@@ -51,9 +51,12 @@ export async function withMembers(
   const messages = checkedMessages(given);
   const resolve = async (name: string) => [name, await access.memberNamed(admission, name)] as const;
   const members = new Map(await mapInParallel([...new Set(typed)], resolve));
-  access.checkCopies(admission, [...members.values()]);
+  const people = [...members.values()].map(({ person }) => person);
+  access.checkCopies(admission, people);
+  const others = [admission, ...members.values()].flatMap((each) => each.others ?? []);
+  reportOthers({ exchange, admission: { ...admission, others } }, [], people);
   return messages.map((message) =>
-    message.copyTo ? { ...message, copyTo: message.copyTo.map((name) => members.get(name) ?? name) } : message,
+    message.copyTo ? { ...message, copyTo: message.copyTo.map((name) => members.get(name)?.person ?? name) } : message,
   );
 }
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
 import type { Backend } from "../model/backend.ts";
-import type { Message } from "../model/schema.ts";
+import type { ListOptions, Message, MessagePage } from "../model/schema.ts";
 
 /** The history that an import writes to. */
 export interface Target {
@@ -41,4 +41,13 @@ export async function findStored({ backend, person }: Target, id: string): Promi
     if (hasCode(error, "CONCORD_NOT_FOUND")) return undefined;
     throw error;
   }
+}
+
+/** Lists stored messages. Until a bare phone number has a history, a read finds a channel's, which is not the target. */
+export async function listStored(
+  { backend, person }: Target,
+  options: ListOptions,
+): Promise<Pick<MessagePage, "items" | "cursor">> {
+  const page = await withBackoff(() => backend.list(person, options));
+  return page.items.every((message) => message.person === person) ? page : { items: [] };
 }

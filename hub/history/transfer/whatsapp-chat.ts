@@ -8,7 +8,7 @@ import { Calendar, gregorianDay } from "./formats/whatsapp-time.ts";
 import { draftOf, entryOf, ID_PREFIX, identityOf, idWith, unreadableBlock } from "./formats/whatsapp.ts";
 import type { Context } from "./context.ts";
 import { type SourceFile, unreadable } from "./source.ts";
-import { findStored, withBackoff } from "./stored.ts";
+import { findStored, listStored } from "./stored.ts";
 import { type Line, readHead, readLines } from "./text.ts";
 import { OmittedFiles } from "./whatsapp-omitted.ts";
 
@@ -170,12 +170,12 @@ const SHARED_MESSAGES = 10;
 
 /** Chooses the conversation of a chat. Chats that begin alike are numbered. */
 async function place(reading: Reading, context: Context): Promise<{ conversation: string; isUsed: boolean }> {
-  const { backend, person, conversation: given } = context;
+  const { conversation: given } = context;
   const name = nameOf(reading, context);
   let similar: string | undefined;
   for (let number = 1; ; number++) {
     const conversation = given ?? (number === 1 ? name : `${name}-${number}`);
-    const { items } = await withBackoff(() => backend.list(person, { conversation, limit: 200 }));
+    const { items } = await listStored(context, { conversation, limit: 200 });
     const newest = items.filter(({ id }) => id.startsWith(ID_PREFIX));
     const isUsed = newest.length > 0 || (await hasBeginning(conversation, reading, context));
     if (!isUsed || given !== undefined)

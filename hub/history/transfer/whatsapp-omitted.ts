@@ -1,7 +1,7 @@
 import type { FormerBlock } from "./formats/whatsapp-former.ts";
 import { identityOf, idWith } from "./formats/whatsapp.ts";
 import type { Context } from "./context.ts";
-import { findStored, withBackoff } from "./stored.ts";
+import { findStored, listStored } from "./stored.ts";
 
 /** What an iPhone writes in place of a file, after a caption or the name of a document, and before a note of an edit. */
 const PHRASE = /.\u200e([^\u200e<>\n]{1,40})(?:\u200e<[^<>\n]*>)?$/s;
@@ -38,12 +38,11 @@ export class OmittedFiles {
   }
 
   async #collect(conversation: string): Promise<Set<string>> {
-    const { backend, person } = this.#context;
     const phrases = new Set<string>();
     let cursor: string | undefined;
     do {
       const options = { conversation, cursor, limit: 1000 };
-      const page = await withBackoff(() => backend.list(person, options));
+      const page = await listStored(this.#context, options);
       for (const { role, text = "" } of page.items) {
         const phrase = role === undefined ? PHRASE.exec(text)?.[1] : undefined;
         if (phrase !== undefined && phrases.size < PHRASES_MAX) phrases.add(phrase.trim());

@@ -102,17 +102,46 @@ describe("a name", () => {
 
 describe("a write under another spelling", () => {
   test("goes to the person, and so do a group's copy, an import and a token", async () => {
-    const [person, typed] = ["whatsapp:15555550110", "+1 555 555 0110"];
+    const [person, typed] = ["whatsapp:15555550110", "whatsapp:+1 555 555 0110"];
     await shop.fromWhatsApp("15555550110", "hello");
     const file = (await shop.root(`POST ${of(typed)}/files?name=a.txt`, "content")).json;
     await shop.root(`POST ${of(typed)}/messages`, { text: "note", files: [file] });
     await shop.root(`POST ${of("team")}/messages`, { text: "copy", copyTo: [typed, person] });
     const path = join(shop.hub.dataDir, "import.jsonl");
     writeFileSync(path, '{"text": "imported"}\n');
-    await shop.command("import", `whatsapp:${typed}`, path);
+    await shop.command("import", typed, path);
     const token = await shop.hub.personToken(typed);
-    for (const name of [person, typed])
+    for (const name of [person, typed, "+15555550110"])
       expect(await shop.texts(name, token)).toEqual(["hello", "note", "copy", "imported"]);
+  });
+
+  test("that is a bare number starts a history of its own, and the response names the other one", async () => {
+    const path = join(shop.hub.dataDir, "bare.jsonl");
+    writeFileSync(path, '{"text": "own"}\n');
+    const told = async (number: string, request: string, body: object | string) =>
+      expect(othersIn((await shop.root(request, body)).headers)).toEqual([`whatsapp:${number.slice(1)}`]);
+    using client = shop.grpc();
+    const writes = [
+      (number: string) => told(number, `POST ${of(number)}/messages`, { text: "own" }),
+      (number: string) => told(number, `POST ${of("team")}/messages`, { text: "own", copyTo: [number] }),
+      async (number: string) => {
+        await told(number, `POST ${of(number)}/files?name=a.txt`, "content");
+        await shop.root(`POST ${of(number)}/messages`, { text: "own" });
+      },
+      (person: string) => client.ok("Append", { person, messages: [{ text: "own" }] }),
+      (number: string) => shop.command("import", number, path),
+    ];
+    for (const [at, write] of writes.entries()) {
+      const digits = `1555555017${at}`;
+      await shop.fromWhatsApp(digits, "private");
+      await told(`+${digits}`, `POST ${of(`+${digits}`)}/tokens`, {});
+      const token = await shop.hub.personToken(`+${digits}`);
+      expect(await shop.texts(`+${digits}`, token)).toEqual([]);
+      expect((await shop.hub.call(token, `GET ${of(`+ ${digits}`)}/messages`)).status).toBe(403);
+      await write(`+${digits}`);
+      expect(await shop.texts(`+${digits}`, token)).toEqual(["own"]);
+      expect(await shop.texts(`whatsapp:${digits}`)).toEqual(["private"]);
+    }
   });
 
   test("uploads to the history that a send to the same address uses", async () => {
@@ -124,8 +153,9 @@ describe("a write under another spelling", () => {
   test("gets no token for a number that the person has given up", async () => {
     await shop.fromWhatsApp("15555550112", "private");
     await shop.fromWhatsApp("15555550112", changedTo("15555550113"));
-    expect(await shop.texts("+15555550112", await shop.hub.personToken("+15555550112"))).toEqual([]);
-    expect(await shop.texts("+15555550113", await shop.hub.personToken("+15555550113"))).toContain("private");
+    const textsOf = async (name: string) => shop.texts(name, await shop.hub.personToken(name));
+    expect(await textsOf("whatsapp:+15555550112")).toEqual([]);
+    expect(await textsOf("whatsapp:+15555550113")).toContain("private");
   });
 });
 
