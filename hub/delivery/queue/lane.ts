@@ -12,6 +12,10 @@ export class Lane {
   failedMs = 0;
   retryAtMs = 0;
   rejection: Rejection | undefined;
+  /** The queue's count of calls at the rejection, if a later task may overtake in the next call. */
+  overtakesAt: number | undefined;
+  /** The tasks that have tried to overtake since the lane last backed off. */
+  overtakers: Set<Task> | undefined;
   heldFor: string | undefined;
   heldUntilMs = 0;
   /** The last id that was released during the running task, whose hold may not have begun yet. */
@@ -31,6 +35,16 @@ export class Lane {
 
   get size(): number {
     return this.normal.length + this.bulk.length;
+  }
+
+  get first(): Task | undefined {
+    return this.normal[0] ?? this.bulk[0];
+  }
+
+  /** The earliest task behind the first one that has not tried to overtake it. */
+  get overtaker(): Task | undefined {
+    const isNext = (task: Task): boolean => task !== this.first && this.overtakers?.has(task) !== true;
+    return this.normal.find(isNext) ?? this.bulk.find(isNext);
   }
 
   has(task: Task): boolean {

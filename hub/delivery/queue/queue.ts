@@ -88,7 +88,8 @@ const SLICE_TASKS = 2000;
 
 /**
  * Schedules the tasks of one account or endpoint. Each lane runs in order, and a lane that fails delays no other.
- * After many failures in a row the queue pauses, and single attempts test the other side.
+ * After many failures in a row the queue pauses, and single attempts test the other side. In a pause for unknown errors,
+ * a task may overtake one that has just been rejected (adr/0024).
  */
 export class Queue {
   size = 0;
@@ -169,7 +170,10 @@ export class Queue {
     this.size += 1;
     this.bytes += task.bytes;
     this.#firstExpiryMs = Math.min(this.#firstExpiryMs, task.expiresMs ?? Infinity);
-    if (tasks.length === 1) this.#schedule(lane);
+    // A new task is as good a test of the pause as a new lane.
+    const isTest = this.#unknown.pausesQueue && lane.rejection !== undefined;
+    if (isTest) lane.failures = lane.retryAtMs = 0;
+    if (tasks.length === 1 || isTest) this.#schedule(lane);
     return true;
   }
 
@@ -229,7 +233,7 @@ export class Queue {
   async evict(matches: (task: Task) => boolean, finished: (task: Task) => void): Promise<void> {
     const running: Promise<Task | undefined>[] = [];
     for (const lane of this.#lanes.values()) {
-      const first = lane.normal[0] ?? lane.bulk[0];
+      const { first } = lane;
       if (first === undefined || !matches(first)) continue;
       this.#lanes.delete(lane.name);
       clearTimeout(lane.timer);
@@ -315,7 +319,8 @@ export class Queue {
       const line = this.#nextLine();
       // If the errors concern a whole campaign, its remaining messages must not delay a new one by a test each.
       const lane = this.#unknown.pausesQueue ? line?.recent : line?.first;
-      const task = lane?.normal[0] ?? lane?.bulk[0];
+      const overtaker = this.#unknown.pausesQueue && lane?.overtakesAt === this.#started ? lane.overtaker : undefined;
+      const task = overtaker ?? lane?.first;
       if (line === undefined || lane === undefined || task === undefined) return;
       const nowMs = performance.now();
       const throttledUntilMs = Math.max(this.#throttledUntilMs, (this.#options.throttledBy ?? this).#throttledUntilMs);
@@ -331,11 +336,14 @@ export class Queue {
       const call = (this.#started += 1);
       lane.running = task;
       lane.released = undefined;
+      if (overtaker !== undefined) (lane.overtakers ??= new Set()).add(task);
       const running = this.#options.run(task, this.#attemptAt(lane, task, nowMs)).then((outcome) => {
         this.#running.delete(running);
         lane.running = undefined;
         if (lane.evicted === undefined) {
-          if (lane.has(task)) this.#settle(lane, task, outcome, intervalMs, call);
+          // The rejection of an overtaker proves nothing, and the task gets another call in its turn.
+          const isVoid = overtaker !== undefined && outcome.result === "unknown";
+          if (lane.has(task) && !isVoid) this.#settle(lane, task, outcome, intervalMs, call);
           this.#schedule(lane, false);
         } else lane.evicted(isFinal(outcome) ? task : undefined);
         this.#pump();
@@ -369,7 +377,7 @@ export class Queue {
       if (outcome.isRejected !== true) this.#succeeded(call);
       this.#lastSuccessMs = nowMs;
       lane.failures = 0;
-      lane.rejection = undefined;
+      if (lane.rejection?.task === task || task === lane.first) lane.rejection = lane.overtakers = undefined;
       if (outcome.limits !== undefined) {
         const { perSecond, perSecondInConversation, burstInConversation } = outcome.limits;
         const pauseMs = 1000 / perSecondInConversation;
@@ -401,6 +409,7 @@ export class Queue {
     } else {
       if (lane.failures === 0) lane.failingSinceMs = nowMs;
       lane.failedMs = nowMs;
+      lane.rejection = undefined;
       lane.retryAtMs =
         nowMs + Math.max(hasExactPause ? retryMs : backoffMs(lane.failures, retryMs, retryMaxMs), afterMs ?? 0);
       lane.failures += 1;
@@ -418,6 +427,12 @@ export class Queue {
     lane.rejection = this.#unknown.rejected(task, failure, call, lane.rejection);
     // A conversation waits for the others only once, so that many bad messages in it fail without a delay each.
     if (lane.rejection.isOwnFault || (isRepeat && !this.#unknown.pausesQueue)) return;
+    if (this.#unknown.pausesQueue && lane.overtaker !== undefined) {
+      // The next call follows at once, so that an account that recovers is unlikely to send the two out of order.
+      [lane.overtakesAt, this.#probeAtMs] = [this.#started, 0];
+      return;
+    }
+    lane.overtakers = undefined;
     lane.retryAtMs = nowMs + backoffMs(lane.failures++, UNKNOWN_WAITS * retryMs, retryMaxMs);
   }
 

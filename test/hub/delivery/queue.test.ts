@@ -213,6 +213,32 @@ describe("unknown errors", () => {
     expect([failed.length, queue.health]).toEqual([40, { state: "active", waiting: 0 }]);
   });
 
+  test("of a whole campaign do not hold up later messages of the same conversations, which keep their order", async () => {
+    const { queue, add, calls, failed } = channelThat((name) => (/[34]/.test(name) ? DONE : UNKNOWN));
+    add(`${lanes(12)} xa2`);
+    await pass(3_600_000);
+    add("xa3 xa4");
+    await pass(2100);
+    expect(calls).toContain("xa3");
+    await pass(5000);
+    expect(calls.filter((name) => /[34]/.test(name))).toEqual(["xa3", "xa4"]);
+    expect([failed.length, queue.health]).toEqual([13, { state: "active", waiting: 0 }]);
+  });
+
+  test("of a broken account fail no later message either, and all are sent in order once it works", async () => {
+    let outcome: Outcome = UNKNOWN;
+    const { add, calls, failed, finished } = channelThat(() => outcome);
+    for (const order of "123") add(lanes(20).replaceAll("1", order));
+    await pass(600_500);
+    expect([failed, calls.includes("xa3"), calls.length < 2 * 610]).toEqual([[], true, true]);
+    outcome = DONE;
+    await pass(600_000);
+    expect([failed, finished.length]).toEqual([[], 60]);
+    expect(finished.toSorted((a, b) => a.slice(0, -1).localeCompare(b.slice(0, -1)))).toEqual(
+      finished.toSorted((a, b) => a.localeCompare(b)),
+    );
+  });
+
   test("between successes never pause the account for long", async () => {
     const { queue, add, failed } = channelThat((name) => (name.startsWith("ok") ? after(400, DONE) : UNKNOWN));
     add(lanes(50).replace(/x\w+/g, "$& ok$&"));
