@@ -48,7 +48,7 @@ const WEBHOOKS = {
       requestBody: { required: true, content: { [JSON_TYPE]: { schema: MessageEvent } } },
       responses: {
         "2XX": { description: "The event is delivered" },
-        410: { description: "Pauses the endpoint. Its events wait" },
+        410: { description: "Pauses the endpoint, if it is the response for several people in a row" },
         default: { description: "The event is retried with backoff" },
       },
     },

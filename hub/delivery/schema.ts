@@ -131,6 +131,13 @@ export const EndpointRequest = Type.Object(
     timeoutSeconds: optional(
       Type.Integer({ minimum: 1, maximum: 600, description: "How long `url` may take to respond. The default is 15." }),
     ),
+    goneAfterPeople: optional(
+      Type.Integer({
+        minimum: 1,
+        maximum: 10_000,
+        description: "The endpoint pauses when `url` has returned 410 for this many people in a row. The default is 5.",
+      }),
+    ),
     secret: optional(text("`whsec_` and 24 to 64 bytes in base64. If a new endpoint has none, one is created.")),
   },
   CLOSED,

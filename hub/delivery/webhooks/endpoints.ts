@@ -14,7 +14,7 @@ interface Row extends EndpointRequest, Managed {
   /** The time at which the endpoint was added or re-enabled, in Unix milliseconds. Hubs of 0.2.0 need it. */
   readonly createdMs: number;
   readonly isDisabled: boolean;
-  /** The endpoint has responded with 410. It is not called, but its events wait. Hubs of 0.2.0 keep calling it. */
+  /** The endpoint has returned 410 for several people, so its events wait. Hubs of 0.2.0 keep calling it. */
   readonly isGone?: true;
 }
 
@@ -99,7 +99,7 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
 
   protected rowOf(_: string, body: unknown, old: Row | undefined): Row {
     const request = checked("endpoint", EndpointRequest, normalized(EndpointRequest, body, { url: old?.url }));
-    const { url, pull = false, types = [], conversations = [], timeoutSeconds } = request;
+    const { url, pull = false, types = [], conversations = [], timeoutSeconds, goneAfterPeople } = request;
     if (pull || conversations.length > 0 || timeoutSeconds !== undefined)
       this.#options.hubs.requireUpgraded("An endpoint with pull, conversations or timeoutSeconds");
     const common = {
@@ -109,7 +109,9 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
       isDisabled: false,
     };
     if (pull) {
-      const field = (["url", "secret", "timeoutSeconds"] as const).find((each) => (request[each] ?? "") !== "");
+      const field = (["url", "secret", "timeoutSeconds", "goneAfterPeople"] as const).find(
+        (each) => (request[each] ?? "") !== "",
+      );
       if (field !== undefined) throw invalidArgument(`A pulled endpoint has no ${field}. Remove it, or remove pull`);
       return { url: "", secret: "", pull, ...common };
     }
@@ -120,7 +122,13 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     const key = Buffer.from(secret.slice("whsec_".length), "base64");
     if (secret !== `whsec_${key.toString("base64")}` || key.length < 24 || key.length > 64)
       throw invalidArgument('secret is not "whsec_" and 24 to 64 bytes in base64. Leave it out to have one created');
-    return { url, secret, ...(timeoutSeconds !== undefined && { timeoutSeconds }), ...common };
+    return {
+      url,
+      secret,
+      ...(timeoutSeconds !== undefined && { timeoutSeconds }),
+      ...(goneAfterPeople !== undefined && { goneAfterPeople }),
+      ...common,
+    };
   }
 
   protected entryOf(name: string, row: Row): Endpoint {
@@ -128,12 +136,19 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
   }
 
   protected async infoOf(name: string, row: Row, scope?: Scope): Promise<EndpointInfo> {
-    const { url, pull, types, conversations, timeoutSeconds, managed, isDisabled, isGone } = row;
+    const { url, pull, types, conversations, timeoutSeconds, goneAfterPeople, managed, isDisabled, isGone } = row;
     const { problem, ...health } = await this.#options.hooks.health(name, scope);
     return {
       name,
       url,
-      ...(format(EndpointRequest, { url, pull, types, conversations, timeoutSeconds }) as EndpointRequest),
+      ...(format(EndpointRequest, {
+        url,
+        pull,
+        types,
+        conversations,
+        timeoutSeconds,
+        goneAfterPeople,
+      }) as EndpointRequest),
       ...health,
       ...(problem !== undefined && { problem }),
       ...(isGone === true && { state: "paused", problem: GONE }),

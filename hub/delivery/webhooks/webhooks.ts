@@ -34,6 +34,7 @@ export const PARALLEL_TURNS = 10_000;
 export const KEEP_FAILED_MS = 30 * 86_400_000;
 
 const DETAIL_PURPOSE = "failure";
+const GONE_AFTER_PEOPLE = 5;
 
 /** Holds the whole queue until it is reset, which happens when the endpoint changes. */
 const SUSPENDED: Retry = { result: "retry", cause: "account", code: "410", afterMs: Infinity, detail: GONE };
@@ -70,6 +71,8 @@ export class Webhooks {
   readonly #waitingBytesMax: number;
   /** The endpoints that get no more events, until the store has recorded that they are disabled. */
   readonly #givenUp = new Set<string>();
+  /** The people for whom each endpoint has returned 410 since its last other response. */
+  readonly #gone = new Map<string, Set<string>>();
   /** The changes of new tasks, which save decrypting their payloads. Each sweep forgets those that have not run. */
   readonly #fresh = new InFlight<Task, Change>();
   readonly #requeue: AtOwner<readonly string[], void>;
@@ -83,6 +86,7 @@ export class Webhooks {
     const { hubs } = context.engine;
     this.#requeue = hubs.atOwner("requeue", (keys) => this.#requeueHere(keys), { isRepeatable: true });
     this.#resume = hubs.atEach("resume", (name: string) => {
+      this.#gone.delete(name);
       context.queues.get(`webhook/${name}`).reset();
       return Promise.resolve();
     });
@@ -159,6 +163,7 @@ export class Webhooks {
     const { queues, store } = this.#context;
     const endpoint = this.#endpoints.find(name);
     this.#givenUp.delete(name);
+    this.#gone.delete(name);
     this.#pulled().changed(name);
     await this.#discard(name);
     queues.get(`webhook/${name}`).reset();
@@ -274,7 +279,7 @@ export class Webhooks {
     return (await this.#context.findRow(task.pseudonym, pointerTo(task))) === undefined;
   }
 
-  async #run(name: string, task: Task, { failingAloneMs }: Attempt): Promise<Outcome> {
+  async #run(name: string, task: Task, { failures, failingAloneMs }: Attempt): Promise<Outcome> {
     const { backlogs, times } = this.#context;
     if (this.#endpoints.find(name)?.pull === true)
       return this.#isActive(name) ? this.#pulled().run(name, task) : SKIPPED;
@@ -288,7 +293,7 @@ export class Webhooks {
     if ("problem" in task && event.type !== "message.deleted" && (await this.#isDeleted(task))) return SKIPPED;
     const [startedMs, waitedMs] = [performance.now(), waitedMsOf(task)];
     const failure = await this.#call(endpoint, idOf(task), event, backlog.claim);
-    const isGone = failure?.code === SUSPENDED.code;
+    const isGone = this.#isGone(endpoint, task, failure, failures > 0);
     // An endpoint that calls the hub fails while the hub refuses writes.
     const failingMs = Math.min(failingAloneMs, this.#context.refusals.msSince("writes"));
     const isSetAside = failure !== undefined && !isGone && failingMs >= times.setAsideMs;
@@ -311,6 +316,21 @@ export class Webhooks {
     if (!isSetAside) return failure;
     await this.setAside(name, [task], { problem: failure.detail });
     return SKIPPED;
+  }
+
+  /**
+   * Counts a response, and returns whether the whole endpoint is gone. An application may return 410 for people whom it
+   * has removed. Their retries do not count, because those alone make a row whenever nobody else writes.
+   */
+  #isGone(endpoint: Endpoint, { personId }: Task, failure: Retry | undefined, isRetry: boolean): boolean {
+    const { name, goneAfterPeople = GONE_AFTER_PEOPLE } = endpoint;
+    if (failure?.code !== SUSPENDED.code) {
+      this.#gone.delete(name);
+      return false;
+    }
+    const people = this.#gone.get(name) ?? new Set<string>();
+    if (!isRetry || goneAfterPeople === 1) this.#gone.set(name, people.add(personId));
+    return people.size >= goneAfterPeople;
   }
 
   async #call(

@@ -212,6 +212,7 @@ test.each([false, true])("an endpoint that is down pauses and sets nothing aside
 test.each(["put", "retry"])("a 410 stops the calls across a restart, and %s sends the waiting events", async (way) => {
   const rig = await TestDelivery.open({ setAsideMs: 1 });
   const [app, other] = [await rig.addEndpoint(), await rig.addEndpoint("other")];
+  await rig.delivery.endpoints.put("app", { ...app.endpoint, goneAfterPeople: 1 });
   const repair = app.fault({ respond: { status: 410 } }, ALWAYS);
   const stopped = { state: "paused", problem: expect.stringContaining("410") as string, failed: 0 };
   await append(rig, "ann", "a", "b");
@@ -225,6 +226,25 @@ test.each(["put", "retry"])("a 410 stops the calls across a restart, and %s send
   await (way === "put" ? rig.delivery.endpoints.put("app", app.endpoint) : rig.delivery.webhooks.retry("app", {}));
   await expect.poll(() => infoOf(rig)).toMatchObject({ state: "active", waiting: 0 });
   expect([textsAt(app, "ann"), textsAt(app, "bob")]).toEqual([["a", "b"], ["c"]]);
+});
+
+test("a 410 holds up only its person, until five people in a row get one", async () => {
+  const rig = await TestDelivery.open();
+  const app = await rig.addEndpoint();
+  const isClosed = (request: (typeof app.requests)[number]) => eventIn(request).data.person.startsWith("closed");
+  app.fault({ respond: { status: 410 } }, { ...ALWAYS, when: isClosed });
+  const close = async (...people: number[]) => {
+    for (const person of people) await append(rig, `closed-${person}`, "a");
+    const callsOf = (person: number) => app.requests.filter((each) => eventIn(each).data.person === `closed-${person}`);
+    await expect.poll(() => people.every((person) => callsOf(person).length > 1)).toBe(true);
+  };
+  for (const [text, people] of Object.entries({ a: [1, 2, 3, 4], b: [5, 6, 7, 8] })) {
+    await close(...people);
+    await append(rig, "ann", text);
+    await expect.poll(() => textsAt(app, "ann")).toContain(text);
+  }
+  for (const person of "abcdef") await append(rig, `closed-${person}`, "a");
+  await expect.poll(async () => (await infoOf(rig)).problem).toContain("no longer called");
 });
 
 test("an endpoint gets neither changes from before its time, nor waiting events of an erased person", async () => {
