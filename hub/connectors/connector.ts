@@ -290,6 +290,8 @@ export interface Checked<Settings> {
 export interface Connector<Settings = Record<string, unknown>> {
   /** The `type` of its accounts. */
   readonly name: string;
+  /** The hub reads only the members that this release had, so any other name is free for your own use. @default "0.3.0" */
+  readonly writtenFor?: "0.2.0" | "0.3.0" | "0.4.0";
   /** A JSON Schema of an object. `writeOnly: true` marks a secret. */
   readonly settings: TSchema;
   readonly limits: Limits;

@@ -26,6 +26,20 @@ test("loads one connector, a list and CommonJS, after the built-in ones", async 
   expect(loaded.map(({ name }) => name)).toEqual([...BUILT_IN.map(({ name }) => name), "viber", "a", "b", "c"]);
 });
 
+test("members that a connector has for itself are hidden from the hub, but not from its methods", async () => {
+  const own = `templates: { hi: "Hello" }, isGroup: true, typingMs() {}, async edit() {}, preview: () => "text",
+    ownerOf: () => "ann", address() { return this.templates.hi }`;
+  const load = async (more: string) => (await loadConnectors([file(`export default ${connector(more)}`)])).at(-1)!;
+  const released = ["name", "settings", "limits", "address", "send", "receive"];
+  const loaded = await load(own);
+  expect(Object.keys(loaded)).toEqual([...released, "ownerOf", "preview"]);
+  expect([loaded.address?.(""), loaded.preview?.(undefined as never, undefined as never)]).toEqual([
+    "Hello",
+    undefined,
+  ]);
+  expect(Object.keys(await load(`${own}, writtenFor: "0.2.0"`))).toEqual(released);
+});
+
 test.each([join(folder, "missing.js"), folder])("reports a path that is not a file", async (path) => {
   await expect(loadConnectors([path])).rejects.toThrow(`${path}: the file does not exist`);
 });

@@ -4,6 +4,7 @@ import { ConcordError, invalidArgument } from "../../common/errors.ts";
 import type { Connector } from "./connector.ts";
 import { fieldsOf, numberOf, textOf } from "./content.ts";
 import { BUILT_IN } from "./index.ts";
+import { membersOf } from "./members.ts";
 
 const STEPS = ["send", "poll", "typing", "download", "check"];
 const FUNCTIONS = ["receive", "limitsFor", "idOf", "address", "validate", "verify", "challenge"];
@@ -17,7 +18,7 @@ export async function loadConnectors(paths: readonly string[]): Promise<Connecto
     for (const connector of [await defaultExport(path)].flat()) {
       const problem = problemOf(connector, connectors);
       if (problem !== undefined) throw invalidArgument(`The connector in ${path} ${problem}`);
-      connectors.push(connector as Connector);
+      connectors.push(membersOf(fieldsOf(connector)));
     }
   }
   return connectors;

@@ -11,7 +11,7 @@ import type { StorageOptions } from "../registry/table.ts";
 import { OTHER_HUBS_MS } from "../times.ts";
 import { Templates } from "./templates.ts";
 import { type Condition, Upkeep, type UpkeepOptions } from "./upkeep.ts";
-import { checkWords, plainWords } from "./words.ts";
+import { checkWords, wordsIn } from "./words.ts";
 
 type Settings = rules.Settings;
 
@@ -116,18 +116,21 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
         "apiUrl has a query or fragment, but paths are appended to it. Remove that part, or use headers",
       );
     checkHeaders(given.headers ?? {});
-    checkWords(given);
-    if (given.optOutWords !== undefined) this.#options.hubs.requireUpgraded("optOutWords");
+    const common = undeclared(connector, given);
+    checkWords(common);
+    if (common.optOutWords !== undefined) this.#options.hubs.requireUpgraded("optOutWords");
     const { renewed } = before ?? {};
     const isSame = (field: string): boolean => isDeepStrictEqual(given[field], before?.given[field]);
     return { given, ...(renewed && Object.keys(renewed).every(isSame) && { renewed }) };
   }
 
   protected entryOf(name: string, { given, renewed = {} }: Row): ActiveAccount {
-    const { type, headers = {}, perSecond, perSecondInConversation, optOutWords, optInWords, ...own } = given;
+    const { type, headers = {}, perSecond, perSecondInConversation, optOutWords, optInWords } = given;
     const { connector = standIn(type), schema = AccountRequest } = this.#types.get(type) ?? {};
     const { publicUrl, secrets } = this.#options;
-    const settings = rules.withDefaults(schema, { ...own, ...renewed });
+    const common = undeclared(connector, AccountRequest.properties);
+    const own = Object.entries(given).filter(([field]) => !Object.hasOwn(common, field));
+    const settings = rules.withDefaults(schema, { ...Object.fromEntries(own), ...renewed });
     const hookSecret = createHmac("sha256", secrets.secret("hooks")).update(name).digest("base64url");
     const overrides = { ...(perSecond && { perSecond }), ...(perSecondInConversation && { perSecondInConversation }) };
     return {
@@ -136,8 +139,8 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
       settings,
       hookSecret,
       overrides,
-      optOutWords: new Set(optOutWords?.map(plainWords)),
-      optInWords: new Set(optInWords?.map(plainWords)),
+      optOutWords: wordsIn(optOutWords),
+      optInWords: wordsIn(optInWords),
       hookUrl: publicUrl === undefined ? undefined : `${publicUrl.replace(/\/$/, "")}/v1/hooks/${name}`,
       limits: { ...connector.limits, ...overrides },
       origin: rules.originOf(settings),
@@ -199,6 +202,14 @@ const severityOf = ({ state, problem }: Condition): number =>
 function schemaOf({ settings }: Connector): TSchema {
   const properties = { ...AccountRequest.properties, ...rules.fieldsOf(settings) };
   return { ...settings, type: "object", properties, additionalProperties: false };
+}
+
+/** Omits the settings that a connector declares. They are its own, even if a later hub has one of the same name. */
+function undeclared<Fields extends object>({ settings }: Connector, fields: Fields): Partial<Fields> {
+  const declared = rules.fieldsOf(settings);
+  return Object.fromEntries(
+    Object.entries(fields).filter(([name]) => !Object.hasOwn(declared, name)),
+  ) as Partial<Fields>;
 }
 
 function checkHeaders(headers: Readonly<Record<string, string>>): void {

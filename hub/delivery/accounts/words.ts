@@ -14,7 +14,13 @@ export function plainWords(text: string): string {
   return words?.join(" ") ?? folded.replace(/[\s\p{Default_Ignorable_Code_Point}]/gu, "");
 }
 
-export function checkWords({ optOutWords = [], optInWords = [] }: AccountRequest): void {
+/** Returns the plain forms of a list of words. A connector may have declared the setting with another type. */
+export function wordsIn(setting: unknown): Set<string> {
+  const words = Array.isArray(setting) ? setting.filter((word) => typeof word === "string") : [];
+  return new Set(words.map(plainWords).filter((word) => word !== ""));
+}
+
+export function checkWords({ optOutWords = [], optInWords = [] }: Partial<AccountRequest>): void {
   if ([...optOutWords, ...optInWords].some((word) => plainWords(word) === ""))
     throw invalidArgument("optOutWords or optInWords has a word that is blank or too long. Remove it");
   const both = optInWords.find((word) => optOutWords.map(plainWords).includes(plainWords(word)));
