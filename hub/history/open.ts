@@ -78,7 +78,8 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   const { journal, journalPrefix } = storage;
   const keys = new Keys(store, prefix, root);
   const holdsStore = options.dataDir !== undefined && isStandalone(store) && existsSync(join(dataDir, "store"));
-  const restores = await Restores.open(store, prefix, holdsStore ? dataDir : undefined, logger);
+  const start = { dataDir: holdsStore ? dataDir : undefined, isNew, isStandalone: isStandalone(store) };
+  const restores = await Restores.open(store, prefix, start, logger);
   const admit = async (): Promise<Lock> => {
     await checkSameJournal(storage, prefix);
     await using locked = new AsyncDisposableStack();

@@ -17,6 +17,15 @@ interface Origin {
   readonly floor: number;
 }
 
+interface Start {
+  /** The directory that contains the store, if it is embedded. */
+  readonly dataDir?: string | undefined;
+  /** The history has just been created. */
+  readonly isNew?: boolean;
+  /** The store is a single directory, of which a copy is a backup. */
+  readonly isStandalone?: boolean;
+}
+
 const MARKER = "opened-";
 const EPOCH_MS = Date.UTC(2026, 0);
 /** No history changes this often for long, and the numbers stay within the 48 bits of a file's index until 2070. */
@@ -24,7 +33,7 @@ const NUMBERS_PER_MS = 100;
 const CLOCK_FLOOR_MAX = 2 ** 47;
 /** The step from one restore to the next if the clock has been set back. */
 const BLIND_STEP = 2 ** 32;
-/** `concord snapshot restore` adds this to the revision by default. */
+/** `concord snapshot restore` adds this to every revision by default. */
 const RESTORED_REVISION = 10 ** 9;
 
 const keyOf = (prefix: string): string => `${prefix}restores`;
@@ -37,22 +46,19 @@ export class Restores {
   /** Every new change gets a number above this. It is 0 if the store was never restored. */
   floor = 0;
   readonly #store: KeyValueStore;
-  readonly #prefix: string;
   readonly #key: string;
   readonly #logger: Logger | undefined;
   #checking: Promise<void> | undefined;
 
   private constructor(store: KeyValueStore, prefix: string, logger: Logger | undefined) {
     this.#store = store;
-    this.#prefix = prefix;
     this.#key = keyOf(prefix);
     this.#logger = logger;
   }
 
-  /** @param dataDir - the directory that contains the store, if it is embedded */
-  static async open(store: KeyValueStore, prefix: string, dataDir?: string, logger?: Logger): Promise<Restores> {
+  static async open(store: KeyValueStore, prefix: string, start: Start, logger?: Logger): Promise<Restores> {
     const restores = new Restores(store, prefix, logger);
-    await restores.#check(dataDir);
+    await restores.#check(start);
     return restores;
   }
 
@@ -61,17 +67,18 @@ export class Restores {
     return (this.#checking ??= this.#check().finally(() => (this.#checking = undefined)));
   }
 
-  async #check(dataDir?: string): Promise<void> {
+  async #check(start: Start = {}): Promise<void> {
+    const { dataDir } = start;
     const row = await this.#store.read(this.#key);
     const stored = row?.json() as Origin | undefined;
     const clusterId = await clusterIdOf(this.#store);
-    const isRestored = await this.#isRestored(stored, clusterId, dataDir);
+    const isRestored = await this.#isRestored(stored, clusterId, start);
     const known = Math.max(this.floor, stored?.floor ?? 0);
     const floor = isRestored ? floorAfter(known) : known;
     if (stored === undefined || isRestored || dataDir !== undefined) {
       const marker = dataDir === undefined ? undefined : await newMarker(dataDir);
       const saved = await this.#save({ clusterId, marker, floor }, row?.modRevision ?? 0);
-      if (saved === "outdated") return this.#check(dataDir);
+      if (saved === "outdated") return this.#check(start);
       if (saved === "saved" && dataDir !== undefined) await removeMarkers(dataDir, marker?.name);
     }
     if (isRestored)
@@ -82,12 +89,11 @@ export class Restores {
     this.floor = floor;
   }
 
-  async #isRestored(stored: Origin | undefined, clusterId: string, dataDir: string | undefined): Promise<boolean> {
-    // Version 0.2.0 recorded nothing, so only the revision tells a restore of its backup from an upgrade.
-    if (stored === undefined) {
-      const { rows, revision } = await this.#store.page({ key: `${this.#prefix}identity` });
-      return revision - (rows[0]?.modRevision ?? revision) >= RESTORED_REVISION;
-    }
+  async #isRestored(stored: Origin | undefined, clusterId: string, start: Start): Promise<boolean> {
+    const { dataDir, isNew = false, isStandalone = false } = start;
+    // Version 0.2.0 recorded nothing. Its directory may be a copy, and only the revision shows a restored cluster.
+    if (stored === undefined)
+      return !isNew && (isStandalone || (await this.#store.page({ key: this.#key })).revision >= RESTORED_REVISION);
     if (stored.clusterId !== clusterId) return true;
     if (dataDir === undefined || stored.marker === undefined) return false;
     return stored.marker.inode !== (await inodeOf(join(dataDir, stored.marker.name)));

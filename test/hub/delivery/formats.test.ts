@@ -34,7 +34,7 @@ test("a history from before there were channels keeps its messages, and can send
   await engine.append("ann", [{ text: "New" }]);
   await delivery.send([{ account: "sandbox", to: "ann", text: "Hello" }]);
   await expect.poll(() => app.events("sandbox:ann").at(-1)?.type).toBe("message.read");
-  await expect.poll(() => app.events("ann").map(({ data }) => data.changed)).toEqual([before.changed + 1]);
+  await expect.poll(() => app.events("ann").map(({ data }) => data.changed)).toEqual([engine.restoredAt + 1]);
   expect((await engine.list("ann")).items.slice(1)).toEqual(before.items);
 });
 

@@ -140,6 +140,10 @@ describe.each(Release.all().filter((each) => each.has("hub")))("the hub of $vers
       new Set(service.seen(path).map(({ request }) => request.headers["webhook-id"])).size;
     await expect.poll(() => [...new Set(service.texts("/send"))]).toEqual(waiting);
     await expect.poll(() => [received("/events"), received("/failures")]).toEqual([waiting.length, waiting.length]);
+
+    // The released hub may have gone on after this copy was taken, so ids must not derive from the next numbers.
+    const added = await client.ask(post("/v1/people/sms:1555/messages", { text: "New" }));
+    expect(((added as HttpResponse).body as { changed: number }).changed).toBeGreaterThan(2 ** 32);
     if (release.version !== "0.2.0") await expectHeldWorkDone(client, waiting.length, timeMs);
   });
 
