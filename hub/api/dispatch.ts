@@ -68,7 +68,9 @@ export async function handle(route: ProtectedRoute, call: Call, usage: Usage): P
     // Copying a small body costs less than marking it.
     markDecoded(call.body);
   }
-  usage.occupy(route.id);
+  // The token may have ended while the request was waiting.
+  const waiting = usage.occupy(route.id, call.exchange);
+  if (waiting !== undefined) await waiting.then(() => call.access.recheck(call.admission));
   if (!STORING.includes(route.id)) return route.handle(call);
   // An upload's content is counted as it arrives, but it can create a person before that.
   if (route.id === "upload") space.admitMessages(usage.caller, 0, 1);

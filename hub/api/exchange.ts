@@ -151,7 +151,7 @@ export class Exchange {
   /** Sends a download. Its headers wait for the first chunk, so that an early failure can still be a problem. */
   async download(content: AsyncIterable<Uint8Array>, file: FileInfo | Pick<FileInfo, "name" | "type">): Promise<void> {
     const { response, signal } = this;
-    this.usage.download(file);
+    await this.usage.download(file, signal);
     const start = (): void => {
       if (!response.headersSent) response.writeHead(200, fileHeaders(file));
     };

@@ -26,7 +26,7 @@ export const HOOK_ROUTES: readonly PublicRoute[] = [
       const { space } = usage.shares;
       usage.identify(`hook ${name}`);
       await usage.start("receiveHook");
-      usage.occupy("receiveHook");
+      usage.isHandling = true;
       space.checkMessages(usage.caller, body.length);
       try {
         await space.watch(() => delivery.receive(name, { headers, body }, authorize));

@@ -46,6 +46,8 @@ export const TRANSFER_BYTES: Readonly<Record<string, number>> = {
   export: 16 * MIB,
 };
 
+/** A connection whose body is not being read counts as stalled, so an upload cannot wait for as long as an export. */
+export const UPLOAD_WAIT_MS = 50_000;
 export const DOWNLOAD_BYTES_MAX = 2 * MIB;
 
 export class Shares {
@@ -64,6 +66,11 @@ export class Shares {
   constructor(space = new Space()) {
     this.space = space;
   }
+}
+
+/** The signal of a request is created on demand. */
+interface Abortable {
+  readonly signal: AbortSignal;
 }
 
 /** What one request holds. Its transport calls `handled` when the handler has returned, and `close` at the end. */
@@ -135,24 +142,35 @@ export class Usage {
     if (this.#eviction !== undefined) throw this.#eviction;
   }
 
-  /** Takes the slot of a long operation, just before its handler runs. */
-  occupy(operation: string): void {
+  /** Takes the slot of a long operation, just before its handler runs. Returns a promise if it has to wait for that. */
+  occupy(operation: string, request: Abortable): Promise<void> | undefined {
     const { transfers, followers } = this.shares;
     const bytes = TRANSFER_BYTES[operation];
-    if (bytes !== undefined && !transfers.take(this.#holdIn(transfers), bytes)) throw tooMany("transfers");
     if (operation === "follow" && !followers.take(this.#holdIn(followers), 1)) throw tooMany("followers");
     // An upload has no effect before its end, and a follower has none at all.
     this.isHandling = !["upload", "follow", "followAll"].includes(operation);
     // A transfer lasts as long as its client wants, so it must not keep the caller's other requests waiting.
     if (bytes !== undefined || operation === "follow" || operation === "sql") this.#leave();
+    if (bytes === undefined || transfers.take(this.#holdIn(transfers), bytes)) return undefined;
+    if (this.isHandling) return transfers.wait(this.#holdIn(transfers), bytes, request.signal);
+    const timeout = AbortSignal.timeout(UPLOAD_WAIT_MS);
+    return transfers
+      .wait(this.#holdIn(transfers), bytes, AbortSignal.any([request.signal, timeout]))
+      .catch((error: unknown) => {
+        throw timeout.aborted ? tooMany("transfers") : error;
+      });
   }
 
   /** Counts the buffers of a download once its size is known. A file is read, decrypted and sent in large pieces. */
-  download(file: object): void {
+  async download(file: object, signal: AbortSignal): Promise<void> {
     const { transfers } = this.shares;
     const hold = this.#holdIn(transfers);
     const bytes = "bytes" in file ? Math.min(DOWNLOAD_BYTES_MAX, 4 * Number(file.bytes)) : 0;
-    if (bytes > hold.amount && !transfers.take(hold, bytes)) throw tooMany("transfers");
+    if (this.#eviction !== undefined) throw this.#eviction;
+    if (bytes <= hold.amount || transfers.take(hold, bytes)) return;
+    // Downloads that kept their holds could all wait for each other.
+    transfers.release(hold);
+    await transfers.wait(hold, bytes, signal);
   }
 
   /** Passes on the content of an upload, within the caller's share of time and space. */

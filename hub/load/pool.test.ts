@@ -34,3 +34,22 @@ test("memory that is in use is always recorded, and replaces that of a caller wi
   pool.release(other);
   expect(pool.take(holdOf("eve", "e1"), 4)).toBe(true);
 });
+
+test("waiters evict nobody, and the caller who holds the least gets the next place", async () => {
+  const { pool, evicted, holdOf, take } = poolOf(3);
+  const [first, second] = [holdOf("ann", "a1"), holdOf("ann", "a2")];
+  for (const hold of [first, second]) pool.take(hold, 1);
+  take("ann", "a3");
+  const [started, leaving]: [string[], AbortController] = [[], new AbortController()];
+  const wait = (caller: string, name: string, { signal } = new AbortController()) =>
+    pool.wait(holdOf(caller, name), 1, signal).then(() => started.push(name));
+  const [left, ann, bob] = [wait("ann", "left", leaving), wait("ann", "a4"), wait("bob", "b1")];
+  leaving.abort(new Error("Left"));
+  await expect(left).rejects.toThrow("Left");
+  pool.release(first);
+  await bob;
+  expect(started).toEqual(["b1"]);
+  pool.release(second);
+  await ann;
+  expect([pool.heldBy("ann"), pool.heldBy("bob"), evicted]).toEqual([2, 1, []]);
+});

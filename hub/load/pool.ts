@@ -1,3 +1,4 @@
+import { addAbortListener } from "node:events";
 import { ConcordError } from "../../common/errors.ts";
 
 /** Stands for all clients that have not authenticated. */
@@ -11,6 +12,12 @@ export interface Hold {
   amount: number;
   /** Ends the work, because another caller needs its place. The hold has been released. */
   evict: (reason: ConcordError) => void;
+}
+
+interface Waiter {
+  readonly hold: Hold;
+  readonly amount: number;
+  readonly start: () => void;
 }
 
 interface Holdings {
@@ -28,6 +35,8 @@ export class Pool {
   readonly capacity: number;
   readonly #what: string;
   readonly #callers = new Map<string, Holdings>();
+  /** The waiters of each caller, from the oldest to the newest. */
+  readonly #waiting = new Map<string, Set<Waiter>>();
   #amount = 0;
 
   /** @param what - names the resource in errors, in the plural */
@@ -47,6 +56,24 @@ export class Pool {
     return true;
   }
 
+  /**
+   * Gives an empty hold its amount once that much is free, or rejects with the signal's reason. A waiter evicts nobody.
+   * The caller who holds the least is served first.
+   */
+  async wait(hold: Hold, amount: number, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const { promise, resolve, reject } = Promise.withResolvers<undefined>();
+    const waiter = { hold, amount: Math.min(amount, this.capacity), start: () => resolve(undefined) };
+    this.#waiting.set(hold.caller, (this.#waiting.get(hold.caller) ?? new Set<Waiter>()).add(waiter));
+    using _listener = addAbortListener(signal, () => {
+      this.#dequeue(waiter);
+      reject(signal.reason);
+      this.#serve();
+    });
+    this.#serve();
+    await promise;
+  }
+
   /** Sets the amount of a hold for memory that is already in use, and so cannot be refused. */
   record(hold: Hold, amount: number): void {
     if (amount > hold.amount) this.#makeRoom(hold, amount - hold.amount, 0);
@@ -55,6 +82,25 @@ export class Pool {
 
   release(hold: Hold): void {
     this.#set(hold, 0);
+    // An eviction releases a hold too, and the room that it makes is not for the waiters.
+    if (this.#waiting.size > 0) queueMicrotask(() => this.#serve());
+  }
+
+  #serve(): void {
+    for (;;) {
+      let next: Waiter | undefined;
+      for (const [caller, [first]] of this.#waiting)
+        if (next === undefined || this.heldBy(caller) < this.heldBy(next.hold.caller)) next = first;
+      if (next === undefined || this.#amount + next.amount > this.capacity) return;
+      this.#dequeue(next);
+      this.#set(next.hold, next.amount);
+      next.start();
+    }
+  }
+
+  #dequeue(waiter: Waiter): void {
+    const waiters = this.#waiting.get(waiter.hold.caller);
+    if (waiters?.delete(waiter) === true && waiters.size === 0) this.#waiting.delete(waiter.hold.caller);
   }
 
   /** @param lead - how much more another caller must hold to lose a hold */

@@ -43,7 +43,12 @@ async function openSite() {
       for (const { requests } of [channel, endpoint]) {
         const { headers } = await until(() => requests.find(({ body }) => body.includes(text)), SLOW);
         const others = requests.filter(({ body }) => !body.includes(text));
-        expect.soft(others.map((each) => each.headers["webhook-id"]), text).not.toContain(headers["webhook-id"]);
+        expect
+          .soft(
+            others.map((each) => each.headers["webhook-id"]),
+            text,
+          )
+          .not.toContain(headers["webhook-id"]);
       }
     },
   };

@@ -49,7 +49,8 @@ export const SHARE_LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Uploads, downloads, exports and followers of all people",
         bound: `1/${shares.MEMORY_DIVISORS.transfers} of the memory`,
         beyond:
-          `Additional ones are ${TOO_MANY} An upload counts as ${transfer("upload")}, a download as up to ${bytesText(shares.DOWNLOAD_BYTES_MAX)}, an export as ` +
+          `Additional ones wait, so read each response as it arrives. After ${durationText(shares.UPLOAD_WAIT_MS)}, an upload or a follower is ${TOO_MANY} ` +
+          `An upload counts as ${transfer("upload")}, a download as up to ${bytesText(shares.DOWNLOAD_BYTES_MAX)}, an export as ` +
           `${transfer("export")}, and a follower as ${transfer("followAll")}.`,
       },
       {

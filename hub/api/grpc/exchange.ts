@@ -156,7 +156,7 @@ class GrpcExchange implements CommonExchange {
   }
 
   async download(content: AsyncIterable<Uint8Array>, file: Pick<FileInfo, "name">): Promise<void> {
-    this.#stream.usage.download(file);
+    await this.#stream.usage.download(file, this.signal);
     let description: object | undefined = file;
     for await (const chunk of content)
       for (let at = 0; at < chunk.length; at += CHUNK_BYTES, description = undefined)

@@ -156,7 +156,7 @@ export class RemoteBackend implements Backend {
   }
 
   async *export(person: string, { linked, onStart }: RemoteExportOptions = {}): AsyncGenerator<Uint8Array> {
-    const response = await this.#open(pathOf(`${P}/export`, { person }, { linked }));
+    const response = await this.#open(pathOf(`${P}/export`, { person }, { linked }), EXPORT_WAIT_MS);
     onStart?.(subjectOf(person, response));
     yield* response.chunks();
   }
@@ -242,8 +242,8 @@ export class RemoteBackend implements Backend {
     });
   }
 
-  #open(path: string): Promise<RemoteResponse> {
-    return this.connection.call({ method: "GET", path, effect: "read" }, (response) => response);
+  #open(path: string, waitMs?: number): Promise<RemoteResponse> {
+    return this.connection.call({ method: "GET", path, effect: "read", waitMs }, (response) => response);
   }
 
   #get<Result>(path: string): Promise<Result> {
@@ -281,6 +281,9 @@ export interface RemoteExportOptions extends schema.ExportOptions {
   /** Learns whose history the archive has, and whether there is one, before its first bytes. */
   readonly onStart?: ((subject: Subject) => void) | undefined;
 }
+
+/** An export waits at the hub for earlier ones. */
+const EXPORT_WAIT_MS = 3_600_000;
 
 function subjectOf(given: string, response: RemoteResponse): Subject {
   const person = response.header("concord-person");

@@ -80,6 +80,25 @@ test("a person's followers give way to those of another caller, over gRPC too", 
     .toEqual([1, 0]);
 });
 
+test("a lone caller's exports, downloads and uploads wait for each other", async () => {
+  const { shares, url, grpcAddress, asRoot } = await serve({ transfers: new Pool(16 * MIB, "transfers") });
+  const upload = (text: string) => send(url, hub.token, "POST /v1/people/bob/files?name=a.txt&type=text/plain", text);
+  const { id } = (await upload("a".repeat(MIB / 2))).json;
+  const first = { caller: "user root", amount: 0, evict: () => undefined };
+  shares.transfers.take(first, 16 * MIB);
+  using client = grpcClient(grpcAddress, hub.token);
+  const statuses = Array.from({ length: 12 }, () => [
+    asRoot("GET /v1/people/nobody/export"),
+    asRoot(`GET /v1/people/bob/files/${String(id)}`),
+    upload("b").then(({ status }) => status),
+    client.call("Export", { person: "nobody" }).then(({ status }) => status),
+  ]);
+  expect(await asRoot("GET /v1/people/bob/messages")).toBe(200);
+  shares.transfers.release(first);
+  expect(new Set(await Promise.all(statuses.flat()))).toEqual(new Set([0, 200, 201]));
+  await expect.poll(() => shares.transfers.heldBy("user root")).toBe(0);
+});
+
 test("a person's unread responses hold back only their own requests, until they leave", async () => {
   const { shares, url, grpcAddress, asRoot } = await serve({ unread: new Pool(4 * MIB, "memory") });
   const session = connectHttp2(`http://${grpcAddress}`).on("error", () => undefined);
