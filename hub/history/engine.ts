@@ -66,6 +66,8 @@ export class Engine implements Backend {
   readonly followAll: (signal?: AbortSignal) => AllEvents;
   /** Switches the history to file format 2, and converts its files. */
   readonly convert: () => Promise<schema.ConversionReport>;
+  /** Runs what is left of the erasures in this hub's partitions. */
+  readonly finishErasures: () => Promise<void>;
   readonly #people: LoadedPeople;
   readonly #parts: AsyncDisposable;
   readonly #flusher: Flusher;
@@ -93,6 +95,7 @@ export class Engine implements Backend {
     const directory = (this.directory = new PeopleDirectory(people, runner, this.links));
     this.across = new Across(people, runner, this.#sql, directory);
     this.erasures = erasures;
+    this.finishErasures = () => eraser.finishAll();
     this.revocations = erasures.revocations;
     this.hubs = people.services.hubs;
     this.transfers = new FileTransfers(people, runner);
@@ -306,12 +309,14 @@ export class Engine implements Backend {
   }
 
   async #eraseOne(name: string, keepOptOut: boolean): Promise<ErasureReport> {
+    const isEnding = !keepOptOut && this.hubs.ownership.olderHubs("0.4.0").length === 0;
+    const erase = isEnding ? this.#owner.eraseWithOptOut : this.#owner.erase;
     // An owner of version 0.2.0 reports nothing.
-    const { keptOptOut, ...erased }: Partial<Erased> = await this.#owner.erase(this.pseudonymOf(name), name);
+    const { keptOptOut, ...erased }: Partial<Erased> = await erase(this.pseudonymOf(name), name);
     const { optOuts } = this.#people.services.keys;
     const isStored = (await optOuts.find(name)) !== undefined;
     if (isStored && !keepOptOut) await optOuts.remove([name]);
-    // A full store gets the hashes later, so they cannot be removed yet.
+    // With an older owner, a full store gets the hashes later, so they cannot be removed yet.
     const isKept = isStored ? keepOptOut : keptOptOut === true;
     return { person: name, found: true, ...erased, ...(isKept && { keptOptOut: true }), others: [] };
   }

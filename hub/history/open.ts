@@ -97,10 +97,12 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
   const hubs = new Hubs(membership ?? soleOwnership(partitions), membership && keys.derive("peers"), logger);
   const cleanup = new Cleanup(store, `${prefix}cleanup/`, folder, hubs.ownership);
   const ownsStore = options.store === undefined || holdsStore;
-  const erasures = parts.use(
-    await Erasures.open({ store, prefix, keys, folder, cleanup, logger }, { ownsStore, isNew }),
-  );
   const mentions = new Mentions({ store, prefix, keys });
+  const erasures = parts.use(
+    await Erasures.open({ store, prefix, keys, folder, cleanup, mentions, restores, logger }, { ownsStore, isNew }),
+  );
+  // A full store must still open. The background job tries again, and reports the error.
+  await erasures.replay().catch(ignore);
   if (isNew) await mentions.setComplete(true);
   const broadcast = new Broadcast();
   const people = await LoadedPeople.open({

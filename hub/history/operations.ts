@@ -48,6 +48,11 @@ export function defineOperations({ people, runner, directory, flusher, eraser, s
     runner.defineWrite(name, (person, { id, patch, ...options }: { id: string; patch: MessagePatch } & UpdateOptions) =>
       updateMessage(person, id, patch, options),
     );
+  const defineErase = (operation: string, endsOptOut: boolean) =>
+    runner.defineUse(operation, async (person, name: string | undefined) => {
+      const { cacheKey } = person;
+      return eraser.erase(person, name, endsOptOut).finally(() => sql.forget(cacheKey));
+    });
   return {
     append: runner.defineWrite("append", (person, { name, messages, ...options }: Append) =>
       appendMessages(person, name, messages, options),
@@ -68,10 +73,8 @@ export function defineOperations({ people, runner, directory, flusher, eraser, s
       sql.query(sourceOf(person), query, format, signal, caller),
     ),
     export: defineExport(people, runner, transfers, (pseudonym) => directory.find(pseudonym)),
-    erase: runner.defineUse("erase", async (person, name: string | undefined) => {
-      const { cacheKey } = person;
-      return eraser.erase(person, name).finally(() => sql.forget(cacheKey));
-    }),
+    erase: defineErase("erase", false),
+    eraseWithOptOut: defineErase("eraseWithOptOut", true),
     flush: hubs.atOwner("flush", flush, { isRepeatable: true }),
   };
 }

@@ -1,5 +1,5 @@
 import { dirname, join, resolve } from "node:path";
-import { mapInParallel } from "../../common/concurrency.ts";
+import { ignore, mapInParallel } from "../../common/concurrency.ts";
 import { ConcordError, invalidConfiguration } from "../../common/errors.ts";
 import { writeBytes } from "../../common/objects/folder-bytes.ts";
 import type { Folder } from "../../common/objects/location.ts";
@@ -9,9 +9,11 @@ import { Cleanup } from "./storage/cleanup.ts";
 import { Erasures } from "./erasure/erasures.ts";
 import { folderIdOf, ID_FILE } from "./keys/identity.ts";
 import type { PersonKey } from "./keys/keys.ts";
-import { markRestored } from "./keys/restores.ts";
+import { markRestored, Restores } from "./keys/restores.ts";
 import { copyFiles, filesIn, openFolder } from "./moving/copy.ts";
 import { openEngine } from "./open.ts";
+import { Mentions } from "./partition/mentions.ts";
+import { REMOVALS } from "./parquet/layout.ts";
 import { writeErasureMarker } from "./parquet/marker.ts";
 import { HISTORY, isErasureMarker, personIdOf } from "./backup/layout.ts";
 import { type Backup, type BackupSource, openBackup } from "./backup/open.ts";
@@ -50,6 +52,7 @@ const PROBLEMS_NAMED = 3;
 interface Checked extends Pick<Awaited<ReturnType<typeof verifyBackup>>, "paths" | "people"> {
   readonly backup: Backup;
   readonly history: Folder;
+  readonly current: Folder | undefined;
   readonly erasedIds: ReadonlySet<string | undefined>;
   readonly problems: Verification["problems"];
 }
@@ -67,14 +70,14 @@ export async function checkRestore(options: RestoreOptions, parts: AsyncDisposab
     if (isErasureMarker(path)) erasedIds.add(personIdOf(path));
   const problems = verification.problems.filter(({ file }) => !erasedIds.has(personIdOf(file.slice(HISTORY.length))));
   if (problems.length > 0 && options.allowDamage !== true) throw damagedError(backup, problems);
-  return { backup, history, paths, people, erasedIds, problems };
+  return { backup, history, current, paths, people, erasedIds, problems };
 }
 
 /** Verifies a backup, and restores it without the people who have been erased since. It can be repeated if it fails. */
 export async function restoreBackup(options: RestoreOptions): Promise<RestoreReport> {
   const { dataDir, cluster, encryptionKeyFile } = options;
   await using parts = new AsyncDisposableStack();
-  const { backup, history, paths, people, erasedIds, problems } = await checkRestore(options, parts);
+  const { backup, history, current, paths, people, erasedIds, problems } = await checkRestore(options, parts);
   const target = await (cluster === undefined
     ? directoryTarget(backup, dataDir, encryptionKeyFile, parts)
     : clusterTarget(backup, cluster, parts));
@@ -91,8 +94,16 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   const copied = await copyFiles(backup.history, history, wanted);
   // All markers stay, so that the restored folder can serve as the current one for an older backup.
   await mapInParallel([...erasedIds], (id = "") => writeErasureMarker(history, id));
+  const later = new Set(current === undefined ? [] : await Array.fromAsync(filesIn(current, REMOVALS)));
+  const saved = paths.filter((path) => path.startsWith(REMOVALS) && !unreadable.has(HISTORY + path));
+  await copyFiles(
+    backup.history,
+    history,
+    saved.filter((path) => !later.has(path)),
+  );
+  if (current !== undefined) await copyFiles(current, history, later);
   const erased = [...people.values()].filter(({ id }) => erasedIds.has(id));
-  if (erased.length > 0) await eraseAgain(backup, history, erased, options);
+  await eraseAgain(backup, history, erased, options);
 
   await markRestored(backup.store, backup.prefix);
   await target.write();
@@ -144,7 +155,7 @@ function damagedError({ folder }: Backup, problems: Verification["problems"]): C
   );
 }
 
-/** Runs the erasures on the keys in memory, so that an erased key never reaches a cluster. Nothing is sent. */
+/** Replays the removals on the keys in memory, so that an erased key never reaches a cluster. Nothing is sent. */
 async function eraseAgain(
   backup: Backup,
   history: Folder,
@@ -152,28 +163,15 @@ async function eraseAgain(
   { prefix, encryptionKeyFile, encryption, env }: RestoreOptions,
 ): Promise<void> {
   const { store, keys, identity } = backup;
-  if (identity.kafka !== undefined && keys !== undefined) {
-    // A history cannot be opened without its topic, so only the keys go here. The first hub finishes the erasures.
-    const cleanup = new Cleanup(store, `${backup.prefix}cleanup/`, history, soleOwnership(1));
-    await using erasures = new Erasures({
-      store,
-      prefix: backup.prefix,
-      keys,
-      folder: history,
-      logger: undefined,
-      cleanup,
-    });
-    for (const key of erased) {
-      const {
-        name,
-        id,
-        profile: { links },
-      } = key;
-      const record = erasures.writesOf({ name, personId: id, isExpired: false, timeMs: Date.now(), links }, key);
-      await store.txn({ then: [keys.deletion(keys.pseudonymOf(name)), ...record] });
-    }
-    return;
-  }
+  if (keys === undefined) return;
+  // The floor of this restore separates the restored messages from those that will be written afterwards.
+  await markRestored(store, backup.prefix);
+  const restores = await Restores.open(store, backup.prefix);
+  const parts = { store, prefix: backup.prefix, keys, folder: history, logger: undefined, restores };
+  const cleanup = new Cleanup(store, `${backup.prefix}cleanup/`, history, soleOwnership(1));
+  await using erasures = new Erasures({ ...parts, cleanup, mentions: new Mentions(parts) });
+  // A history cannot be opened without its topic, so the first hub finishes the erasures.
+  if (!(await erasures.replay(erased)) || identity.kafka !== undefined) return;
   const engine = await openEngine({
     store,
     prefix,
@@ -187,9 +185,7 @@ async function eraseAgain(
       location: (name) => (name === ID_FILE ? backup.history : folder).location(name),
     }),
   });
-  try {
-    for (const { name } of erased) await engine.erase(name, { linked: false });
-  } finally {
-    await engine.close();
-  }
+  // The tasks stay in the store, so the first hub does whatever fails here.
+  await engine.finishErasures().catch(ignore);
+  await engine.close();
 }

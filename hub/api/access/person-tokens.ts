@@ -51,7 +51,10 @@ export class PersonTokens {
     const exp = Math.ceil(Date.now() / 1000) + ttlSeconds;
     // The token records the last erasure instead of its own time, so that no clock can make it look newer.
     const erased = await this.#revocations.lastErasureOf(person)(true);
-    const claims = { iss: OWN_ISSUER, sub: person, verbs, conversations, exp, jti: id, erased };
+    // Without aliases, nothing would tell the next holder of the name from this one.
+    const known = await this.#revocations.holderOf(person);
+    const holder = known?.[1] === undefined ? undefined : known;
+    const claims = { iss: OWN_ISSUER, sub: person, verbs, conversations, exp, jti: id, erased, holder };
     const header = { alg: "HS256", ...(conversations && { crit: Object.keys(LIMITED), ...LIMITED }) };
     const token = await new SignJWT(claims).setProtectedHeader(header).sign(this.#key, { crit: LIMITED });
     return { id, token, expiresAt: new Date(1000 * exp).toISOString() };
@@ -72,6 +75,7 @@ export class PersonTokens {
       const { url: issuer, audience } = provider;
       const options = { issuer, audience, requiredClaims, clockTolerance: PROVIDER_CLOCK_TOLERANCE_SECONDS };
       const { payload } = await jwtVerify(token, provider.keys, options);
+      if (payload.iat !== undefined) this.#revocations.noteIssued(1000 * payload.iat);
       return await this.#checked(callerOf(payload), payload, undefined);
     } catch (error) {
       if (ConcordError.is(error)) throw error;
@@ -104,15 +108,18 @@ export class PersonTokens {
   }
 
   /** @param knownErasure - the last erasure that the hub knew when it issued the token */
-  async #checked(caller: Caller, { iat, exp = 0 }: JWTPayload, knownErasure: unknown): Promise<Caller> {
+  async #checked(caller: Caller, { iat, exp = 0, holder }: JWTPayload, knownErasure: unknown): Promise<Caller> {
     const { person = "" } = caller;
     const lastErasure = this.#revocations.lastErasureOf(person);
     // Without `iat`, as in the tokens of release 0.2.0, a token counts as being as old as the hub's own can be.
-    const issuedMs = Math.min(Date.now(), 1000 * (iat ?? exp - TTL_SECONDS_MAX));
+    const issuedMs = iat === undefined ? Math.min(Date.now(), 1000 * (exp - TTL_SECONDS_MAX)) : 1000 * iat;
     const isRevokedBy = (erasedMs: number): boolean =>
       erasedMs > 0 && (knownErasure === undefined ? issuedMs <= erasedMs : knownErasure !== erasedMs);
     const check: ErasureCheck = async (isExact) => {
       if ((isExact || isRevokedBy(await lastErasure(false))) && isRevokedBy(await lastErasure(true))) throw revoked();
+      // The retention revokes no token, but the history that follows may be that of the number's next holder.
+      if (knownErasure === undefined || !Array.isArray(holder)) return;
+      if ((await this.#revocations.holderOf(person))?.some((hash) => holder.includes(hash)) === false) throw revoked();
     };
     await check(false);
     if (knownErasure === undefined && (await this.#revocations.mayHaveChangedOwner(person, issuedMs))) throw revoked();

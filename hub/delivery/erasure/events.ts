@@ -7,7 +7,7 @@ import { encodeTask, type Task, tasksBetween } from "../queue/backlog.ts";
 // Removes an erased person from the events of other histories. An event that remains keeps its id and its place.
 
 /** Returns the message itself to leave its event alone, and undefined to drop it. */
-export type Edit = (message: Message) => Message | undefined | Promise<Message | undefined>;
+export type Edit = (message: Message, key: PersonKey) => Message | undefined | Promise<Message | undefined>;
 
 /** Edits the waiting events of a history that this hub owns, and saves them. */
 export async function editWaiting(context: Context, pseudonym: string, key: PersonKey, edit: Edit): Promise<void> {
@@ -56,7 +56,7 @@ async function edited(key: PersonKey, payload: Task["payload"], edit: Edit): Pro
   const change = payload && changeIn(key, payload);
   if (change === undefined) return payload;
   const { type, timeMs } = change;
-  const message = await edit(change.message);
+  const message = await edit(change.message, key);
   // The record of a deletion lists the members although its message does not, and no event needs them.
   if (message === change.message && message.copyTo?.length === change.copyTo?.length) return payload;
   return message && encrypt(key.cipher, "journal", JSON.stringify({ type, timeMs, message }));

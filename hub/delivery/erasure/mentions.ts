@@ -1,5 +1,5 @@
 import { LRUCache } from "lru-cache";
-import { type Engine, isNotFound, type Message } from "../../history/internal.ts";
+import { type Engine, type Extent, isNotFound, type Message, type PersonKey } from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { channelOf } from "../accounts/address-resolver.ts";
 import { PHONE_NUMBER } from "../anonymous.ts";
@@ -7,10 +7,20 @@ import { isName, OVERFLOW_FILE } from "../storable.ts";
 
 /** Identifies an erased person on their channel. */
 export interface Wanted {
+  /** Only the prefix of the channel, if the name is known only as a pseudonym in `aliases`. */
   readonly name: string;
   /** The pseudonyms of their other addresses, which are not stored in any other form. */
   readonly aliases: readonly string[];
+  /** See `Removed`. A hub of an older release passes neither. */
+  readonly extent?: Extent;
+  readonly otherwise?: number;
 }
+
+export const extentKeyOf = ({ id }: Pick<PersonKey, "id">): string => id.slice(0, 12);
+
+/** Returns the last position in a history that was written before the erasure. */
+export const lastErasedIn = (key: PersonKey, { extent, otherwise = Infinity }: Wanted): number =>
+  extent?.[extentKeyOf(key)] ?? otherwise;
 
 /** Matches the strings of JSON, also when it is quoted inside other JSON. */
 const QUOTED = /(?<=")[^"\\]{1,256}(?=\\*")/g;
@@ -22,17 +32,19 @@ const digitsOf = (text: string): string => text.replace(/\D/g, "");
 /** Finds a person in the messages of a group chat or an account. It relies on no field of any channel's JSON. */
 export class Mentions {
   readonly #engine: Engine;
+  readonly #wanted: Wanted;
   readonly #channel: string;
   readonly #addresses: ReadonlySet<string>;
   readonly #aliases: ReadonlySet<string>;
   readonly #isAlias = new LRUCache<string, boolean>({ max: 10_000, memoMethod: (text) => this.#hashesToAlias(text) });
 
-  constructor(engine: Engine, { name, aliases }: Wanted) {
+  constructor(engine: Engine, wanted: Wanted) {
+    const { name, aliases } = (this.#wanted = wanted);
     this.#engine = engine;
     this.#channel = channelOf(name);
     const address = name.slice(this.#channel.length);
     const isNumber = address.match(PHONE_NUMBER)?.[0] === address;
-    this.#addresses = new Set(isNumber ? [address, digitsOf(address)] : [address]);
+    this.#addresses = new Set(isNumber ? [address, digitsOf(address)] : [address].filter(Boolean));
     this.#aliases = new Set(aliases);
   }
 
@@ -44,7 +56,8 @@ export class Mentions {
    * Returns the message without the person: itself if it does not name them, and undefined if it must be deleted.
    * Another member's message loses only its quote of them, and the contact cards and JSON that name them.
    */
-  async removedFrom(message: Message): Promise<Message | undefined> {
+  async removedFrom(message: Message, key: PersonKey): Promise<Message | undefined> {
+    if (message.position > lastErasedIn(key, this.#wanted)) return message;
     await personSlice("mentions");
     if (this.isAddress(message.sender) || (await this.#isInOverflow(message))) return undefined;
     const { quote, ...unquoted } = message;
@@ -86,6 +99,7 @@ export class Mentions {
   }
 
   #hashesToAlias(text: string): boolean {
-    return isName(this.#channel + text) && this.#aliases.has(this.#engine.pseudonymOf(this.#channel + text));
+    const names = (/^\d{7,}$/.test(text) ? [text, `+${text}`] : [text]).map((each) => this.#channel + each);
+    return names.some((name) => isName(name) && this.#aliases.has(this.#engine.pseudonymOf(name)));
   }
 }

@@ -1,7 +1,10 @@
-import { mapInParallel } from "../../../common/concurrency.ts";
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import {
   attachmentsOf,
+  damagedFilesOf,
   deletedMessage,
+  type Extent,
+  type Forgotten,
   type ForPerson,
   isDamaged,
   isLive,
@@ -15,18 +18,25 @@ import { type Context, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
 import { editFailed, editWaiting } from "./events.ts";
-import { Mentions, type Wanted } from "./mentions.ts";
+import { extentKeyOf, lastErasedIn, Mentions, type Wanted } from "./mentions.ts";
 import { readableBlocks } from "../restore/rows.ts";
 
 const ACCOUNT = "account:";
 /** Only a message with one of these fields can name someone other than the owner of its history. */
 const MAY_NAME_OTHERS = /"(sender|native|files|contacts)":/;
 
+/** An extent must fit into a row of the store. */
+const EXTENT_MAX = 5000;
+
 /** The result of searching one history. */
 interface Searched {
   readonly changed: number;
   /** The journal may still have earlier versions of its messages. */
   readonly isInJournal: boolean;
+  /** The digests of the deleted messages. A hub of an older release reports none. */
+  readonly events?: readonly string[];
+  /** Present if a file is damaged. It is the last position that a later search must cover. */
+  readonly damagedUpTo?: number | undefined;
 }
 
 /**
@@ -40,11 +50,13 @@ export class SharedHistories {
   /** The ids of the histories that this hub has listed since it took their partition. */
   readonly #listed = new WeakMap<Backlog, Set<string>>();
   readonly #searchOne: ForPerson<Wanted, Searched>;
+  readonly #lastChange: ForPerson<undefined, number>;
 
   constructor(context: Context) {
     this.#context = context;
     this.#prefix = `${context.prefix}shared/`;
     this.#searchOne = context.engine.runner.defineUse("searchShared", (person, wanted) => this.#search(person, wanted));
+    this.#lastChange = context.engine.runner.defineRead("lastChange", (person) => person.nextChange - 1);
   }
 
   consume({ pseudonym, personId, change: { message } }: Changed): void {
@@ -65,35 +77,60 @@ export class SharedHistories {
     return account === undefined || personAt(account, "") === channelOf(wanted.name);
   }
 
-  /** Removes a person from the histories of their channel and from their events. Counts the changes. */
-  async search(wanted: Wanted): Promise<number> {
+  /** Leaves out the histories that cannot be measured. An erasure covers all of their messages. */
+  async extentFor(name: string): Promise<Extent> {
+    const { engine, store } = this.#context;
+    const extent: Record<string, number> = {};
+    const rows = channelOf(name) === "" ? [] : await store.list({ prefix: this.#prefix });
+    const measure = async (pseudonym: string): Promise<void> => {
+      const key = await engine.keyOf(pseudonym);
+      if (key !== undefined && this.#mayName(key.name, { name, aliases: [] }))
+        extent[extentKeyOf(key)] = await this.#lastChange(pseudonym, undefined);
+    };
+    await mapInParallel(rows.slice(0, EXTENT_MAX), (row) => measure(row.text()).catch(ignore));
+    return extent;
+  }
+
+  /** Removes a person from the histories of their channel and from their events. */
+  async search(wanted: Wanted): Promise<Forgotten> {
     const { engine, store } = this.#context;
     const keys: PersonKey[] = [];
     const partitions = new Set<number>();
     const mentions = new Mentions(engine, wanted);
+    const [events, damaged, extent]: [string[], string[], Record<string, number>] = [[], [], {}];
     let total = 0;
     await mapInParallel(await store.list({ prefix: this.#prefix }), async (row) => {
       const pseudonym = row.text();
       try {
         const key = await engine.keyOf(pseudonym);
         if (key === undefined || this.#prefix + key.id !== row.key || !this.#mayName(key.name, wanted)) return;
+        if (lastErasedIn(key, wanted) === 0) return;
         if (mentions.isAddress(this.#ownerOf(key.name))) {
+          // The chat of a person whose name is unknown has a record of its own.
+          if (wanted.name === channelOf(wanted.name)) return;
           await engine.erase(key.name, { linked: false });
           total += 1;
           return;
         }
         keys.push(key);
-        const { changed, isInJournal } = await this.#searchOne(pseudonym, wanted);
+        const { changed, isInJournal, damagedUpTo, ...found } = await this.#searchOne(pseudonym, wanted);
+        events.push(...(found.events ?? []));
+        if (damagedUpTo !== undefined) {
+          damaged.push(pseudonym);
+          extent[extentKeyOf(key)] = damagedUpTo;
+        }
         total += changed;
         if (isInJournal) partitions.add(engine.hubs.partitionOf(pseudonym));
       } catch (error) {
         // One damaged history must not keep everyone from being erased.
         if (!isDamaged(error)) throw error;
+        damaged.push(pseudonym);
+        extent[extentKeyOf({ id: row.key.slice(this.#prefix.length) })] = wanted.otherwise ?? 0;
       }
     });
-    await editFailed(this.#context, keys, (message) => mentions.removedFrom(message));
+    await editFailed(this.#context, keys, (...args) => mentions.removedFrom(...args));
     await mapInParallel([...partitions], (partition) => engine.flushPartition(partition));
-    return total;
+    return { changed: total, events, damaged, extent };
   }
 
   #isShared({ person, account, direction, address = "", sender = address, quote }: Message): boolean {
@@ -124,20 +161,23 @@ export class SharedHistories {
     const { key, pseudonym } = person;
     if (key === undefined) return { changed: 0, isInJournal: false };
     const mentions = new Mentions(engine, wanted);
+    const [events, upTo]: [string[], number] = [[], person.tail.changed];
     let changed = 0;
     for await (const rows of readableBlocks(person)) {
       const found = new Map<number, Message | undefined>();
       for (const row of rows.filter((each) => isLive(each) && MAY_NAME_OTHERS.test(each.json))) {
         const message = messageOf(row);
-        const rest = await mentions.removedFrom(message);
+        const rest = await mentions.removedFrom(message, key);
         if (rest !== message) found.set(row.position, rest);
+        if (rest === undefined) events.push(...engine.erasures.repeats.digestOf(message));
       }
       if (found.size > 0) await engine.runner.write(pseudonym, (locked) => commitAll(locked, key.id, found));
       changed += found.size;
     }
     // This also saves the feed's position, without which the journal cannot be trimmed.
-    await editWaiting(this.#context, pseudonym, key, (message) => mentions.removedFrom(message));
-    return { changed, isInJournal: changed > 0 || person.needs !== undefined };
+    await editWaiting(this.#context, pseudonym, key, (...args) => mentions.removedFrom(...args));
+    const damagedUpTo = damagedFilesOf(person).length > 0 ? upTo : undefined;
+    return { changed, isInJournal: changed > 0 || person.needs !== undefined, events, damagedUpTo };
   }
 }
 

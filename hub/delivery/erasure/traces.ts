@@ -2,9 +2,9 @@ import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { ChannelEvent } from "../../connectors/connector.ts";
-import type { Dependents, ForPerson, Person, Removed } from "../../history/internal.ts";
+import type { Dependents, Extent, Forgotten, ForPerson, Person, Removed } from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import { channelOf } from "../accounts/address-resolver.ts";
+import { channelOf, personAt } from "../accounts/address-resolver.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Task } from "../queue/backlog.ts";
 import { pagesBelow } from "../queue/rows.ts";
@@ -58,8 +58,14 @@ export class Traces implements Dependents {
     return !backlog.claim.isValid || has("webhook", person.key?.id) || has("early", person.pseudonym);
   }
 
-  async forget({ name, personId, isExpired, mentionedIn = [] }: Removed): Promise<number> {
+  extentFor(name: string): Promise<Extent> {
+    return this.#parts.shared.extentFor(name);
+  }
+
+  async forget(removed: Removed): Promise<Forgotten | undefined> {
     const { engine, resolver } = this.#context;
+    const { name = this.#channelBehind(removed.channel), personId, isExpired, mentionedIn = [] } = removed;
+    const { addresses, extent, otherwise } = removed;
     if (personId !== undefined) {
       await this.#dropTasks(engine.pseudonymOf(name), personId);
       // The retention removes nobody who has a waiting message, and a hub of 0.2.0 has no parked ones.
@@ -67,15 +73,30 @@ export class Traces implements Dependents {
         await this.#dropParked(engine.pseudonymOf(name), personId);
       await Promise.all([this.#removeFailed(personId), this.#parts.shared.remove(personId)]);
     }
-    await this.#removeFromGroups(name, mentionedIn);
+    if (removed.name !== undefined) await this.#removeFromGroups(name, mentionedIn);
     this.hasExpiredAliases ||= isExpired;
-    if (isExpired || channelOf(name) === "") return 0;
-    const wanted = { name, aliases: personId === undefined ? [] : await resolver.aliasesOf(personId) };
-    await engine.hubs.forEachPartition((partition) => this.#prepare(partition, { ...wanted, partition }));
-    const changed = await this.#parts.shared.search(wanted);
+    if (isExpired || channelOf(name) === "") return undefined;
+    const aliases = personId === undefined ? [] : await resolver.aliasesOf(personId);
+    const wanted = { name, aliases: [...aliases, ...addresses], extent, otherwise };
+    // After a repair, the waiting events are those of whoever has the name now.
+    if (otherwise > 0)
+      await engine.hubs.forEachPartition((partition) =>
+        this.#prepare(partition, { name, aliases: wanted.aliases, partition }),
+      );
+    const found = await this.#parts.shared.search(wanted);
     // The aliases go last, because a repeat needs them.
-    if (personId !== undefined) await resolver.unlink(name, personId, wanted.aliases);
-    return changed;
+    if (personId !== undefined) await resolver.unlink(name, personId, aliases);
+    return found;
+  }
+
+  /** Returns the prefix of names that has this pseudonym, or an empty string if no channel has it. */
+  #channelBehind(pseudonym: string | undefined): string {
+    const { engine, accounts } = this.#context;
+    const prefixes = [
+      ...accounts.all().map((each) => personAt(each, "")),
+      ...accounts.connectors.map(({ name }) => `${name}:`),
+    ];
+    return prefixes.find((prefix) => engine.pseudonymOf(prefix) === pseudonym) ?? "";
   }
 
   /** Removes a name from the events of groups and their members. The history has done so for their messages. */

@@ -32,6 +32,7 @@ import {
   rowAt,
 } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
+import { personAt } from "../accounts/address-resolver.ts";
 import { plainWords } from "../accounts/words.ts";
 import { commitProgress, commitStep, type Progress, rankOf } from "../progress.ts";
 import { type Reference, referenceTo, roundOf } from "../reference.ts";
@@ -231,7 +232,7 @@ export class Conversation {
       ...(synced && status === "failed" && { error: { reason: "channel" } }),
     };
     // The content is a new message, because an application may have replied to the placeholder under its id.
-    if (row === undefined && type === "received" && synced !== true) await this.#obey(input, timeMs);
+    if (row === undefined && type === "received" && synced !== true) await this.#obey(input, event);
     if (row === undefined) this.#commit(synced && type !== "deleted" ? "stored" : type, id, input);
     if (replaced !== undefined) commitDeletion(this.#person, replaced);
   }
@@ -240,12 +241,17 @@ export class Conversation {
    * Applies an account's opt-out words. This comes before the message is stored, because a repeat of the event would
    * otherwise find the message and skip this step. In a group, one member does not speak for the others.
    */
-  async #obey({ text, address, sender = address }: MessageInput, timeMs: number | undefined): Promise<void> {
+  async #obey({ text, address, sender = address }: MessageInput, event: ChannelEvent): Promise<void> {
     const { optOutWords, optInWords } = this.#account;
     if (text === undefined || sender !== address || optOutWords.size + optInWords.size === 0) return;
     const words = plainWords(text);
-    if (optOutWords.has(words)) await optOut(this.#person, "word", timeMs);
-    else if (optInWords.has(words)) await optIn(this.#person, "word", timeMs);
+    if (optOutWords.has(words)) await optOut(this.#person, "word", event.timeMs);
+    else if (optInWords.has(words)) await this.#optIn(event);
+  }
+
+  #optIn({ address, aliases = [], timeMs }: ChannelEvent): Promise<void> {
+    const names = [address ?? [], aliases].flat().map((each) => personAt(this.#account, each));
+    return optIn(this.#person, timeMs, names);
   }
 
   async #placeFor(address: string, key: string | undefined): Promise<{ id: string; row: Row | undefined }> {
@@ -261,11 +267,13 @@ export class Conversation {
     return { id: row?.id ?? id, row };
   }
 
-  async #notice({ address, channelId, native, timeMs, needsHistory, optedOut }: Notice): Promise<void> {
+  async #notice(notice: Notice): Promise<void> {
+    const { address, channelId, native, timeMs, needsHistory, optedOut } = notice;
     if (needsHistory === true && this.#person.key === undefined) return;
     const id = await this.#idFor("notice", JSON.stringify(native));
     if ((await findRow(this.#person, id)) !== undefined) return;
-    if (optedOut !== undefined && address) await (optedOut ? optOut : optIn)(this.#person, "channel", timeMs);
+    if (optedOut !== undefined && address)
+      await (optedOut ? optOut(this.#person, "channel", timeMs) : this.#optIn(notice));
     const content = await this.#contentOf({ channelId, native });
     this.#commit("stored", id, { role: "system", time: timeOf(timeMs), ...(address && { address }), ...content });
   }

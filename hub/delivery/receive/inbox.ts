@@ -19,6 +19,7 @@ import type { Call, Sender } from "../send/sender.ts";
 import { anonymous, SAME_DIGITS } from "../anonymous.ts";
 import { SetAside } from "./set-aside.ts";
 import { DELIVERIES } from "../telemetry.ts";
+import { isErasedRepeat } from "./repeats.ts";
 import { erasedAmong, isUnplaced, PLACEHOLDER_WAIT_MS, placeholderAliasOf } from "./sync.ts";
 
 /** A large hook is applied in slices of this many events, so that other requests run in between. */
@@ -225,7 +226,11 @@ export class Inbox {
     let isErased: (event: ChannelEvent) => boolean = () => false;
     const written = engine.runner.write(pseudonym, async (person) => {
       const conversation = new Conversation(person, name, account);
-      if (synced.length > 0) isErased = await erasedAmong(engine, account, name, synced);
+      const isOld = synced.length > 0 ? await erasedAmong(engine, account, name, synced) : undefined;
+      const erased = routed.filter(
+        ({ event }) => isOld?.(event) === true || isErasedRepeat(engine, account, person, event),
+      );
+      if (erased.length > 0) isErased = (event) => erased.some((each) => each.event === event);
       this.setAside.checkNoneWaits(account.name, person);
       for (const { event, reference } of routed) {
         // One receipt can cover thousands of messages.

@@ -4,7 +4,7 @@ import type { BackupLocation, Folder } from "../../../common/objects/location.ts
 import { packed, unpacked } from "../../../common/objects/packing.ts";
 import { Measured } from "../../../node/backup/snapshot-file.ts";
 import type { Entry } from "../moving/copy.ts";
-import { ERASED } from "../parquet/layout.ts";
+import { ERASED, REMOVALS } from "../parquet/layout.ts";
 
 // The files of a backup, and the format of its two lists.
 
@@ -37,6 +37,7 @@ const NEWLINE = 0x0a;
 /** Returns the id of the person to whom a file of the history belongs. */
 export const personIdOf = (path: string): string | undefined => PERSON_FILE.exec(path)?.[1];
 export const isErasureMarker = (path: string): boolean => path.endsWith(`/${ERASED}`);
+export const isAboutRemoval = (path: string): boolean => isErasureMarker(path) || path.startsWith(REMOVALS);
 
 /** Writes one line of JSON for each item. The last line is a checksum of the others. */
 export async function writeList(folder: Folder, path: string, items: AsyncIterable<object>): Promise<SavedFile> {

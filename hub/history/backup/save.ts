@@ -6,11 +6,12 @@ import { type Folder, locationError } from "../../../common/objects/location.ts"
 import { ID_FILE, readIdentity } from "../keys/identity.ts";
 import type { BackupReport, BackupRequest } from "../model/schema.ts";
 import { batchesOf, filesIn, isBucket, openFolder } from "../moving/copy.ts";
+import { REMOVALS } from "../parquet/layout.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Runner } from "../partition/runner.ts";
 import type { Services } from "../partition/services.ts";
 import { FileChecker } from "./check.ts";
-import { type CheckedFile, HISTORY, isErasureMarker, MANIFEST, writeList } from "./layout.ts";
+import { type CheckedFile, HISTORY, isAboutRemoval, MANIFEST, writeList } from "./layout.ts";
 import { copyPerson, liveFilesOf, type PersonCopy } from "./save-files.ts";
 import { type JournalEnd, saveKeys } from "./save-keys.ts";
 import { Series } from "./series.ts";
@@ -83,7 +84,7 @@ async function backUp(
   const report = { people: 0, files: 1, bytes: 0, damagedFiles: [] as string[] };
   const checker = new FileChecker(folder, { copy: (path, bytes) => target.location(HISTORY + path).write(bytes) });
   const listed = ({ path, ...file }: CheckedFile): CheckedFile => {
-    if (file.bytes !== undefined && !isErasureMarker(path)) report.files += 1;
+    if (file.bytes !== undefined && !isAboutRemoval(path)) report.files += 1;
     report.bytes += file.bytes ?? 0;
     if (file.problem !== undefined) {
       report.damagedFiles.push(path);
@@ -105,10 +106,11 @@ async function backUp(
       }
       after = page.at(-1);
     }
-    // The markers come last, because the snapshot has the key of anyone who has been erased since it was saved.
+    // The markers and records come last, because the snapshot has the key of anyone who has been erased since it was saved.
     await cleanup.finishAll();
-    for await (const paths of batchesOf(filesIn(folder, "messages/")))
-      yield* (await mapInParallel(paths.filter(isErasureMarker), (path) => checker.check(path))).map(listed);
+    for (const below of ["messages/", REMOVALS])
+      for await (const paths of batchesOf(filesIn(folder, below)))
+        yield* (await mapInParallel(paths.filter(isAboutRemoval), (path) => checker.check(path))).map(listed);
   }
   await writeList(target, MANIFEST, copyAll());
   // The saved keys would let a version open the backup that cannot read its files.

@@ -1,20 +1,26 @@
-import { mapInParallel } from "../../../common/concurrency.ts";
+import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
+import { gathered } from "../../cluster/hubs.ts";
 import { isLive } from "../model/row.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Groups } from "../partition/groups.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import { feedPositionOf } from "../partition/positions.ts";
-import { summaryOf } from "../partition/reads.ts";
-import type { Runner } from "../partition/runner.ts";
+import { damagedFilesOf, summaryOf } from "../partition/reads.ts";
+import type { ForPerson, Runner } from "../partition/runner.ts";
+import type { Forgotten, Removed } from "../partition/services.ts";
 import type { Links } from "../people/links.ts";
-import type { Erasure, Erasures } from "./erasures.ts";
+import type { Erasure, Erasures, Request } from "./erasures.ts";
 import type { Flusher } from "../files/flusher.ts";
-import { Redaction } from "./redaction.ts";
+import type { Removal } from "./records.ts";
+import { Redaction, unreadableFor } from "./redaction.ts";
+import { EVENTS_MAX } from "./repeats.ts";
 
 /** A request waits this long for the traces in other histories. If they take longer, they go in the background. */
 const TRACES_WAIT_MS = 15_000;
+/** An erasure waits this long for each step that needs other hubs, and then goes on without them. */
+const OTHER_HUBS_MS = 3000;
 const BATCH_ERASURES = 1000;
 
 /** What an erasure has removed. */
@@ -36,10 +42,14 @@ export class Eraser {
   readonly #groups: Groups;
   readonly #redaction: Redaction;
   readonly #links: Links;
-  /** The names whose erasure a request is finishing, which the background job leaves alone. */
+  /** Returns the names of a history's damaged files. It reads only the given ones again. */
+  readonly #damageIn: ForPerson<readonly string[], string[]>;
+  readonly #announce: (removal: Removal) => Promise<void>[];
+  readonly #finishingAll = new Mutex();
+  /** The pseudonyms whose erasure a request is finishing, which the background job leaves alone. */
   readonly #finishing = new Set<string>();
-  /** The ids of the histories whose erasure lacks only the delivery's part. */
-  readonly #awaitingDelivery = new Set<string | undefined>();
+  /** The ids of the removals that lack only the delivery's part. */
+  readonly #awaitingDelivery = new Set<string>();
 
   constructor(
     people: LoadedPeople,
@@ -54,31 +64,44 @@ export class Eraser {
     this.#links = links;
     this.#groups = groups;
     this.#redaction = new Redaction(people, runner, flusher, groups);
+    this.#damageIn = runner.defineUse("damageIn", async (person, names) => {
+      for (const file of person.files) if (names.includes(file.name)) await unreadableFor(person)(file);
+      return damagedFilesOf(person).map(({ name }) => name);
+    });
+    this.#announce = people.services.hubs.atEach("removal", (removal) => {
+      erasures.repeats.add(removal);
+      return Promise.resolve();
+    });
   }
 
   /** @param name - is undefined if a hub of release 0.2.0 has passed the request on */
-  async erase(person: Person, name: string | undefined): Promise<Erased> {
-    const { cleanup } = this.#people.services;
+  async erase(person: Person, name: string | undefined, endsOptOut = false): Promise<Erased> {
+    const { cleanup, dependents } = this.#people.services;
+    const measuring = dependents?.extentFor(name ?? person.key?.name ?? "").catch(ignore);
+    const request = {
+      reason: "erased",
+      endsOptOut,
+      extent: (measuring && (await within(OTHER_HUBS_MS, measuring))) ?? undefined,
+    } as const;
     let counts: Omit<Erased, "found"> = { messages: 0, files: 0 };
     // New writes wait, because a busy group would otherwise always have copies to finish.
     const erasure = await person.admitting.run(() =>
       person.filing.run(async () => {
         counts = await countsOf(person);
-        return this.#deleteWhenCopied(person);
+        return this.#deleteWhenCopied(person, name, request);
       }),
     );
-    if (erasure?.personId !== undefined) {
+    if (endsOptOut) delete (counts as { keptOptOut?: true }).keptOptOut;
+    await gathered(this.#announce(erasure.removal), OTHER_HUBS_MS);
+    if (erasure.personId !== undefined) {
       await cleanup.finish(erasure.personId);
-      await this.#finishSoon([erasure]);
+      await this.#finishSoon(person.pseudonym, [erasure]);
       return { found: true, ...counts };
     }
     // This may be the retry of an erasure that could not finish, or someone whom only other histories name.
-    await this.erasures.revoke(person.pseudonym);
     await cleanup.finishAll();
-    const unfinished = await this.erasures.unfinished(person.pseudonym);
-    if (unfinished.length === 0 && name !== undefined)
-      unfinished.push({ name, personId: undefined, isExpired: false, timeMs: Date.now() });
-    return { found: (await this.#finishSoon(unfinished)) > 0, ...counts };
+    const earlier = (await this.erasures.unfinished(person.pseudonym)).filter(({ personId }) => personId !== undefined);
+    return { found: (await this.#finishSoon(person.pseudonym, [...earlier, erasure])) > 0, ...counts };
   }
 
   /** Removes a person whose messages have all expired. The background job finishes such removals in batches. */
@@ -87,26 +110,35 @@ export class Eraser {
     await person.filing.run(() =>
       person.copying.run(() =>
         person.writing.run(async () => {
-          if ((await hasNoMessages(person)) && !(await isNeeded(person))) await deleteKey(this.erasures, person, true);
+          if ((await hasNoMessages(person)) && !(await isNeeded(person)))
+            await this.#deleteKey(person, undefined, { reason: "expired" });
         }),
       ),
     );
   }
 
   /** Finishes the erasures in this hub's partitions that a failure, a restore or the retention has left. */
-  async finishAll(): Promise<void> {
-    const { cleanup, hubs, keys } = this.#people.services;
+  finishAll(): Promise<void> {
+    return this.#finishingAll.run(() => this.#finishAll());
+  }
+
+  async #finishAll(): Promise<void> {
+    const { cleanup, hubs } = this.#people.services;
     this.erasures.hasUnfinished = false;
     try {
       if (!(await this.erasures.saveDeferred())) this.erasures.hasUnfinished = true;
       await cleanup.finishAll();
+      if (await this.erasures.replay()) await cleanup.finishAll();
       if (this.#people.services.dependents !== undefined) this.#awaitingDelivery.clear();
-      const own = (await this.erasures.unfinished()).filter(
-        ({ name, personId }) =>
-          !this.#finishing.has(name) &&
-          !this.#awaitingDelivery.has(personId) &&
-          hubs.owns(hubs.partitionOf(keys.pseudonymOf(name))),
-      );
+      const own = [];
+      const damage = new Map<string, Promise<string[]>>();
+      for (const erasure of await this.erasures.unfinished()) {
+        const { id, pseudonym } = erasure.removal;
+        if (this.#finishing.has(pseudonym) || this.#awaitingDelivery.has(id) || !hubs.owns(hubs.partitionOf(pseudonym)))
+          continue;
+        if (await this.#isStillDamaged(erasure, damage)) this.erasures.hasUnfinished = true;
+        else own.push(erasure);
+      }
       while (own.length > 0) await this.#finish(own.splice(0, BATCH_ERASURES));
       if (this.#awaitingDelivery.size > 0) this.erasures.hasUnfinished = true;
     } catch (error) {
@@ -115,26 +147,48 @@ export class Eraser {
     }
   }
 
-  async #deleteWhenCopied(person: Person): Promise<Erasure | undefined> {
+  /** @param known - the damage that this round has found, so that each file is read once however many erasures wait */
+  async #isStillDamaged({ damaged }: Erasure, known: Map<string, Promise<string[]>>): Promise<boolean> {
+    for (const [pseudonym, names] of Object.entries(damaged ?? {})) {
+      const question = [pseudonym, ...names].join();
+      if (!known.has(question)) known.set(question, this.#damageOf(pseudonym, names));
+      const found = (await known.get(question)) ?? [];
+      if (!names.every((name) => found.includes(name))) return false;
+    }
+    return damaged !== undefined;
+  }
+
+  /** A history that cannot be loaded counts as one file without a name. A hub of an older release reports nothing. */
+  #damageOf(pseudonym: string, names: readonly string[] = []): Promise<string[]> {
+    if (this.#people.services.hubs.ownership.olderHubs("0.4.0").length > 0) return Promise.resolve([...names]);
+    return this.#damageIn(pseudonym, names).catch((error: unknown) => {
+      if (!isDamaged(error)) throw error;
+      return [""];
+    });
+  }
+
+  async #deleteWhenCopied(person: Person, name: string | undefined, request: Request): Promise<Erasure> {
     for (;;) {
       // A copy that a group made or repeated after the erasure would bring the person back.
       await this.#groups.finishCopies();
       const result = await person.copying.run(() =>
         // A change that this group has accepted meanwhile must still reach its members.
-        person.writing.run(async () =>
-          person.tail.copies.length > 0 ? "again" : deleteKey(this.erasures, person, false),
-        ),
+        person.writing.run(async () => {
+          if (person.tail.copies.length > 0) return "again";
+          return this.#deleteKey(person, name, {
+            ...request,
+            ...(await this.erasures.repeats.describe(person).catch(ignore)),
+          });
+        }),
       );
       if (result !== "again") return result;
     }
   }
 
   /** Never rejects, because the person is gone, and the background job repeats what fails here. */
-  async #finishSoon(batch: readonly Erasure[]): Promise<number> {
+  async #finishSoon(pseudonym: string, batch: readonly Erasure[]): Promise<number> {
     const { logger } = this.#people.services;
-    const name = batch[0]?.name;
-    if (name === undefined) return 0;
-    this.#finishing.add(name);
+    this.#finishing.add(pseudonym);
     const finished = this.#finish(batch)
       .catch((error: unknown) => {
         const detail = (error as Error).message;
@@ -142,7 +196,7 @@ export class Eraser {
         this.erasures.hasUnfinished = true;
         return 0;
       })
-      .finally(() => this.#finishing.delete(name));
+      .finally(() => this.#finishing.delete(pseudonym));
     return (await within(TRACES_WAIT_MS, finished)) ?? 0;
   }
 
@@ -150,38 +204,83 @@ export class Eraser {
   async #finish(batch: readonly Erasure[]): Promise<number> {
     const { services } = this.#people;
     for (const { personId = "", links = [] } of batch) await this.#links.forget(personId, links);
-    const mentionedIn = await this.#redaction.run(batch);
-    const { dependents, hubs, keys } = services;
+    const { dependents, hubs, mentions } = services;
+    const names = new Map<Erasure, string>();
+    for (const erasure of batch) {
+      const { pseudonym } = erasure.removal;
+      const isSought = erasure.addresses?.includes(pseudonym) ?? true;
+      const name = erasure.name ?? (isSought ? await this.#redaction.nameOf(pseudonym) : undefined);
+      if (name !== undefined) names.set(erasure, name);
+    }
+    const mentionedIn = await this.#redaction.run([...names].map(([{ timeMs }, name]) => ({ name, timeMs })));
+    const holders = await mentions.holdersOf(batch.flatMap((each) => (each.isExpired ? [] : each.removal.pseudonym)));
     let changed = 0;
     const done = [];
     for (const erasure of batch) {
-      const { name, personId, isExpired } = erasure;
-      changed += (await dependents?.forget({ name, personId, isExpired, mentionedIn })) ?? 0;
+      const found = await dependents?.forget({ ...removedBy(erasure), name: names.get(erasure), mentionedIn });
+      changed += found?.changed ?? 0;
       // A library on the data of a hub leaves the delivery's part to the next start of that hub.
-      const number = hubs.partitionOf(keys.pseudonymOf(name));
-      if (dependents !== undefined || (await feedPositionOf(services, number)) === undefined) done.push(erasure);
-      else this.#awaitingDelivery.add(personId);
+      const number = hubs.partitionOf(erasure.removal.pseudonym);
+      if (dependents !== undefined || (await feedPositionOf(services, number)) === undefined)
+        done.push({ erasure, found });
+      else this.#awaitingDelivery.add(erasure.removal.id);
     }
     if (done.length === batch.length) await this.#redaction.finish(mentionedIn);
-    const hasRemoved = changed + mentionedIn.length > 0;
-    await mapInParallel(
-      done,
-      async (each) => (hasRemoved || each.personId !== undefined) && this.erasures.finish(each),
-    );
+    await mapInParallel(done, ({ erasure, found }) => this.#complete(erasure, found, [...holders.keys()]));
     return changed;
+  }
+
+  /** Adds the result of the search to the record. The task ends, unless files were too damaged to be searched. */
+  async #complete(erasure: Erasure, found: Forgotten | undefined, holders: readonly string[]): Promise<void> {
+    let { removal } = erasure;
+    if (found !== undefined && found.events.length + found.damaged.length > 0) {
+      const events = [...new Set([...(removal.events ?? []), ...found.events.slice(-EVENTS_MAX)])];
+      removal = { ...removal, events, extent: { ...found.extent, ...removal.extent } };
+      await gathered(this.#announce(removal), OTHER_HUBS_MS);
+    }
+    const damaged: Record<string, string[]> = {};
+    for (const pseudonym of erasure.isExpired ? [] : new Set([...holders, ...(found?.damaged ?? [])])) {
+      const names = await this.#damageOf(pseudonym);
+      // A file that has been repaired since the search must be searched all the same.
+      if (names.length > 0 || found?.damaged.includes(pseudonym) === true)
+        damaged[pseudonym] = names.length > 0 ? names : [""];
+    }
+    if (Object.keys(damaged).length === 0) return this.erasures.finish(erasure, removal);
+    this.#people.services.logger?.error("A damaged file may still name an erased person until it is repaired", {
+      event: "erasure.file_skipped",
+      detail: Object.values(damaged).flat().join(", "),
+    });
+    const { timeMs, floor, addresses } = erasure;
+    await this.erasures.finish(erasure, removal, { isExpired: false, timeMs, floor, addresses, removal, damaged });
+    this.erasures.hasUnfinished = true;
+  }
+
+  async #deleteKey(person: Person, name: string | undefined, request: Request): Promise<Erasure> {
+    const { pseudonym, partition } = person;
+    const { keys, files } = partition.services;
+    // The store can have a key that is not known here, if the response to its creation was lost.
+    const key = person.key ?? (await keys.find(pseudonym));
+    const erasure = await partition.changeFiles(() => this.erasures.remove(person, key, key?.name ?? name, request));
+    if (key === undefined) return erasure;
+    for (const file of person.files) files.forget(key, file.name);
+    person.clear();
+    return erasure;
   }
 }
 
-async function deleteKey(erasures: Erasures, person: Person, isExpired: boolean): Promise<Erasure | undefined> {
-  const { pseudonym, partition } = person;
-  const { keys, files } = partition.services;
-  // The store can have a key that is not known here, if the response to its creation was lost.
-  const key = person.key ?? (await keys.find(pseudonym));
-  if (key === undefined) return undefined;
-  const erasure = await partition.changeFiles(() => erasures.deleteKey(person, key, isExpired));
-  for (const { name } of person.files) files.forget(key, name);
-  person.clear();
-  return erasure;
+/** Tells the delivery whom to search for, and up to which message. */
+function removedBy(erasure: Erasure): Omit<Removed, "name"> {
+  const { personId, isExpired, removal, damaged, floor = Number.MAX_SAFE_INTEGER } = erasure;
+  const extent = Object.entries(removal.extent ?? {}).map(([id, last]) => [id, Math.min(last, floor)] as const);
+  return {
+    personId,
+    isExpired,
+    // While the name is known and no restore has intervened, the delivery's own aliases are the better source.
+    addresses: erasure.addresses ?? (erasure.name === undefined ? removal.addresses : []),
+    channel: removal.channel,
+    extent: Object.fromEntries(extent),
+    otherwise: damaged === undefined ? floor : 0,
+  };
 }
 
 /** Returns whether a history has no rows, not even of deleted messages. A new one may be waiting for its first upload. */

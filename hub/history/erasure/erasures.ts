@@ -1,5 +1,7 @@
+import { randomUUID } from "node:crypto";
 import { deserialize, serialize } from "node:v8";
-import { op } from "../../../node/client/store/operations.ts";
+import { ignore } from "../../../common/concurrency.ts";
+import { op, when } from "../../../node/client/store/operations.ts";
 import type { Operation } from "../../../node/contract/operations.ts";
 import { Concord } from "../../../node/index.ts";
 import { targetOfPartial } from "../../../common/objects/file-location.ts";
@@ -7,9 +9,12 @@ import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { isMissing } from "../../../common/objects/location.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
-import type { Activity, PersonKey } from "../keys/keys.ts";
-import type { KeyEraser, Removed, Services } from "../partition/services.ts";
+import type { PersonKey } from "../keys/keys.ts";
+import type { KeyEraser, Services } from "../partition/services.ts";
+import { holdersAmong } from "./holders.ts";
 import { Purge } from "./purge.ts";
+import { needsReplay, Records, type Removal } from "./records.ts";
+import { REPEATED_MS, Repeats } from "./repeats.ts";
 import { Revocations } from "./revocations.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { addressesOf } from "../partition/activity.ts";
@@ -17,39 +22,70 @@ import type { Person } from "../partition/person.ts";
 
 /** While the store is full, this folder has the writes of each erasure that the store could not take. */
 const DEFERRED = "erasures/";
+/** The prefixes of the tasks in the store. Release 0.3.0 reads the first, and needs a name in each of its rows. */
+const [NAMED, NAMELESS] = ["erasures/", "removing/"];
 
-type Parts = Pick<Services, "store" | "prefix" | "keys" | "folder" | "cleanup" | "logger">;
+type Parts = Pick<Services, "store" | "prefix" | "keys" | "folder" | "cleanup" | "mentions" | "restores" | "logger">;
 
-/** An erasure whose key is gone, but whose traces in other histories and in the delivery may remain. */
-export interface Erasure extends Pick<Removed, "name" | "personId" | "isExpired"> {
+/** The task of a removal whose key is gone, but whose traces in other histories and in the delivery may remain. */
+export interface Erasure {
+  /** Undefined for a person whom a restored store does not know, and while the task waits for a repair. */
+  readonly name?: string | undefined;
+  readonly personId?: string | undefined;
+  readonly isExpired: boolean;
   readonly timeMs: number;
   /** The links that the history had. The other histories still have their halves. */
   readonly links?: PersonKey["profile"]["links"];
+  readonly removal: Removal;
+  /** An older release has begun the task, so the removal has only its marker. */
+  readonly isUnrecorded?: boolean | undefined;
+  /** In a replay, the messages above this number were written after the restore. */
+  readonly floor?: number | undefined;
+  /** In a replay, the addresses that no other restored history has. */
+  readonly addresses?: readonly string[] | undefined;
+  /** The damaged files that are left to search, by the pseudonym of their history. */
+  readonly damaged?: Readonly<Record<string, readonly string[]>> | undefined;
 }
 
+/** What the caller of a removal knows beyond the person's key. */
+export type Request = Pick<Removal, "reason" | "extent" | "events" | "unread"> & { readonly endsOptOut?: boolean };
+
+/** Release 0.3.0 reads and writes this too, without `removal`. */
 interface Deferred {
   readonly pseudonym: string;
   readonly timeMs: number;
   readonly writes: Operation[];
+  readonly removal?: Removal;
 }
 
-/** Deletes people's keys, and keeps an encrypted record of each erasure until all of its steps are done. */
+/**
+ * Deletes people's keys, and keeps an encrypted task for each removal until all of its steps are done. The store also has
+ * a row for each record that it has applied, so the records without one are those that a restore has undone.
+ */
 export class Erasures implements KeyEraser {
   readonly revocations: Revocations;
+  readonly repeats: Repeats;
   /** Undefined if the store belongs to somebody else, who decides when it is compacted. */
   readonly purge: Purge | undefined;
   /** Whether this process knows of an erasure that it has not finished. */
   hasUnfinished = true;
   readonly #parts: Parts;
-  readonly #prefix: string;
-  /** The ids of the histories whose keys are being deleted. */
+  readonly #records: Records;
+  /** The names of the deferred files whose keys are being deleted. */
   readonly #deleting = new Set<string>();
+  /** The ids of the unfinished removals whose records this process has written. */
+  readonly #recorded = new Set<string>();
+  /** The pseudonyms whose removals have been deferred. */
+  readonly #held = new Set<string>();
   #mayHaveDeferred = true;
+  /** The restore after which the records were last replayed. */
+  #replayed: number | undefined;
 
   constructor(parts: Parts, purge?: Purge) {
     this.#parts = parts;
-    this.#prefix = `${parts.prefix}erasures/`;
+    this.#records = new Records(parts);
     this.purge = purge;
+    this.repeats = new Repeats(parts.keys.derive("repeats"));
     this.revocations = new Revocations(parts.store, `${parts.prefix}revoked/`, parts.keys);
   }
 
@@ -59,77 +95,96 @@ export class Erasures implements KeyEraser {
     return new Erasures(parts, isOwn ? await Purge.open(store, `${prefix}purged`, isNew, logger) : undefined);
   }
 
-  /** Deletes a person's key, which makes the erasure final. The same transaction records all that is left to do. */
-  async deleteKey(person: Person, key: PersonKey, isExpired: boolean): Promise<Erasure> {
-    const { pseudonym, partition } = person;
-    const { store, keys, folder } = this.#parts;
-    const erasure = { name: key.name, personId: key.id, isExpired, timeMs: Date.now(), links: key.profile.links };
-    const writes = [
-      await partition.fileStates.retire(person),
-      ...this.writesOf(erasure, key, person.key && person.activity),
-    ];
-    const deletions = [keys.deletion(pseudonym), partition.services.mentions.deletion(pseudonym)];
-    const commit = (operations: Operation[]): Promise<void> =>
-      this.#deletingData(operations, (all) => writeAsOwner(store, partition.claim, all)).catch((error: unknown) => {
-        // The memory of the partition cannot tell whether the key still exists.
-        if (!isStoreFull(error)) partition.fail(error);
-        throw error;
-      });
-    this.#deleting.add(key.id);
-    try {
-      await commit([...deletions, ...writes]);
-    } catch (error) {
-      if (!isStoreFull(error)) throw error;
-      // A full store accepts only deletions, so the rest of the transaction waits in the folder.
-      const deferred: Deferred = { pseudonym, timeMs: erasure.timeMs, writes };
-      await writeBytes(folder, DEFERRED + key.id, this.#encrypt(key.id, serialize(deferred).toString("base64")));
-      this.#mayHaveDeferred = true;
-      await commit(deletions);
-      this.revocations.hold(pseudonym, erasure.timeMs);
-    } finally {
-      this.#deleting.delete(key.id);
-      this.hasUnfinished = true;
-    }
-    return erasure;
+  /** Deletes a person's key, if there is one, which makes the removal final. The same transaction stores its task. */
+  async remove(
+    person: Person,
+    key: PersonKey | undefined,
+    name: string | undefined,
+    request: Request,
+  ): Promise<Erasure> {
+    const removal = await this.#describe(person.pseudonym, key, name, request, person.key && person.activity);
+    return this.#commit(person, key, taskOf(removal, key, name));
   }
 
-  /** Returns the writes that make a history finish an erasure once the person's key is deleted, and keep an opt-out. */
-  writesOf(
-    erasure: Erasure,
-    key: PersonKey,
-    activity: Activity = key.fileState?.activity ?? { messages: 0 },
-  ): Operation[] {
-    const { keys, cleanup } = this.#parts;
-    const pseudonym = keys.pseudonymOf(erasure.name);
-    const row = this.#rowOf(erasure);
-    const record = op.put(this.#prefix + row, this.#encrypt(row, JSON.stringify(erasure)));
-    const { optedOut } = key.profile;
-    const kept = optedOut === undefined ? [] : keys.optOuts.put(addressesOf({ key, activity }), optedOut);
-    return [cleanup.erasure(key.id), this.revocations.put(pseudonym, erasure.timeMs), record, ...kept];
+  async deleteMarked(person: Person, key: PersonKey): Promise<void> {
+    await this.#commit(person, key, { ...taskOf(await this.#recordOf(key), key), floor: this.#floor });
   }
 
-  /** Revokes the tokens of a name that has no history. */
-  async revoke(pseudonym: string): Promise<void> {
-    await this.#parts.store.txn({ then: [this.revocations.put(pseudonym, Date.now())] }).catch((error: unknown) => {
-      if (!isStoreFull(error)) throw error;
-      this.revocations.hold(pseudonym, Date.now());
-    });
-  }
-
-  /** Returns the unfinished erasures of one pseudonym, or of all. */
-  async unfinished(pseudonym = ""): Promise<Erasure[]> {
-    const rows = await this.#parts.store.list({ prefix: this.#prefix + pseudonym });
-    return rows.flatMap(({ key, value }) => {
-      const json = this.#decrypt(key.slice(this.#prefix.length), value);
-      return json === undefined ? [] : [JSON.parse(json) as Erasure];
-    });
-  }
-
-  /** Deletes the record of an erasure, which is the last thing that names the person. */
-  async finish(erasure: Erasure): Promise<void> {
-    await this.#deletingData([op.delete(this.#prefix + this.#rowOf(erasure))], (then) =>
-      this.#parts.store.txn({ then }),
+  /**
+   * Applies the records that the store has missed, once after each restore, and remembers the recent ones.
+   * Returns whether it has stored tasks.
+   *
+   * @param marked - keys that must go too, because their folders have the marker
+   */
+  async replay(marked: readonly PersonKey[] = []): Promise<boolean> {
+    const { store, prefix, keys, folder, mentions, restores } = this.#parts;
+    const { floor } = restores;
+    if (this.#replayed === floor) return false;
+    // A removal that is running in another hub has its deferred file or its row before it has a record.
+    const ids = await this.#records.ids();
+    const deferred = new Set(await folder.list(DEFERRED));
+    const applied = await this.#applied();
+    const recent = await this.#records.read(
+      ids.filter((id) => (applied.get(id) ?? Infinity) > Date.now() - REPEATED_MS),
     );
+    for (const removal of recent) this.repeats.add(removal);
+    const missed = recent.filter(({ id, personId = id }) => !applied.has(id) && !deferred.has(personId));
+    const gone = new Set(missed.map(({ personId }) => personId));
+    for (const key of marked) if (!gone.has(key.id)) missed.unshift(await this.#recordOf(key));
+
+    const holders = await holdersAmong(keys, this.#records, missed);
+    for (const removal of missed) {
+      const { pseudonym } = removal;
+      const key = holders.keys.get(removal.personId);
+      // Somebody else can have had one of the addresses at the time of the backup.
+      const addresses = removal.addresses.filter((each) => !holders.taken.has(each));
+      const erasure = { ...taskOf(removal, key), addresses, floor: this.#floor };
+      const deletions = key === undefined ? [] : [keys.deletion(pseudonym), mentions.deletion(pseudonym)];
+      await this.#deletingData([...deletions, ...this.#writesOf(erasure)], (then) =>
+        store.txn({ if: [when.missing(`${prefix}removed/${removal.id}`)], then }),
+      );
+    }
+    this.#replayed = floor;
+    return missed.length > 0;
+  }
+
+  /** Returns the unfinished removals of one pseudonym, or of all. */
+  async unfinished(pseudonym = ""): Promise<Erasure[]> {
+    const { store, prefix, keys } = this.#parts;
+    const found: Erasure[] = [];
+    for (const below of [prefix + NAMED, prefix + NAMELESS])
+      for (const { key, value } of await store.list({ prefix: below + pseudonym })) {
+        const json = this.#decrypt(key.slice(below.length), value);
+        if (json === undefined) continue;
+        const task = JSON.parse(json) as Omit<Erasure, "removal"> & Partial<Erasure>;
+        const own = keys.pseudonymOf(task.name ?? "");
+        const { personId: id = own, name = "", timeMs } = task;
+        const older: Removal = {
+          id,
+          reason: "erased",
+          timeMs,
+          pseudonym: own,
+          addresses: [own],
+          channel: this.#channelOf(name),
+        };
+        found.push({ isUnrecorded: task.removal === undefined, removal: older, ...task });
+      }
+    return found;
+  }
+
+  /**
+   * Completes the record of a removal, and deletes its task, which is the last thing that names the person.
+   *
+   * @param rest - a task that takes its place, because files are damaged
+   */
+  async finish(erasure: Erasure, removal: Removal, rest?: Erasure): Promise<void> {
+    const isRecorded = this.#recorded.has(removal.id) && removal === erasure.removal;
+    if (!isRecorded && erasure.isUnrecorded !== true) await this.#records.save(removal);
+    const row = this.#rowOf(erasure).join("");
+    const writes = rest === undefined ? [] : [this.#put(rest)];
+    if (rest === undefined || erasure.name !== undefined) writes.push(op.delete(row));
+    await this.#deletingData(writes, (then) => this.#parts.store.txn({ then }));
+    this.#recorded.delete(removal.id);
   }
 
   /** Moves the deferred writes into the store. Returns false if it is still full. */
@@ -138,9 +193,18 @@ export class Erasures implements KeyEraser {
     this.#mayHaveDeferred = false;
     let isSaved = false;
     try {
+      const waiting = [];
+      for (const name of await this.#parts.folder.list(DEFERRED))
+        waiting.push({ name, ...(await this.#deferred(name)) });
+      // A later erasure can end the opt-out that an earlier one keeps.
+      waiting.sort((a, b) => (a.deferred?.timeMs ?? 0) - (b.deferred?.timeMs ?? 0));
       const outcomes = [];
-      for (const name of await this.#parts.folder.list(DEFERRED)) outcomes.push(await this.#saveDeferred(name));
-      return (isSaved = outcomes.every(Boolean));
+      for (const { name, deferred, isDamaged } of waiting)
+        outcomes.push(isDamaged || (await this.#saveDeferred(name, deferred)));
+      isSaved = outcomes.every(Boolean);
+      // The flag is set again if another removal has been deferred meanwhile.
+      if (isSaved && !(this.#mayHaveDeferred as boolean)) this.#parts.keys.optOuts.release();
+      return isSaved;
     } finally {
       if (!isSaved) this.#mayHaveDeferred = true;
     }
@@ -151,30 +215,145 @@ export class Erasures implements KeyEraser {
     await this.purge?.close();
   }
 
-  async #saveDeferred(personId: string): Promise<boolean> {
-    const { store, keys, folder, cleanup, logger } = this.#parts;
-    if (this.#deleting.has(personId.slice(0, 32))) return false;
-    const bytes = await readBytes(folder, DEFERRED + personId).catch((error: unknown) => {
+  /** Without a known restore, nothing tells which messages are newer than a replay. */
+  get #floor(): number | undefined {
+    return this.#parts.restores.floor === 0 ? undefined : this.#parts.restores.floor;
+  }
+
+  /** Returns the time of each record that the store has applied, by its id. */
+  async #applied(): Promise<Map<string, number>> {
+    const below = `${this.#parts.prefix}removed/`;
+    const applied = new Map<string, number>();
+    for (let after = ""; ;) {
+      const { rows } = await this.#parts.store.page({ from: `${below}${after}\0`, to: `${below}~` }, { limit: 1000 });
+      if (rows.length === 0) return applied;
+      for (const row of rows) applied.set((after = row.key.slice(below.length)), Number(row.text()));
+    }
+  }
+
+  /** A marker without a record is that of an older release, and stands for an erasure. */
+  async #recordOf(key: PersonKey): Promise<Removal> {
+    const pseudonym = this.#parts.keys.pseudonymOf(key.name);
+    return (await this.#records.find(key.id)) ?? this.#describe(pseudonym, key, key.name, { reason: "erased" });
+  }
+
+  async #describe(
+    pseudonym: string,
+    key: PersonKey | undefined,
+    name: string | undefined,
+    { endsOptOut = false, ...request }: Request,
+    activity = key?.fileState?.activity ?? { messages: 0 },
+  ): Promise<Removal> {
+    const { keys } = this.#parts;
+    const names = key === undefined ? [name ?? []].flat() : addressesOf({ key, activity });
+    const { optedOut: by, optedOutMs } = key?.profile ?? {};
+    // Replays apply the changes of an opt-out in the order of these times.
+    let timeMs = await this.revocations.nextMs(pseudonym);
+    if (endsOptOut || by !== undefined)
+      for (const each of names) timeMs = Math.max(timeMs, ((await keys.optOuts.read(each))?.removedMs ?? 0) + 1);
+    return {
+      ...request,
+      id: this.#records.idOf(key?.id ?? randomUUID()),
+      timeMs,
+      pseudonym,
+      addresses: names.map((each) => keys.pseudonymOf(each)),
+      channel: this.#channelOf(names[0] ?? ""),
+      personId: key?.id,
+      optOut: endsOptOut
+        ? await keys.optOuts.ending(names)
+        : by && keys.optOuts.keeping(names, { by, timeMs: optedOutMs }),
+    };
+  }
+
+  #channelOf(name: string): string {
+    return this.#parts.keys.pseudonymOf(name.slice(0, name.indexOf(":") + 1));
+  }
+
+  async #commit(person: Person, key: PersonKey | undefined, erasure: Erasure): Promise<Erasure> {
+    const { pseudonym, partition } = person;
+    const { store, keys, folder, mentions } = this.#parts;
+    const { removal, timeMs, personId: file = removal.id } = erasure;
+    const writes = [...(key ? [await partition.fileStates.retire(person)] : []), ...this.#writesOf(erasure)];
+    const deletions = [keys.deletion(pseudonym), mentions.deletion(pseudonym)];
+    const commit = (operations: Operation[]): Promise<void> =>
+      this.#deletingData(operations, (all) => writeAsOwner(store, partition.claim, all)).catch((error: unknown) => {
+        // The memory of the partition cannot tell whether the key still exists.
+        if (!isStoreFull(error)) partition.fail(error);
+        throw error;
+      });
+    // The writes of an earlier removal of this name must not follow these.
+    if (this.#held.delete(pseudonym)) await this.saveDeferred().catch(ignore);
+    this.#deleting.add(file);
+    try {
+      await commit([...deletions, ...writes]);
+    } catch (error) {
+      if (!isStoreFull(error)) throw error;
+      // A full store accepts only deletions, so the rest of the transaction waits in the folder.
+      const deferred: Deferred = { pseudonym, timeMs, writes, removal };
+      await writeBytes(folder, DEFERRED + file, this.#encrypt(file, serialize(deferred).toString("base64")));
+      this.#mayHaveDeferred = true;
+      await commit(deletions);
+      this.#hold(deferred);
+    } finally {
+      this.#deleting.delete(file);
+      this.hasUnfinished = true;
+    }
+    this.repeats.add(removal);
+    // A full disk must not fail the erasure. The task has the record, and does not finish without writing it.
+    await this.#records.save(removal).then(() => this.#recorded.add(removal.id), ignore);
+    return erasure;
+  }
+
+  /** Returns the writes that belong in the transaction which deletes a key. */
+  #writesOf(erasure: Erasure): Operation[] {
+    const { prefix, keys, cleanup } = this.#parts;
+    const { removal, personId, isExpired, addresses = [] } = erasure;
+    const { id, pseudonym, timeMs, optOut } = removal;
+    const revoked = new Map((isExpired ? [] : [pseudonym, ...addresses]).map((each) => [each.slice(0, 8), each]));
+    return [
+      ...(isExpired && personId === undefined ? [] : [this.#put(erasure)]),
+      ...(personId === undefined ? [] : [cleanup.erasure(personId)]),
+      ...(needsReplay(removal) ? [op.put(`${prefix}removed/${id}`, String(timeMs))] : []),
+      ...[...revoked.values()].map((each) => this.revocations.put(each, timeMs)),
+      ...(optOut === undefined ? [] : keys.optOuts.writesOf(optOut, timeMs)),
+    ];
+  }
+
+  /** Applies in this process what a full store has not taken yet. */
+  #hold({ pseudonym, timeMs, removal }: Deferred): void {
+    this.#held.add(pseudonym);
+    if (removal?.reason !== "expired") this.revocations.hold(pseudonym, timeMs);
+    if (removal?.optOut !== undefined) this.#parts.keys.optOuts.hold(removal.optOut, timeMs);
+  }
+
+  async #deferred(name: string): Promise<{ deferred?: Deferred; isDamaged: boolean }> {
+    const { folder, logger } = this.#parts;
+    const bytes = await readBytes(folder, DEFERRED + name).catch((error: unknown) => {
       if (!isMissing(error)) throw error;
     });
-    const text = bytes && this.#decrypt(personId, bytes);
-    if (bytes !== undefined && text === undefined && targetOfPartial(personId) === undefined) {
+    const text = bytes && this.#decrypt(name, bytes);
+    if (text !== undefined) return { deferred: deserialize(Buffer.from(text, "base64")) as Deferred, isDamaged: false };
+    const isDamaged = bytes !== undefined && targetOfPartial(name) === undefined;
+    if (isDamaged)
       logger?.error(
         "The rest of an erasure is damaged. The person's key is gone, but their files and mentions may remain. " +
-          "Restore the file from a copy and restart, or delete it and the folders with the same id",
-        { event: "erasure.record_damaged", path: folder.name + DEFERRED + personId },
+          "Restore the file from a copy, or delete it and the folders with the same id. Then restart",
+        { event: "erasure.record_damaged", path: folder.name + DEFERRED + name },
       );
-      return true;
-    }
-    const deferred = text === undefined ? undefined : (deserialize(Buffer.from(text, "base64")) as Deferred);
+    return { isDamaged };
+  }
+
+  async #saveDeferred(personId: string, deferred: Deferred | undefined): Promise<boolean> {
+    const { store, keys, folder, cleanup } = this.#parts;
+    if (this.#deleting.has(personId.slice(0, 32))) return false;
     // If the key still exists, the erasure was interrupted before it changed anything.
     if (deferred !== undefined && (await keys.find(deferred.pseudonym))?.id !== personId)
       try {
         await store.txn({ then: deferred.writes });
       } catch (error) {
         if (!isStoreFull(error)) throw error;
-        this.revocations.hold(deferred.pseudonym, deferred.timeMs);
-        await cleanup.finish(personId);
+        this.#hold(deferred);
+        if (deferred.removal?.id !== personId) await cleanup.finish(personId);
         return false;
       }
     await folder.location(DEFERRED + personId).remove();
@@ -186,8 +365,16 @@ export class Erasures implements KeyEraser {
     await (this.purge?.after((reminder) => write([...operations, reminder])) ?? write(operations));
   }
 
-  #rowOf({ name, personId = "" }: Erasure): string {
-    return `${this.#parts.keys.pseudonymOf(name)}/${personId}`;
+  #put(erasure: Erasure): Operation {
+    const [below, row] = this.#rowOf(erasure);
+    return op.put(below + row, this.#encrypt(row, JSON.stringify(erasure)));
+  }
+
+  #rowOf({ name, personId = "", removal: { id, pseudonym } }: Erasure): [below: string, row: string] {
+    const { prefix } = this.#parts;
+    return name === undefined
+      ? [prefix + NAMELESS, `${pseudonym}/${id}`]
+      : [prefix + NAMED, `${pseudonym}/${personId}`];
   }
 
   #encrypt(purpose: string, text: string): Buffer {
@@ -197,4 +384,9 @@ export class Erasures implements KeyEraser {
   #decrypt(purpose: string, bytes: Uint8Array): string | undefined {
     return decrypt(this.#parts.keys.derive("erasures"), purpose, bytes);
   }
+}
+
+function taskOf(removal: Removal, key: PersonKey | undefined, name = key?.name): Erasure {
+  const { reason, timeMs } = removal;
+  return { name, personId: key?.id, isExpired: reason === "expired", timeMs, links: key?.profile.links, removal };
 }

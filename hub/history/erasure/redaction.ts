@@ -3,7 +3,7 @@ import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { messageOf, type Row } from "../model/row.ts";
-import { isDamaged } from "../parquet/files.ts";
+import { ignoreDamage, isDamaged } from "../parquet/files.ts";
 import type { Groups } from "../partition/groups.ts";
 import { mayMention, mentionsIn } from "../partition/mentions.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
@@ -12,7 +12,6 @@ import { startOf } from "../partition/positions.ts";
 import { blockAt, blocksIn, type FileFilter } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { isNotFound } from "../storage/attachments.ts";
-import type { Erasure } from "./erasures.ts";
 import type { Flusher } from "../files/flusher.ts";
 
 /** An edit in a group can copy a name to a member who was just cleaned, so passes repeat until one changes nothing. */
@@ -33,6 +32,7 @@ export class Redaction {
   readonly #indexTails: AtOwner<number, void>;
   readonly #trim: AtOwner<number, void>;
   readonly #redact: ForPerson<Names, number>;
+  readonly #findName: ForPerson<string, string | undefined>;
   readonly #rebuild: ForPerson<undefined, void>;
 
   constructor(people: LoadedPeople, runner: Runner, flusher: Flusher, groups: Groups) {
@@ -42,16 +42,29 @@ export class Redaction {
     this.#indexTails = hubs.atOwner("indexTails", (number) => indexTails(people, number), { isRepeatable: true });
     this.#trim = hubs.atOwner("trimJournal", (number) => trim(people, flusher, number), { isRepeatable: true });
     this.#redact = runner.defineUse("redact", (person, names: Names) => redact(person, flusher, new Map(names)));
+    this.#findName = runner.defineUse("findMention", findName);
     this.#rebuild = runner.defineUse("indexMentions", (person) =>
       mentions.rebuild(person, () => blocksIn(person, { first: 1, last: person.tail.changed })),
     );
+  }
+
+  /** Returns the name behind a pseudonym, if a message of a group has it. */
+  async nameOf(pseudonym: string): Promise<string | undefined> {
+    const { hubs, mentions } = this.#people.services;
+    await this.#indexing.run(() => this.#completeIndex());
+    await hubs.forEachPartition(this.#indexTails);
+    for (const holder of (await mentions.holdersOf([pseudonym])).keys()) {
+      const name = await this.#findName(holder, pseudonym).catch(ignoreDamage);
+      if (name !== undefined) return name;
+    }
+    return undefined;
   }
 
   /**
    * Rewrites every message that names one of these people, and removes the old versions from files and the journal.
    * Returns the pseudonyms of the histories that named them. Pass those to `finish` when nothing else needs them.
    */
-  async run(erasures: readonly Erasure[]): Promise<string[]> {
+  async run(erasures: readonly { readonly name: string; readonly timeMs: number }[]): Promise<string[]> {
     const { hubs, keys, mentions } = this.#people.services;
     await this.#indexing.run(() => this.#completeIndex());
     const names: Names = await mapInParallel(erasures, async ({ name, timeMs }) => {
@@ -63,7 +76,7 @@ export class Redaction {
       changed = 0;
       if (pass > 0) await this.#groups.finishCopies();
       await hubs.forEachPartition(this.#indexTails);
-      const holders = await mentions.holdersOf(new Set(erasures.map(({ name }) => name)));
+      const holders = await mentions.holdersOf(erasures.map(({ name }) => keys.pseudonymOf(name)));
       for (const [pseudonym, { isListed }] of holders) {
         const count = await this.#redact(pseudonym, names).catch(unlessDamaged);
         if (isListed || count > 0) affected.add(pseudonym);
@@ -120,21 +133,25 @@ async function trim(people: LoadedPeople, flusher: Flusher, number: number): Pro
   }
 }
 
+/** Returns a filter for the damaged files of a history. */
+export const unreadableFor =
+  (person: Person): FileFilter =>
+  async (file) =>
+    (await person.partition.services.files.content(person.existingKey, file).catch(ignoreDamage)) === undefined;
+
+async function findName(person: Person, pseudonym: string): Promise<string | undefined> {
+  const { keys } = person.partition.services;
+  const names = new Set<string>();
+  for await (const { rows } of blocksIn(person, { first: 1, last: person.tail.changed }, unreadableFor(person)))
+    for (const name of rows.flatMap(mentionsIn)) names.add(name);
+  return [...names].find((name) => keys.pseudonymOf(name) === pseudonym);
+}
+
 /** Returns the number of messages that it has changed. */
 async function redact(person: Person, flusher: Flusher, names: ReadonlyMap<string, number>): Promise<number> {
   const { key } = person;
   if (key === undefined) return 0;
-  const { files, logger } = person.partition.services;
-  const isUnreadable: FileFilter = (file) =>
-    files.content(key, file).then(
-      () => false,
-      (error: unknown) => {
-        if (!isDamaged(error)) throw error;
-        const detail = (error as Error).message;
-        logger?.error("A damaged file may still name an erased person", { event: "erasure.file_skipped", detail });
-        return true;
-      },
-    );
+  const isUnreadable = unreadableFor(person);
   const upTo = person.tail.changed;
   let changed = 0;
   for (let first = 1; first <= upTo;) {

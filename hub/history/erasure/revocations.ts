@@ -5,8 +5,9 @@ import type { PutOperation } from "../../../node/contract/operations.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { Keys } from "../keys/keys.ts";
 
-/** A revocation outlives every token that the hub has issued before it, with a margin for the clocks of other hubs. */
-const KEPT_MS = 7 * 86_400_000 + 3_600_000;
+/** A revocation outlives every token that the hub has issued before it, with a margin for wrong clocks. */
+const MARGIN_MS = 12 * 3_600_000;
+const KEPT_MS = 7 * 86_400_000 + MARGIN_MS;
 /** A revocation has only the start of a pseudonym, which other phone numbers share. */
 const DIGITS = 8;
 /** This entry has the time of the newest revocation that has been dropped. */
@@ -19,12 +20,25 @@ export class Revocations {
   readonly #keys: Keys;
   /** The revocations that a full store has not taken yet. */
   readonly #unsaved = new Map<string, number>();
+  /** The least that the clock of a provider of tokens is ahead of `performance.now`. */
+  #providerMs = -Infinity;
   #copy: Promise<LiveMap<number> | undefined> | undefined;
 
   constructor(store: KeyValueStore, prefix: string, keys: Keys) {
     this.#store = store;
     this.#prefix = prefix;
     this.#keys = keys;
+  }
+
+  /** Learns the time from a provider's token, so that a revocation covers it even if the hub's clock is behind. */
+  noteIssued(issuedMs: number): void {
+    if (issuedMs < Date.now() + MARGIN_MS) this.#providerMs = Math.max(this.#providerMs, issuedMs - performance.now());
+  }
+
+  /** Returns the time for a new revocation. It differs from the last one, which the hub's own tokens contain. */
+  async nextMs(pseudonym: string): Promise<number> {
+    const lastMs = await this.#lastMs(pseudonym.slice(0, DIGITS), true);
+    return Math.max(Date.now(), Math.floor(this.#providerMs + performance.now()), lastMs + 1);
   }
 
   /** Returns the write that revokes a person's tokens. It belongs in the transaction that deletes the key. */
@@ -43,13 +57,19 @@ export class Revocations {
    */
   lastErasureOf(name: string): (isExact: boolean) => Promise<number> {
     const entry = this.#keys.pseudonymOf(name).slice(0, DIGITS);
-    return async (isExact) => Math.max(this.#unsaved.get(entry) ?? 0, await this.#read(entry, isExact));
+    return (isExact) => this.#lastMs(entry, isExact);
   }
 
   /** Returns whether an erasure after this time may have been forgotten, and the name has no history from before it. */
   async mayHaveChangedOwner(name: string, sinceMs: number): Promise<boolean> {
     if (sinceMs >= (await this.#read(DROPPED, false))) return false;
     return ((await this.#keys.find(this.#keys.pseudonymOf(name)))?.createdMs ?? Infinity) > sinceMs;
+  }
+
+  /** Returns short hashes of the id and the aliases of a channel's history, by which its person is recognized. */
+  async holderOf(name: string): Promise<string[] | undefined> {
+    const key = name.includes(":") ? await this.#keys.find(this.#keys.pseudonymOf(name)) : undefined;
+    return key && [key.id, ...(key.profile.aliases ?? [])].map((each) => this.#keys.pseudonymOf(each).slice(0, 12));
   }
 
   async dropExpired(): Promise<void> {
@@ -67,6 +87,10 @@ export class Revocations {
 
   async close(): Promise<void> {
     (await this.#copy)?.close();
+  }
+
+  async #lastMs(entry: string, isExact: boolean): Promise<number> {
+    return Math.max(this.#unsaved.get(entry) ?? 0, await this.#read(entry, isExact));
   }
 
   async #read(entry: string, isExact: boolean): Promise<number> {

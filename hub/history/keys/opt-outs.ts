@@ -1,15 +1,27 @@
 import { createHmac, type KeyObject } from "node:crypto";
 import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import type { Compare, PutOperation } from "../../../node/contract/operations.ts";
+import type { Compare, Operation } from "../../../node/contract/operations.ts";
 
 /** The source of an opt-out: the channel's notice, one of the account's `optOutWords`, or a request. */
 export type OptOutSource = "channel" | "word" | "request";
 
-interface Row {
+export interface OptOut {
   readonly by: OptOutSource;
+  /** The time of the person's request, by the channel's clock. Release 0.3.0 kept none. */
+  readonly timeMs?: number | undefined;
+}
+
+/** What a removal does to the opt-out of a person. Without `kept`, it ends it. */
+export interface OptOutChange {
   /** The hashes of all addresses that the person had, which are removed together. */
   readonly hashes: readonly string[];
+  readonly kept?: OptOut | undefined;
+}
+
+interface Row extends OptOut, Pick<OptOutChange, "hashes"> {
+  /** The time of the removal that has kept it. */
+  readonly removedMs?: number;
 }
 
 /**
@@ -20,6 +32,8 @@ export class KeptOptOuts {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #secret: KeyObject;
+  /** The changes that a full store has not taken yet. */
+  readonly #unsaved = new Map<string, Row | undefined>();
 
   constructor(store: KeyValueStore, prefix: string, secret: KeyObject) {
     this.#store = store;
@@ -27,10 +41,34 @@ export class KeptOptOuts {
     this.#secret = secret;
   }
 
-  /** Returns the writes that keep an opt-out. They belong in the transaction that deletes the person's key. */
-  put(addresses: readonly string[], by: OptOutSource): PutOperation[] {
-    const hashes = [...new Set(addresses)].map((address) => this.#hashOf(address));
-    return hashes.map((hash) => op.put(this.#prefix + hash, JSON.stringify({ by, hashes } satisfies Row)));
+  keeping(addresses: readonly string[], kept: OptOut): OptOutChange {
+    return { hashes: addresses.map((address) => this.#hashOf(address)), kept };
+  }
+
+  /** Returns the change that ends the opt-outs of these addresses, and of the other addresses of the same people. */
+  async ending(addresses: readonly string[]): Promise<OptOutChange> {
+    const hashes = new Set(addresses.map((address) => this.#hashOf(address)));
+    for (const address of addresses) for (const hash of (await this.read(address))?.hashes ?? []) hashes.add(hash);
+    return { hashes: [...hashes] };
+  }
+
+  /** Returns the writes of a change. They belong in the transaction that deletes the person's key. */
+  writesOf({ hashes, kept }: OptOutChange, removedMs = 0): Operation[] {
+    const row = kept && JSON.stringify({ ...kept, hashes, removedMs } satisfies Row);
+    return hashes.map((hash) => (row ? op.put(this.#prefix + hash, row) : op.delete(this.#prefix + hash)));
+  }
+
+  /** Applies a change in this process, until `release` reports that the store has it. */
+  hold({ hashes, kept }: OptOutChange, removedMs: number): void {
+    for (const hash of hashes) this.#unsaved.set(hash, kept && { ...kept, hashes, removedMs });
+  }
+
+  release(): void {
+    this.#unsaved.clear();
+  }
+
+  held(address: string): OptOut | undefined {
+    return this.#unsaved.size === 0 ? undefined : this.#unsaved.get(this.#hashOf(address));
   }
 
   /** Returns the condition that no opt-out is kept for an address. */
@@ -39,19 +77,19 @@ export class KeptOptOuts {
   }
 
   async find(address: string): Promise<OptOutSource | undefined> {
-    return (await this.#read(address))?.by;
+    return (await this.read(address))?.by;
   }
 
-  /** Removes the opt-outs of these addresses, and of the other addresses of the same people. */
+  async read(address: string): Promise<Row | undefined> {
+    const hash = this.#hashOf(address);
+    if (this.#unsaved.has(hash)) return this.#unsaved.get(hash);
+    return (await this.#store.read(this.#prefix + hash))?.json() as Row | undefined;
+  }
+
   async remove(addresses: readonly string[]): Promise<void> {
-    for (const address of addresses) {
-      const row = await this.#read(address);
-      if (row !== undefined) await this.#store.txn({ then: row.hashes.map((hash) => op.delete(this.#prefix + hash)) });
-    }
-  }
-
-  async #read(address: string): Promise<Row | undefined> {
-    return (await this.#store.read(this.#prefix + this.#hashOf(address)))?.json() as Row | undefined;
+    const change = await this.ending(addresses);
+    for (const hash of change.hashes) this.#unsaved.delete(hash);
+    await this.#store.txn({ then: this.writesOf(change) });
   }
 
   #hashOf(address: string): string {

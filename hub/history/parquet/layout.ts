@@ -26,6 +26,8 @@ export const messagesFolder = (personId: string): string => `messages/person=${p
 export const attachmentsFolder = (personId: string): string => `files/person=${personId}/`;
 /** This file outlives an erasure, so that a restored key is deleted again. */
 export const ERASED = "erased";
+/** This folder has a record of each erasure and of each history that has expired. */
+export const REMOVALS = "removals/";
 
 export function storedFile({ first, last }: Range, changed: number): StoredFile {
   return { name: `${first}-${last}-${changed}.parquet`, first, last, changed, isLost: false };

@@ -93,8 +93,8 @@ export class Mentions {
   }
 
   /** Returns the pseudonyms of the histories that may name one of these people, and whether the index says so. */
-  async holdersOf(names: ReadonlySet<string>): Promise<Map<string, { readonly isListed: boolean }>> {
-    const wanted = new Set(this.#digestsOf(names, Infinity));
+  async holdersOf(pseudonyms: readonly string[]): Promise<Map<string, { readonly isListed: boolean }>> {
+    const wanted = new Set(pseudonyms.map((pseudonym) => pseudonym.slice(0, DIGITS)));
     const holders = new Map<string, { readonly isListed: boolean }>();
     for (let from = this.#prefix; ;) {
       const { rows } = await this.#parts.store.page({ from, to: `${this.#prefix}~` }, { limit: PAGE_ENTRIES });
@@ -108,8 +108,8 @@ export class Mentions {
     }
   }
 
-  #digestsOf(names: ReadonlySet<string>, max = NAMES_MAX): string[] {
-    if (names.size > max) return [ANYONE];
+  #digestsOf(names: ReadonlySet<string>): string[] {
+    if (names.size > NAMES_MAX) return [ANYONE];
     return [...names].map((name) => this.#parts.keys.pseudonymOf(name).slice(0, DIGITS));
   }
 

@@ -129,8 +129,8 @@ export class Person {
     // A flush that was killed may not have synced the folder, and the file state and the journal are about to rely on it.
     if (key !== undefined && names.length > 0 && this.recovered?.length !== 0) await files.sync(key);
     if (key !== undefined && names.includes(ERASED)) {
-      // A restore has brought back the key of a person who was erased.
-      await erasures.deleteKey(this, key, false);
+      // A restore has brought back the key of a person who was removed.
+      await erasures.deleteMarked(this, key);
       await cleanup.finish(key.id);
     } else if (key !== undefined) {
       const unconfirmed = this.partition.unconfirmedMerges.namesOf(this.pseudonym, key.id);

@@ -1,7 +1,7 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { ParquetFile } from "../parquet/format.ts";
-import { fileAt, firstIndex, type Range, type StoredFile } from "../parquet/layout.ts";
+import { fileAt, firstIndex, messagesFolder, type Range, type StoredFile } from "../parquet/layout.ts";
 import { addTally, hashOfId, type Summary, type Tally, tallyConversations } from "../parquet/summary.ts";
 import type { Person } from "./person.ts";
 import { attachmentsOf, channelIdsOf, channelKey, idsOf, isLive, isWithin, messageOf, type Row } from "../model/row.ts";
@@ -32,6 +32,12 @@ export async function consistently<Result>(person: Person, read: () => Promise<R
 
 export const summaryOf = (person: Person, file: StoredFile): Promise<Summary> =>
   person.partition.services.files.summary(person.existingKey, file);
+
+/** Returns the files of a history whose last read found damage. */
+export function damagedFilesOf({ key, files, partition }: Person): StoredFile[] {
+  const { damaged } = partition.services.files;
+  return files.filter(({ name, isLost }) => !isLost && damaged.has(messagesFolder(key?.id ?? "") + name));
+}
 
 /** Returns the block that covers a position. The block of a skipped file has only the rows that are in the tail. */
 export function blockAt(person: Person, position: number, skips?: FileFilter): Promise<Block> {

@@ -45,15 +45,25 @@ export interface Services extends JournalStorage {
 
 /** The part of erasure that the folders below `erasure/` use. */
 export interface KeyEraser {
-  /** Deletes a person's key, and records the rest of the erasure as a task. */
-  deleteKey(person: Person, key: PersonKey, isExpired: boolean): Promise<unknown>;
+  /** Repeats the removal of a person whose folder has the marker, and records the rest of it as a task. */
+  deleteMarked(person: Person, key: PersonKey): Promise<unknown>;
   /** Compacts the store. It is undefined unless the history owns the store. */
   readonly purge: { compact(): Promise<void>; compactErased(): Promise<void> } | undefined;
 }
 
+/** The last change number of each history that people share, by the start of its id. Later messages are not erased. */
+export type Extent = Readonly<Record<string, number>>;
+
 /** A person whom an erasure or the retention has removed. */
 export interface Removed {
-  readonly name: string;
+  /** Undefined if only the record of the removal is left. */
+  readonly name: string | undefined;
+  /** The pseudonyms of addresses that the delivery may no longer know, and that of their prefix. */
+  readonly addresses: readonly string[];
+  readonly channel: string | undefined;
+  readonly extent: Extent;
+  /** The last change number to erase in a history that `extent` lacks. It is 0 when only repaired files are left. */
+  readonly otherwise: number;
   /** The id of their history. Undefined if they had none, like someone who has written only in a group chat. */
   readonly personId: string | undefined;
   /** The retention has removed them, so what other histories have about them expires in its own time. */
@@ -62,13 +72,26 @@ export interface Removed {
   readonly mentionedIn?: readonly string[];
 }
 
+/** The result of the search for an erased person in other histories. */
+export interface Forgotten {
+  /** The number of messages that it has changed. */
+  readonly changed: number;
+  /** The digests of those that it has deleted. */
+  readonly events: readonly string[];
+  /** The pseudonyms of the histories that it could not read completely, and how far it has searched them. */
+  readonly damaged: readonly string[];
+  readonly extent: Extent;
+}
+
 /** The data that the delivery keeps about people outside their own histories. A library has none. */
 export interface Dependents {
   /** Returns whether events of the person have not reached an endpoint yet. They cannot be read without the key. */
   isWaiting(person: Person): Promise<boolean>;
   /**
    * Removes everything about a person whose key has been deleted. It runs at any hub and may be repeated. The caller
-   * holds no person's lock. Returns the number of messages that it has changed in other histories.
+   * holds no person's lock.
    */
-  forget(removed: Removed): Promise<number>;
+  forget(removed: Removed): Promise<Forgotten | undefined>;
+  /** Measures the histories in which `forget` will search for a name. It works in a full store. */
+  extentFor(name: string): Promise<Extent>;
 }

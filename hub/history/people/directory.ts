@@ -16,7 +16,7 @@ import { rowAt } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { infoFrom, infoOf } from "./info.ts";
 import type { Links } from "./links.ts";
-import { optIn, optOut } from "./opt-outs.ts";
+import { inheritOptOut, optIn, optOut } from "./opt-outs.ts";
 import { LANE, Roster } from "./roster.ts";
 import { cursorOf, type Found, orderOf, placeIn, type Query, select } from "./selection.ts";
 
@@ -186,7 +186,7 @@ export class PeopleDirectory {
 
   async #apply(person: Person, { displayName, attributes, optedOut, handledBy, lease }: PersonPatch): Promise<void> {
     if (person.key === undefined) throw unknownPerson();
-    if (optedOut !== undefined) await (optedOut ? optOut : optIn)(person, "request");
+    if (optedOut !== undefined) await (optedOut ? optOut(person, "request") : optIn(person));
     const { id, profile: old } = person.key;
     const isHandover = handledBy !== undefined && handledBy !== (old.handledBy ?? "bot");
     const profile: Profile = {
@@ -217,8 +217,7 @@ async function describe(person: Person, withLast: boolean): Promise<PersonInfo[]
 async function saveAlias(person: Person, { alias, isRemoved = false }: AliasChange): Promise<void> {
   if (person.key === undefined) return;
   // The address may be that of a history which was erased after an opt-out.
-  const kept = isRemoved ? undefined : await person.partition.services.keys.optOuts.find(alias);
-  if (kept !== undefined) await optOut(person, kept);
+  if (!isRemoved) await inheritOptOut(person, alias);
   const { profile } = person.key;
   const { aliases: old = [] } = profile;
   const aliases = isRemoved ? old.filter((each) => each !== alias) : [...old, alias].slice(-ADDRESSES_MAX);

@@ -4,20 +4,33 @@ import type { Person } from "../partition/person.ts";
 
 // Changes whether a person has opted out. The caller holds `person.writing`.
 
+/** A time that is further ahead of the hub's clock is wrong, and must not block every later opt-in. */
+const CLOCK_SKEW_MS = 86_400_000;
+
 /** @param timeMs - the time of the person's request, by the channel's clock */
 export async function optOut(person: Person, by: OptOutSource, timeMs?: number): Promise<void> {
   const { profile } = person.existingKey;
   // An opt-out by request stops more messages, so no other replaces it.
   const optedOut = profile.optedOut === "request" ? "request" : by;
-  const optedOutMs = timeMs === undefined ? undefined : Math.max(Math.min(timeMs, Date.now()), profile.optedOutMs ?? 0);
+  const nowMs = Date.now();
+  const givenMs = timeMs !== undefined && timeMs > nowMs + CLOCK_SKEW_MS ? nowMs : timeMs;
+  const optedOutMs = givenMs === undefined ? profile.optedOutMs : Math.max(givenMs, profile.optedOutMs ?? 0);
   if (optedOut !== profile.optedOut || optedOutMs !== profile.optedOutMs)
     await person.partition.fileStates.saveProfile(person, { ...profile, optedOut, optedOutMs });
 }
 
-export async function optIn(person: Person, by: OptOutSource, timeMs = Infinity): Promise<void> {
+/** Takes over the opt-out that the removal of another history has kept for one of the person's addresses. */
+export async function inheritOptOut(person: Person, address: string): Promise<void> {
+  const kept = await person.partition.services.keys.optOuts.read(address);
+  if (kept !== undefined) await optOut(person, kept.by, kept.timeMs);
+}
+
+/** @param others - the addresses of the event, which may not be known as the person's yet */
+export async function optIn(person: Person, timeMs = Infinity, others: readonly string[] = []): Promise<void> {
+  for (const address of others) await inheritOptOut(person, address);
   const { profile } = person.existingKey;
   // Channels retry their events for days, so an opt-in can arrive after the opt-out that followed it.
-  if (profile.optedOut === undefined || (by === profile.optedOut && timeMs < (profile.optedOutMs ?? 0))) return;
-  await person.partition.services.keys.optOuts.remove(addressesOf(person));
+  if (profile.optedOut === undefined || timeMs < (profile.optedOutMs ?? 0)) return;
+  await person.partition.services.keys.optOuts.remove([...addressesOf(person), ...others]);
   await person.partition.fileStates.saveProfile(person, { ...profile, optedOut: undefined, optedOutMs: undefined });
 }

@@ -55,3 +55,36 @@ test("the record of an erasure is dropped after a week, and a provider's longer 
   expect(await hub.engine.revocations.lastErasureOf("ann")(true)).toBe(0);
   await expect.poll(() => statuses([old, next])).toEqual([401, 200]);
 });
+
+test("a clock that is set back neither saves a provider's token from an erasure nor fails a later one", async () => {
+  const { hub, provided, statuses } = await start();
+  const exp = seconds(DAY_MS);
+  const [old, next] = [await provided({ iat: seconds(), exp }), await provided({ iat: seconds(600_000), exp })];
+  expect(await statuses([old])).toEqual([200]);
+  skipTime(-3_600_000);
+  await hub.engine.erase("ann");
+  expect(await statuses([old, next])).toEqual([401, 200]);
+});
+
+test("a token outlasts the retention, but does not read the next holder of a number", async () => {
+  const hub = await startTestHub();
+  onTestFinished(hub[Symbol.asyncDispose]);
+  const [name, { engine }] = ["whatsapp:1", hub];
+  const begin = async (userId: string) => {
+    await engine.append(name, [{ text: "Hello" }]);
+    await engine.directory.saveAlias(name, { alias: `whatsapp:${userId}` });
+  };
+  const expire = () =>
+    engine.runner.use(engine.pseudonymOf(name), async (person) => {
+      await engine.erasures.remove(person, person.key, name, { reason: "expired" });
+      person.clear();
+    });
+  await begin("ann");
+  const token = await hub.personToken(name);
+  const statuses = [];
+  for (const step of [expire, () => begin("ann"), expire, () => begin("bob")]) {
+    await step();
+    statuses.push((await hub.call(token, `GET /v1/people/${name}/messages`)).status);
+  }
+  expect(statuses).toEqual([200, 200, 200, 401]);
+});

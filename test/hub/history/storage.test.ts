@@ -49,7 +49,9 @@ async function open(options: OpenOptions = {}) {
 
 async function filesIn() {
   const found = await readdir(join(dataDir, "history"), { recursive: true, withFileTypes: true });
-  const files = found.filter((each) => each.isFile() && each.name !== "_history-id");
+  const files = found.filter(
+    (each) => each.isFile() && each.name !== "_history-id" && !each.parentPath.endsWith("removals"),
+  );
   return new Map(files.map(({ name, parentPath }) => [name, join(parentPath, name)]));
 }
 const names = async () => [...(await filesIn()).keys()].sort();
@@ -362,7 +364,9 @@ describe("erasure", () => {
     const { num_rows: rows, schema } = parquetMetadata(new Uint8Array(await readFile(path)).buffer);
     expect(rows).toBe(0n);
     expect(schema.map(({ name }) => name)).toEqual(expect.arrayContaining(["id", "time", "text", "encrypted"]));
-    if (marker === "empty") await writeFile(path, "");
+    // The releases that wrote empty markers wrote no records.
+    if (marker === "empty")
+      await Promise.all([writeFile(path, ""), rm(join(dataDir, "history/removals"), { recursive: true })]);
 
     await rm(join(dataDir, "store"), { recursive: true });
     await rename(join(root, "store"), join(dataDir, "store"));
@@ -521,7 +525,11 @@ describe("a bucket", () => {
     expect(await texts(engine)).toEqual(["a", "b"]);
     expect(String(await buffer((await engine.download("ann", file.id)).content))).toBe("content");
     await engine.erase("ann");
-    expect([...bucket.objects.keys()]).toEqual(["chats/_history-id", expect.stringMatching(/\/erased$/)]);
+    expect([...bucket.objects.keys()]).toEqual([
+      "chats/_history-id",
+      expect.stringMatching(/^chats\/removals\//),
+      expect.stringMatching(/\/erased$/),
+    ]);
   });
 
   test("while it rejects writes, changes wait in the journal up to a limit, and are flushed afterwards", async () => {

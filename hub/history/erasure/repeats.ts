@@ -1,0 +1,111 @@
+import { createHmac, type KeyObject } from "node:crypto";
+import { LRUCache } from "lru-cache";
+import { isLive, messageOf } from "../model/row.ts";
+import type { Message } from "../model/schema.ts";
+import { ignoreDamage } from "../parquet/files.ts";
+import { addressesOf } from "../partition/activity.ts";
+import type { Person } from "../partition/person.ts";
+import { blockAt } from "../partition/reads.ts";
+import type { Removal } from "./records.ts";
+
+/** Meta repeats a delivery for a week, which is the longest of all channels. */
+export const REPEATED_MS = 8 * 86_400_000;
+/** A record has the digests of this many messages of the history, and of as many in group chats. */
+export const EVENTS_MAX = 500;
+const REMEMBERED_MAX = 200_000;
+/** A long text is not stored whole. */
+const TEXT_CHARACTERS = 200;
+
+/** The fields by which an event is recognized. Without a time or a text, it matches any. */
+export type Sighting = {
+  readonly [Field in "account" | "address" | "channelId" | "time" | "text"]?: string | undefined;
+} & {
+  readonly native?: unknown;
+};
+
+/**
+ * Recognizes the events that a channel delivers again after an erasure. A digest has three short hashes: of the event's
+ * id, of its time and of its text. An event that differs in any of them is new, however old it is.
+ */
+export class Repeats {
+  readonly #key: KeyObject;
+  /** The recent removals, by the first hash of each digest, and by their addresses if they have `unread`. */
+  readonly #recent = new LRUCache<string, readonly Removal[]>({ maxSize: REMEMBERED_MAX, sizeCalculation: () => 1 });
+
+  constructor(key: KeyObject) {
+    this.#key = key;
+  }
+
+  get isEmpty(): boolean {
+    return this.#recent.size === 0;
+  }
+
+  add(removal: Removal): void {
+    const { id, events = [], unread, addresses } = removal;
+    for (const entry of [...events.map((digest) => digest.split(" ")[0] ?? ""), ...(unread ? addresses : [])])
+      this.#recent.set(entry, [...this.#removalsAt(entry).filter((each) => each.id !== id), removal]);
+  }
+
+  has(event: Sighting): boolean {
+    const [id, ...rest] = this.#hashesOf(event);
+    const matches = ([first, ...others]: string[]): boolean =>
+      first === id && others.every((hash, at) => hash === "" || rest[at] === "" || hash === rest[at]);
+    return this.#removalsAt(id ?? "").some(({ events }) => events?.some((digest) => matches(digest.split(" "))));
+  }
+
+  /** Returns whether a message of this time may have been in a damaged file of an erased person. */
+  mayHave(pseudonym: string, timeMs: number): boolean {
+    return this.#removalsAt(pseudonym).some(({ unread }) => unread && unread[0] <= timeMs && timeMs <= unread[1]);
+  }
+
+  /** Returns the digest of a stored message, or nothing if no channel can repeat it. */
+  digestOf(message: Message, address = message.address): string[] {
+    const { conversation: account, direction, time, text = "", edited } = message;
+    // The original text of an edited or deleted message is gone, and an echo has a time of its own.
+    const isChanged = edited !== undefined || !isLive(message);
+    const known = {
+      account,
+      address,
+      time: direction === "out" ? undefined : time,
+      text: isChanged ? undefined : text,
+    };
+    const hashes = this.#hashesOf({ ...message, ...known });
+    return hashes.length === 0 ? [] : [hashes.join(" ")];
+  }
+
+  /** Describes the newest messages of a history. Whatever cannot be read must not prevent its erasure. */
+  async describe(person: Person): Promise<Pick<Removal, "events" | "unread">> {
+    const { firstMs, lastMs } = person.activity;
+    const events: string[] = [];
+    // A deleted message has lost its address.
+    const addresses = addressesOf(person).map((name) => name.slice(name.indexOf(":") + 1));
+    const digestsOf = (message: Message): string[] =>
+      isLive(message) ? this.digestOf(message) : addresses.flatMap((address) => this.digestOf(message, address));
+    let isDamaged = false;
+    for (let last = person.tail.changed, count = 0; last > 0 && count < EVENTS_MAX;) {
+      const block = await blockAt(person, last).catch(ignoreDamage);
+      isDamaged ||= block === undefined;
+      const { first, rows } = block ?? (await blockAt(person, last, () => true));
+      events.push(...rows.slice(count - EVENTS_MAX).flatMap((row) => digestsOf(messageOf(row))));
+      count += rows.length;
+      last = first - 1;
+    }
+    return { events, ...(isDamaged && firstMs !== undefined && { unread: [firstMs, lastMs ?? firstMs] }) };
+  }
+
+  #removalsAt(entry: string): Removal[] {
+    return this.#recent.get(entry)?.filter(({ timeMs }) => timeMs > Date.now() - REPEATED_MS) ?? [];
+  }
+
+  #hashesOf({ account, address, channelId, native, time, text }: Sighting): string[] {
+    if (channelId === undefined && native === undefined) return [];
+    const hash = (part: string | undefined, characters: number): string =>
+      part === undefined
+        ? ""
+        : createHmac("sha256", this.#key)
+            .update(JSON.stringify([account, address, channelId ?? native, part]))
+            .digest("base64url")
+            .slice(0, characters);
+    return [hash("id", 10), hash(time, 4), hash(text?.slice(0, TEXT_CHARACTERS), 4)];
+  }
+}

@@ -1,0 +1,92 @@
+import { readdir, readFile, truncate, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { skipTime, SLOWLY } from "../../support/hub/clock.ts";
+import { TestDelivery } from "../../support/hub/delivery.ts";
+
+// The model of a shop covers the restore command. These are the cases that it cannot produce.
+
+const WORDS = { optOutWords: ["stop"], optInWords: ["start"] };
+const HOUR_MS = 3_600_000;
+const ago = (hours: number): string => new Date(Date.now() - hours * HOUR_MS).toISOString();
+const post = (rig: TestDelivery, ...messages: object[]) => rig.receive(rig.channel.hook({ messages }));
+const textsIn = async (rig: TestDelivery, name: string) => (await rig.history(name)).map(({ text }) => text);
+const inClub = (sender: string, text: string) => ({ from: "club", sender, text, channelId: text });
+const isOptedOut = async (rig: TestDelivery, name: string) =>
+  (await rig.engine.keyOf(rig.engine.pseudonymOf(name)))?.profile.optedOut !== undefined;
+
+test("only a true repeat is dropped after an erasure, also after a restart", async () => {
+  const rig = await TestDelivery.open();
+  const first = { from: "ann", channelId: "1", text: "Erased", time: ago(1) };
+  await post(rig, first, { ...first, channelId: "2" });
+  await rig.engine.erase("shop:ann");
+  await rig.restart();
+  await post(rig, first);
+  expect((await rig.engine.people()).items).toEqual([]);
+  await post(rig, { ...first, text: "Same id" }, { ...first, channelId: "2", time: ago(0) });
+  await post(rig, { ...first, channelId: "3", text: "Late", time: ago(5) });
+  expect(await textsIn(rig, "shop:ann")).toEqual(["Same id", "Erased", "Late"]);
+});
+
+test("a store that is restored under the current folder repeats an erasure, but not on later messages", async () => {
+  const rig = await TestDelivery.open();
+  await post(rig, inClub("ann", "Before"), inClub("bob", "Hello"));
+  await rig.engine.append("team", [{ sender: "shop:ann", text: "Note", copyTo: ["eve"] }]);
+  await rig.checkpoint();
+  const restore = await rig.backUpStore();
+  await rig.engine.erase("shop:ann");
+  skipTime(-HOUR_MS);
+  await post(rig, inClub("ann", "After"));
+  await rig.engine.flush();
+  await restore();
+  await rig.engine.finishErasures();
+  expect(await rig.engine.erasures.unfinished()).toEqual([]);
+  await post(rig, inClub("ann", "Before"));
+  expect(await textsIn(rig, "shop:club")).toEqual(["Hello", "After"]);
+  expect(JSON.stringify(await rig.history("team"))).not.toContain("ann");
+});
+
+test("a restore repeats what erasures have done to opt-outs", async () => {
+  const rig = await TestDelivery.open(undefined, WORDS);
+  await post(rig, { from: "bob", text: "STOP" }, { from: "fay", text: "STOP" });
+  await rig.engine.erase("shop:fay");
+  const restore = await rig.backUpStore();
+  await post(rig, { from: "ann", text: "STOP", time: ago(1) });
+  await rig.engine.erase("shop:ann");
+  await rig.engine.erase("shop:bob");
+  skipTime(-HOUR_MS);
+  for (const name of ["shop:bob", "shop:fay"]) await rig.engine.erase(name, { keepOptOut: false });
+  await restore();
+  await post(
+    rig,
+    { from: "ann", text: "START", time: ago(1) },
+    { from: "bob", text: "Hi" },
+    { from: "fay", text: "Hi" },
+  );
+  const names = ["shop:ann", "shop:bob", "shop:fay"];
+  expect(await Promise.all(names.map((name) => isOptedOut(rig, name)))).toEqual([true, false, false]);
+});
+
+test("an erasure continues when a group's damaged file is repaired, and waits without the name", async () => {
+  const rig = await TestDelivery.open();
+  await post(rig, inClub("ann", "Before"), inClub("bob", "Hello"));
+  await rig.engine.flush();
+  const files = await readdir(rig.storage.directory, { recursive: true });
+  const path = join(
+    rig.storage.directory,
+    files.find((name) => name.endsWith(".parquet"))!,
+  );
+  const content = await readFile(path);
+  await truncate(path, 100);
+  await rig.restart();
+  await rig.engine.erase("shop:ann");
+  await rig.engine.finishErasures();
+  const waiting = await rig.engine.erasures.unfinished();
+  expect(waiting).toHaveLength(1);
+  expect(JSON.stringify(waiting)).not.toContain("shop:");
+  await writeFile(path, content);
+  await post(rig, inClub("ann", "After"));
+  await rig.engine.finishErasures();
+  await expect.poll(() => textsIn(rig, "shop:club"), SLOWLY).toEqual(["Hello", "After"]);
+  expect(await rig.engine.erasures.unfinished()).toEqual([]);
+});
