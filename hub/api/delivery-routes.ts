@@ -2,7 +2,7 @@ import * as schema from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import { checkedName } from "../history/model/input.ts";
 import { Diagnosis, Message, pageOf, PageOptions } from "../history/model/schema.ts";
-import { accountKey, personKey } from "./access/caller.ts";
+import { accountKey, callerKey, personKey } from "./access/caller.ts";
 import { addMessages, addsMessages, namesIn } from "./messages/batches.ts";
 import { coveringOf } from "./people/link-routes.ts";
 import { checkCampaigns } from "./outgoing/campaign-routes.ts";
@@ -32,7 +32,8 @@ export const DELIVERY_ROUTES: readonly Route[] = [
         call.access.checkAccounts(call.admission, namesIn(given, "account"));
         await checkCampaigns(call, given);
         const { traceparent } = call.exchange.observation;
-        return call.delivery.send(given, { idempotencyKey, traceparent, isBatch: given[0] !== call.body });
+        const caller = callerKey(call.admission.caller);
+        return call.delivery.send(given, { idempotencyKey, traceparent, caller, isBatch: given[0] !== call.body });
       }),
   }),
   route({
@@ -232,7 +233,8 @@ export const DELIVERY_ROUTES: readonly Route[] = [
       const hasNative = typeof body === "object" && body !== null && "native" in body;
       const accounts = hasNative ? delivery.accounts.all().map(({ name }) => name) : [];
       const nativeAccounts = accounts.filter((account) => caller.may("write", accountKey(account)));
-      return delivery.turns.reply(names.name, body, { nativeAccounts, traceparent: exchange.observation.traceparent });
+      const { traceparent } = exchange.observation;
+      return delivery.turns.reply(names.name, body, { nativeAccounts, traceparent, caller: callerKey(caller) });
     },
   }),
   route({

@@ -1,6 +1,4 @@
 import { invalidArgument } from "../../common/errors.ts";
-import { LIMITS } from "../history/model/limits.ts";
-import type { Message, MessagePatch } from "../history/model/schema.ts";
 import { stepSlice, inSlices } from "../load/time-slices.ts";
 import type { Demand } from "./access/access.ts";
 import type { Exchange } from "./exchange.ts";
@@ -72,28 +70,9 @@ export async function handle(route: ProtectedRoute, call: Call, usage: Usage): P
   const waiting = usage.occupy(route.id, call.exchange);
   if (waiting !== undefined) await waiting.then(() => call.access.recheck(call.admission));
   if (!STORING.includes(route.id)) return route.handle(call);
-  // An upload's content is counted as it arrives, but it can create a person before that.
-  if (route.id === "upload") space.admitMessages(usage.caller, 0, 1);
-  else {
-    const messages = messagesIn(call.body);
-    const copies = 1 + Math.max(0, ...messages.map(copiesOf));
-    space.admitMessages(usage.caller, copies * usage.bodyBytes, copies * messages.length);
-  }
-  const result = await space.watch(() => Promise.resolve(route.handle(call)));
-  if (route.id === "update") countEdit(result as Message, call.body as MessagePatch, usage);
-  return result;
-}
-
-const copiesOf = ({ copyTo }: { readonly copyTo?: unknown }): number =>
-  Array.isArray(copyTo) ? Math.min(copyTo.length, LIMITS.copies) : 0;
-
-/** A small patch can store a large message again, with all its copies. That is known only afterwards. */
-function countEdit(message: Message, { delta }: MessagePatch, { caller, shares }: Usage): void {
-  const copies = copiesOf(message);
-  // A minimal response does not show the size.
-  const isShown = "text" in message || "content" in message;
-  if (delta === undefined || copies > 0)
-    shares.space.countMessages(caller, (1 + copies) * (isShown ? JSON.stringify(message).length : LIMITS.messageBytes));
+  // The history charges what it writes. This check rejects a batch as a whole, and before it creates any person.
+  space.check(usage.caller, route.id === "upload" ? 0 : usage.bodyBytes, messagesIn(call.body).length || 1);
+  return space.watch(() => Promise.resolve(route.handle(call)));
 }
 
 export function demandOf(

@@ -27,11 +27,9 @@ export const HOOK_ROUTES: readonly PublicRoute[] = [
       usage.identify(`hook ${name}`);
       await usage.start("receiveHook");
       usage.isHandling = true;
-      space.checkMessages(usage.caller, body.length);
+      space.check(undefined, body.length);
       try {
         await space.watch(() => delivery.receive(name, { headers, body }, authorize));
-        // Only now is the hook known to be the channel's, so forged ones cannot use up the account's share.
-        space.countMessages(usage.caller, body.length);
         usage.shares.connections.assign(exchange.request.socket, usage.caller);
       } catch (error) {
         // `admitHook` records its own denials.

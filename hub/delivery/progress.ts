@@ -25,7 +25,11 @@ export interface Progress {
 export interface Step {
   readonly type: Change["type"];
   readonly message: Message;
+  readonly part?: Change["part"];
 }
+
+/** A part records the whole message and causes an event, until that would add up to this many characters. */
+const REPEATED_MAX = 64 * 1024;
 
 export const rankOf = (status: Message["status"]): number => (SENDING_STATUSES as readonly string[]).indexOf(status);
 
@@ -62,12 +66,22 @@ export function commitStep(
   released?: readonly string[],
 ): Message {
   const message = { ...step.message, changed: person.nextChange };
-  person.commit({ type: step.type, message, origin: row.origin, mark: row.mark, timeMs: Date.now(), released });
+  person.commit({ ...step, message, origin: row.origin, mark: row.mark, timeMs: Date.now(), released });
   return message;
 }
 
 /** Commits the changes that an update causes, and returns the message. */
 export function commitProgress(person: Person, row: Row, progress: Progress): Message {
   const old = messageOf(row);
-  return stepsFor(old, progress).reduce((_, step) => commitStep(person, row, step), old);
+  const steps = stepsFor(old, progress);
+  const [first] = steps;
+  const isPart = first !== undefined && old.status === "accepted" && progress.status === "accepted";
+  if (isPart && isLong(person, row, first.message))
+    return commitStep(person, row, { ...first, part: progress.channelId ?? "" });
+  return steps.reduce((_, step) => commitStep(person, row, step), old);
 }
+
+/** Returns whether only the id of a part is recorded. An older hub may become the owner, and needs the message. */
+const isLong = ({ tail, partition }: Person, row: Row, message: Message): boolean =>
+  (tail.sending.has(row.position) || partsOf(message).length * row.json.length > REPEATED_MAX) &&
+  partition.services.hubs.ownership.olderHubs("0.4.0").length === 0;

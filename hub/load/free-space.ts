@@ -1,7 +1,11 @@
 import { ConcordError } from "../../common/errors.ts";
 
 /** With less than this, hardly any write fits. */
-const FULL_BYTES = 64 * 1024;
+export const FULL_BYTES = 64 * 1024;
+/** How long a failed or rejected write counts, unless a later one succeeds. */
+export const FAILURE_MS = 10_000;
+/** The part of the hub's own space that the events of channels may use. */
+export const KEPT_FOR_CHANNELS = 0.25;
 
 /**
  * The free space on a disk or in the store, beyond what the hub keeps for itself. Within the last `margin` of it, a
@@ -9,33 +13,37 @@ const FULL_BYTES = 64 * 1024;
  */
 export class FreeSpace {
   readonly #name: string;
-  /** The bytes that were admitted since the last measurement began. */
+  /** The bytes that were written since the last measurement began. */
   unmeasured = 0;
   free = Infinity;
+  #kept = 0;
   #margin = 0;
   /** What each caller has written within the margin. */
   readonly #taken = new Map<string, number>();
-  #isRefusing = false;
+  #rejectedMs = -Infinity;
 
   constructor(name: string) {
     this.#name = name;
   }
 
   get problem(): string | undefined {
-    return this.free < FULL_BYTES || this.#isRefusing ? `${this.#name} is nearly full` : undefined;
+    const isRejecting = this.free < this.#margin && performance.now() - this.#rejectedMs < FAILURE_MS;
+    return this.free < FULL_BYTES || isRejecting ? `${this.#name} is nearly full` : undefined;
   }
 
-  measured(free: number, margin: number): void {
-    [this.free, this.#margin] = [free - this.unmeasured, margin];
-    if (this.free < margin) return;
-    this.#taken.clear();
-    this.#isRefusing = false;
+  measured(available: number, kept: number, margin: number): void {
+    [this.free, this.#kept, this.#margin] = [available - kept - this.unmeasured, kept, margin];
+    if (this.free >= margin) this.#taken.clear();
   }
 
-  check(caller: string, bytes: number): void {
-    const left = this.free - bytes;
-    if (bytes === 0 || left >= Math.min(this.#margin, (this.#taken.get(caller) ?? 0) + bytes)) return;
-    this.#isRefusing = this.free < this.#margin;
+  /** @param caller - is undefined for a channel */
+  check(caller: string | undefined, bytes: number): void {
+    const least =
+      caller === undefined
+        ? -KEPT_FOR_CHANNELS * this.#kept
+        : Math.min(this.#margin, (this.#taken.get(caller) ?? 0) + bytes);
+    if (this.free - bytes >= least) return;
+    this.#rejectedMs = performance.now();
     throw new ConcordError(
       "CONCORD_NO_SPACE",
       `${this.#name} is nearly full, and the rest is kept for the hub and for other callers. Delete data, or add space`,
@@ -48,11 +56,11 @@ export class FreeSpace {
     if (taken !== undefined) this.#taken.set(caller, Math.max(0, taken - bytes));
   }
 
-  take(caller: string, bytes: number): void {
-    if (bytes === 0) return;
+  take(caller: string | undefined, bytes: number): void {
     this.free -= bytes;
     this.unmeasured += bytes;
-    this.#isRefusing = false;
+    if (caller === undefined) return;
+    this.#rejectedMs = -Infinity;
     if (this.free < this.#margin) this.#taken.set(caller, (this.#taken.get(caller) ?? 0) + bytes);
   }
 }

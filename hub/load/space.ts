@@ -6,7 +6,7 @@ import { Concord } from "../../node/index.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { ConcordError, type ErrorCode } from "../../common/errors.ts";
 import { fitted, MEMORY_BYTES } from "./memory.ts";
-import { FreeSpace } from "./free-space.ts";
+import { FAILURE_MS, FreeSpace, FULL_BYTES } from "./free-space.ts";
 
 const MIB = 1024 * 1024;
 /** A fifth of a disk is kept for the hub, and callers have shares in the fifth before it, up to these sizes. */
@@ -17,14 +17,14 @@ export const QUOTA = { kept: 0.05, margin: 0.1, ofMemory: 0.6 } as const;
 const JOURNAL_COPIES = 5;
 /** Flushes keep the journal below this size. */
 const JOURNAL_BYTES_MAX = fitted(256 * MIB);
+/** Flushes begin when the journal and its copies take this part of the available space, but not below this size. */
+const JOURNAL = { part: 1 / 8, leastBytes: MIB / 4 } as const;
 /** A record's keys and framing, and the two blocks of an attachment. */
 const OVERHEAD_BYTES = { message: 512, file: 8192 } as const;
 const MEASURE_MS = { embedded: 1000, cluster: 5000 } as const;
 /** The space is measured early when this much has been written. */
 const MEASURE_BYTES = 8 * MIB;
 const PROBE_MS = 2000;
-/** How long a failed write counts, unless a later one succeeds. */
-const FAILURE_MS = 10_000;
 const FAILURES: readonly ErrorCode[] = [
   "CONCORD_NO_SPACE",
   "CONCORD_TENANT_FULL",
@@ -52,6 +52,8 @@ export interface SpaceSources {
 
 /** Rejects writes before a disk or the store is full, so that the hub can always read, erase and start. */
 export class Space {
+  /** The size at which the journal must be flushed, so that the writes which cannot be rejected find space. */
+  journalBytes = Infinity;
   readonly #sources: SpaceSources | undefined;
   readonly #quota = new FreeSpace("The hub's store");
   readonly #storeDisk = new FreeSpace("The disk of the data directory");
@@ -80,7 +82,7 @@ export class Space {
     return space;
   }
 
-  /** The hub cannot store the events of channels now, because space is short or a write has just failed. */
+  /** Writes are being rejected or have just failed. Those of channels are the last to be rejected, and may be next. */
   get isRefusingChannels(): boolean {
     return this.#hasAlarm || this.#recentFailure !== undefined || this.#shortage !== undefined;
   }
@@ -93,18 +95,18 @@ export class Space {
     return this.#failure && performance.now() - this.#failure.atMs < FAILURE_MS ? this.#failure.code : undefined;
   }
 
-  /** @throws ConcordError `CONCORD_NO_SPACE` unless the caller may store messages of this size */
-  checkMessages(caller: string, bytes: number): void {
-    for (const [space, cost] of this.#costsOf(bytes)) space.check(caller, cost);
+  /**
+   * @param caller - is undefined for a channel, which may use some of the space that is kept for the hub
+   * @throws ConcordError `CONCORD_NO_SPACE` unless the caller may store this many messages of this total size
+   */
+  check(caller: string | undefined, bytes = 0, count = 1): void {
+    for (const [space, cost] of this.#costsOf(bytes, count)) space.check(caller, cost);
   }
 
-  countMessages(caller: string, bytes: number): void {
-    for (const [space, cost] of this.#costsOf(bytes)) this.#take(space, caller, cost);
-  }
-
-  admitMessages(caller: string, bytes: number, count: number): void {
-    this.checkMessages(caller, bytes + count * OVERHEAD_BYTES.message);
-    this.countMessages(caller, bytes + count * OVERHEAD_BYTES.message);
+  /** Counts a record of the journal or of a queue, also against the share of a caller who has caused it. */
+  charge(bytes: number, caller?: string): void {
+    if (this.#sources === undefined) return;
+    for (const [space, cost] of this.#costsOf(bytes, 1)) this.#take(space, caller, cost);
   }
 
   /** Counts an attachment while it arrives. If it fails, its file is removed, so the caller gets the space back. */
@@ -156,19 +158,21 @@ export class Space {
     await this.#measuring;
   }
 
-  #costsOf(bytes: number): [FreeSpace, number][] {
+  #costsOf(size: number, count: number): [FreeSpace, number][] {
+    const bytes = size + count * OVERHEAD_BYTES.message;
     const journal = Math.min(bytes, JOURNAL_BYTES_MAX);
     const isOneDisk = this.#historyDisk === this.#storeDisk;
-    return [
+    const costs: [FreeSpace, number][] = [
       [this.#quota, journal],
       [this.#storeDisk, JOURNAL_COPIES * journal + (isOneDisk ? bytes : 0)],
-      [this.#historyDisk, isOneDisk ? 0 : bytes],
     ];
+    return isOneDisk ? costs : [...costs, [this.#historyDisk, bytes]];
   }
 
-  #take(space: FreeSpace, caller: string, bytes: number): void {
+  #take(space: FreeSpace, caller: string | undefined, bytes: number): void {
     space.take(caller, bytes);
-    if (space.unmeasured > Math.min(MEASURE_BYTES, space.free / 4) && space.free < Infinity) void this.#measure();
+    const limit = Math.min(MEASURE_BYTES, Math.max(FULL_BYTES, space.free / 4));
+    if (space.unmeasured > limit && space.free < Infinity) void this.#measure();
   }
 
   /** The condition never holds, so nothing is written. A store that accepts no writes rejects the request anyway. */
@@ -198,20 +202,25 @@ export class Space {
     if (this.#hasAlarm && !hasAlarm) this.#failure = undefined;
     this.#hasAlarm = hasAlarm;
     const bytesMax = Math.min(quotaBytes || Infinity, isEmbedded ? QUOTA.ofMemory * MEMORY_BYTES : Infinity);
-    if (bytesMax < Infinity) this.#quota.measured((1 - QUOTA.kept) * bytesMax - usedBytes, QUOTA.margin * bytesMax);
+    if (bytesMax < Infinity) this.#quota.measured(bytesMax - usedBytes, QUOTA.kept * bytesMax, QUOTA.margin * bytesMax);
     // A checkpoint of the store is written before the previous one is removed, and a flush may come on top.
-    if (storeDir !== undefined) measureDisk(this.#storeDisk, await diskOf(storeDir), 2 * usedBytes);
+    const onDisk =
+      storeDir === undefined ? Infinity : measureDisk(this.#storeDisk, await diskOf(storeDir), 2 * usedBytes);
+    const available = hasAlarm ? 0 : Math.min(bytesMax - usedBytes, onDisk / JOURNAL_COPIES);
+    this.journalBytes = Math.max(JOURNAL.leastBytes, JOURNAL.part * available);
     if (historyDir !== undefined && this.#historyDisk !== this.#storeDisk)
       measureDisk(this.#historyDisk, await diskOf(historyDir), 0);
   }
 }
 
-function measureDisk(space: FreeSpace, { blocks, bavail, bsize, files, ffree }: Disk, neededBytes: number): void {
+/** Returns the available bytes. */
+function measureDisk(space: FreeSpace, { blocks, bavail, bsize, files, ffree }: Disk, neededBytes: number): number {
   // Some network file systems report no size.
-  if (blocks === 0) return;
+  if (blocks === 0) return Infinity;
   const part = DISK.part * blocks * bsize;
-  const free = Math.min(bavail * bsize, files > 0 ? ffree * OVERHEAD_BYTES.file : Infinity);
-  space.measured(free - Math.min(part, DISK.keptBytes) - neededBytes, Math.min(part, DISK.marginBytes));
+  const available = Math.min(bavail * bsize, files > 0 ? ffree * OVERHEAD_BYTES.file : Infinity) - neededBytes;
+  space.measured(available, Math.min(part, DISK.keptBytes), Math.min(part, DISK.marginBytes));
+  return available;
 }
 
 /** Trimmed entries stay in the store's memory until it compacts, and fast writers can fill it before that is due. */

@@ -97,6 +97,7 @@ export const HUB_LIMIT_GROUPS: readonly LimitGroup[] = [
         what: "Changes that wait for a flush, at each hub",
         bound: `${bytesText(PRESSURE_MAX * JOURNAL_BYTES)}, or the changes of ${countText(PRESSURE_MAX * WAITING_PEOPLE)} people`,
         beyond:
+          "The limit is lower if the store or its disk has little space. " +
           "Each partition has an equal share. Further writes wait for a flush, and those of people with several waiting " +
           "changes wait a little earlier. While flushes fail, they are rejected with `CONCORD_UNHEALTHY`.",
         metrics: ["concord_hub_journal_bytes", "concord_hub_waiting_people"],

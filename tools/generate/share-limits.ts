@@ -1,6 +1,7 @@
 import { CONNECTION_BYTES, KEPT_DESCRIPTORS, KEPT_MEMORY_BYTES } from "../../hub/load/connections.ts";
 import { FIELDS_MAX, MEMORY_PER_PART_BYTES } from "../../hub/api/decoding.ts";
 import * as shares from "../../hub/api/shares.ts";
+import { KEPT_FOR_CHANNELS } from "../../hub/load/free-space.ts";
 import { DISK, QUOTA } from "../../hub/load/space.ts";
 import { AMPLE_MEMORY_BYTES } from "../../hub/load/memory.ts";
 import { MEMORY_SHARE } from "../../hub/history/sql/memory-guard.ts";
@@ -9,7 +10,7 @@ import { bytesText, countText, durationText } from "./markdown.ts";
 
 const TOO_LARGE = "Rejected with `CONCORD_REQUEST_TOO_LARGE`.";
 const TOO_MANY = "rejected with `CONCORD_TOO_MANY_REQUESTS`.";
-const NO_SPACE = "Messages, edits, uploads and hooks are rejected with `CONCORD_NO_SPACE`.";
+const NO_SPACE = "Messages, edits and uploads are rejected with `CONCORD_NO_SPACE`.";
 const percent = (part: number): string => `${Math.round(100 * part)}%`;
 const running = (operation: string): string => bytesText(shares.RUNNING_BYTES[operation] ?? 0);
 const transfer = (operation: string): string => bytesText(shares.TRANSFER_BYTES[operation] ?? 0);
@@ -82,7 +83,9 @@ export const SHARE_LIMIT_GROUPS: readonly LimitGroup[] = [
     title: "Shares of space",
     introduction:
       "The hub keeps space for itself, so that reads, deletions, erasures and restarts always work. Just before that " +
-      "space, each caller may write only as much as they leave for the others. See [a full disk](../hub/running.md#probes).",
+      "space, each caller may write only as much as they leave for the others. " +
+      `Hooks and polls may use ${percent(KEPT_FOR_CHANNELS)} of what is kept. ` +
+      "See [a full disk](../hub/running.md#probes).",
     limits: [
       {
         what: "Free space that is kept on the disks of the data directory and the history",

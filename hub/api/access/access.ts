@@ -16,6 +16,7 @@ import {
   accountKey,
   ADMIN_KEY,
   type Caller,
+  callerKey,
   endpointKey,
   type Permission,
   PERSON_VERBS,
@@ -194,8 +195,9 @@ export class Access {
 
   /** Runs a change within the limits of a person's token, and audits a denial. */
   async acting<Result>(admission: Admission, change: (by: Acting) => Promise<Result>): Promise<Result> {
-    if (admission.caller.person === undefined) return change({});
-    return change(actingOf(admission.caller)).catch((error: unknown) => {
+    const by = { ...actingOf(admission.caller), caller: callerKey(admission.caller) };
+    if (admission.caller.person === undefined) return change(by);
+    return change(by).catch((error: unknown) => {
       if (ConcordError.is(error) && error.code === "CONCORD_PERMISSION_DENIED") this.audit.denied(admission, error);
       throw error;
     });

@@ -1,9 +1,10 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { checkedPatch } from "../../history/model/input.ts";
-import { withoutContent } from "../../history/model/messages.ts";
+import { reachesChannel, withoutContent } from "../../history/model/messages.ts";
 import { unknownMessage } from "../../history/model/missing.ts";
 import { partsOf, withRole } from "../../history/model/row.ts";
 import type { Message } from "../../history/model/schema.ts";
+import { accountKey, callerKey } from "../access/caller.ts";
 import { reaches } from "../access/narrow-tokens.ts";
 import { namesIn } from "./batches.ts";
 import { type Call, warn } from "../route.ts";
@@ -21,18 +22,21 @@ export async function updateMessage(call: MessageCall, isMinimal: boolean): Prom
   const old = await engine.get(person, id);
   if (patch.onChannel === true) {
     await checkSending(call, old);
-    const edited = await delivery.changes.edit(person, { id, account: old?.account }, patch);
+    const target = { id, account: old?.account, caller: callerKey(admission.caller) };
+    const edited = await delivery.changes.edit(person, target, patch);
     return isMinimal ? withoutContent(edited) : withRole(edited);
   }
-  // A stream that begins after this read must not get the patch without a check.
   if (old === undefined) throw unknownMessage(id);
   // An edit of a group's message also changes the copies of its members.
   if (old.copyTo !== undefined && reaches(admission.caller, old.conversation))
     access.checkCopies(admission, old.copyTo);
-  // Whatever a stream gets is sent. The history itself rejects a person's token.
-  const isUnfinished = old.status === "open" || old.status === "interrupted";
-  if (isUnfinished && admission.caller.person === undefined) await checkSending(call, old);
-  const message = await access.acting(admission, (by) => engine.update(person, id, patch, { ...by, isMinimal }));
+  // The history itself rejects a person's token. It also checks `accounts`, because the message may change meanwhile.
+  if (reachesChannel(old, patch) && admission.caller.person === undefined) await checkSending(call, old);
+  const { account } = old;
+  const accounts = account !== undefined && admission.caller.may("write", accountKey(account)) ? [account] : [];
+  const message = await access.acting(admission, (by) =>
+    engine.update(person, id, patch, { ...by, isMinimal, accounts }),
+  );
   if (patch.text !== undefined && patch.text !== old.text && isOnChannel(old))
     warn(exchange, "Only the history has changed. Set onChannel to edit the message that the person sees");
   return message;

@@ -2,6 +2,8 @@
 const SHORTEST = 4096;
 /** The total length of the texts whose results are kept. */
 const CAPACITY = 4 * 1024 * 1024;
+/** One text has results for at most this many options, which can differ for each recipient. */
+const VARIANTS = 8;
 /** An erasure does not reach this cache, so a text must leave it soon. WhatsApp may take 6 seconds for each part. */
 const UNUSED_MS = 10_000;
 
@@ -12,19 +14,21 @@ const UNUSED_MS = 10_000;
 export function remembered<Options extends unknown[], Result>(
   prepare: (text: string, ...options: Options) => Result,
 ): (text: string, ...options: Options) => Result {
-  const entries = new Map<string, { readonly result: Result; readonly expiry: NodeJS.Timeout }>();
+  const entries = new Map<string, { readonly results: Map<string, Result>; readonly expiry: NodeJS.Timeout }>();
   let total = 0;
-  const forget = (key: string): void => {
-    clearTimeout(entries.get(key)?.expiry);
-    if (entries.delete(key)) total -= key.length;
+  const forget = (text: string): void => {
+    clearTimeout(entries.get(text)?.expiry);
+    if (entries.delete(text)) total -= text.length;
   };
   return (text, ...options) => {
     if (text.length < SHORTEST) return prepare(text, ...options);
-    const key = JSON.stringify(options) + text;
-    const result = entries.get(key)?.result ?? prepare(text, ...options);
-    forget(key);
-    entries.set(key, { result, expiry: setTimeout(forget, UNUSED_MS, key).unref() });
-    total += key.length;
+    // The text itself is the key, because finding the same string again does not read it.
+    const [results, variant] = [entries.get(text)?.results ?? new Map<string, Result>(), JSON.stringify(options)];
+    const result = results.get(variant) ?? prepare(text, ...options);
+    if (results.size === VARIANTS) results.clear();
+    forget(text);
+    entries.set(text, { results: results.set(variant, result), expiry: setTimeout(forget, UNUSED_MS, text).unref() });
+    total += text.length;
     for (const oldest of entries.keys()) {
       if (total <= CAPACITY) break;
       forget(oldest);

@@ -8,10 +8,7 @@ export interface Room {
   size(piece: Styled): number;
 }
 
-/**
- * The history records the whole message again for each part. Two neighboring pieces never fit into one, so this is
- * enough for 50,000 characters of four bytes on Instagram.
- */
+/** Two neighboring pieces never fit into one, so this is enough for 50,000 characters of four bytes on Instagram. */
 const MOST_PIECES = 400;
 
 const PARAGRAPH = /\n[ \t\r]*\n/g;

@@ -239,6 +239,8 @@ async function retry(context: Context, person: Person, failed: Retried): Promise
   if (isCancellation(error)) return false;
   // The person may have some parts of a split message already.
   if (error?.reason !== failed.reason || channelIds !== undefined || !context.accounts.find(account)) return false;
+  // A caller who may not send has edited the message in the history.
+  if (message.expires === undefined) return false;
   checkShelves(context, account, 0);
   await context.campaigns.admit(campaign, account);
   if (failed.notBeforeMs !== undefined) message.sendAt = isoTime(failed.notBeforeMs);

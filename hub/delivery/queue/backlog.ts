@@ -205,6 +205,7 @@ export class Backlog {
     const write = async (commit: (rows: Operation[]) => Promise<void>): Promise<void> => {
       const tasks = batch.filter((task) => this.#saving.has(task));
       [batch, bytes] = [[], 0];
+      for (const task of tasks) this.feed.space.charge(task.bytes);
       await commit(tasks.map((task) => op.put(taskKey(this.#prefix, task), encodeTask(task))));
       for (const task of tasks) if (this.#saving.delete(task)) task.payload = undefined;
     };

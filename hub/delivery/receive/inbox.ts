@@ -225,6 +225,7 @@ export class Inbox {
     let handled = 0;
     let isErased: (event: ChannelEvent) => boolean = () => false;
     const written = engine.runner.write(pseudonym, async (person) => {
+      person.admit(undefined);
       const conversation = new Conversation(person, name, account);
       const isOld = synced.length > 0 ? await erasedAmong(engine, account, name, synced) : undefined;
       const erased = routed.filter(

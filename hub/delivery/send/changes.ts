@@ -36,6 +36,8 @@ interface Target {
   readonly id: string;
   /** The account for which the caller has the permission. Without it, only a repeat succeeds. */
   readonly account: string | undefined;
+  /** Names the share of space that an edit counts against. */
+  readonly caller?: string | undefined;
 }
 
 /** How far a task has come. Edits and deletions can be repeated, so a task that has lost this starts again. */
@@ -73,7 +75,7 @@ export class Changes {
   }
 
   /** Replaces the text of a message in the history, and then on its channel. */
-  async edit(name: string, { id, account }: Target, given: unknown): Promise<Message> {
+  async edit(name: string, { id, account, caller }: Target, given: unknown): Promise<Message> {
     const { engine } = this.#context;
     const { onChannel: _, ...patch } = checkedPatch(given);
     if (typeof patch.text !== "string" || patch.text.trim() === "")
@@ -81,7 +83,7 @@ export class Changes {
     if ((patch.status ?? patch.attach) !== undefined)
       throw invalidArgument("patch.onChannel changes only the text of a sent message. Leave out status and attach");
     engine.hubs.requireUpgraded("onChannel");
-    return this.#edit(engine.pseudonymOf(name), { id: checkedName("id", id), account, patch });
+    return this.#edit(engine.pseudonymOf(name), { id: checkedName("id", id), account, caller, patch });
   }
 
   /** Deletes a message from the history, and then from its channel. */
@@ -240,6 +242,7 @@ async function targetRow(person: Person, { id, account }: Target): Promise<Row> 
 async function acceptEdit(context: Context, person: Person, target: Target, patch: MessagePatch): Promise<Message> {
   const row = await targetRow(person, target);
   if (!isLive(row)) throw unknownMessage(target.id);
+  if (target.caller !== undefined) person.admit(target.caller, row.json.length);
   const old = messageOf(row);
   const edited = patchedMessage(old, patch, person.nextChange, isoTime(Date.now()))?.message;
   if (edited === undefined && old.channelChange?.status === "accepted") return old;

@@ -36,6 +36,8 @@ const PARALLEL_PEOPLE = 64;
 export interface SendOptions {
   readonly idempotencyKey?: string | undefined;
   readonly traceparent?: string | undefined;
+  /** Names the share of space that the messages count against. */
+  readonly caller?: string | undefined;
   /** The caller has sent a list, so its error has `errors` even if it has one entry. */
   readonly isBatch?: boolean;
 }
@@ -229,7 +231,8 @@ function submissionOf(name: string, group: readonly Checked[], options: SendOpti
     isInternational,
     account: account.name,
   }));
-  return { idempotencyKey: options.idempotencyKey, traceparent: options.traceparent, name, requests, isDryRun };
+  const { idempotencyKey, traceparent, caller } = options;
+  return { idempotencyKey, traceparent, caller, name, requests, isDryRun };
 }
 
 /** Returns whether an address is a phone number for a channel that needs to know its country code. */
@@ -306,7 +309,7 @@ async function isKnown(person: Person, { id: given, idempotencyKey, index }: Ide
 
 /** The caller holds the person's lock. */
 async function submit(context: Context, person: Person, submission: Submission): Promise<Appended> {
-  const { name, requests, idempotencyKey, traceparent, isDryRun } = submission;
+  const { name, requests, idempotencyKey, traceparent, caller, isDryRun } = submission;
   // A queue lags behind the accepted messages by a moment, which matters only if the limit is within reach.
   const waiting = (account: string): number => queueOf(context, account).sizeOf(person.key?.id ?? "");
   if (
@@ -344,7 +347,7 @@ async function submit(context: Context, person: Person, submission: Submission):
   // A rejected request must not create a campaign.
   if (!isDryRun && inputs.some(isNew)) await submit(context, person, { ...submission, isDryRun: true });
   try {
-    const appended = await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun });
+    const appended = await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun, caller });
     for (const message of appended.messages) noteAccepted(person, message);
     return appended;
   } catch (error) {

@@ -221,10 +221,12 @@ export class Turns implements PulledStep {
         "CONCORD_PERMISSION_DENIED",
         `native can change the recipient, so it needs the permission to write the account "${account}". Grant that`,
       );
-    const { traceparent } = options;
+    const { traceparent, caller } = options;
     lease.isRefused = false;
     const message = await context.engine.runner
-      .write(lease.offer.task.pseudonym, (person) => storeReply(context, person, lease, request, { traceparent }))
+      .write(lease.offer.task.pseudonym, (person) =>
+        storeReply(context, person, lease, request, { traceparent, caller }),
+      )
       .catch((error: unknown) => {
         lease.isRefused = isHubsFault(error);
         throw error;
@@ -284,7 +286,7 @@ export class Turns implements PulledStep {
   }
 }
 
-export interface ReplyOptions extends Pick<SendOptions, "traceparent"> {
+export interface ReplyOptions extends Pick<SendOptions, "traceparent" | "caller"> {
   /** The accounts on which the caller may use `native`. The default is all. */
   readonly nativeAccounts?: readonly string[] | undefined;
 }

@@ -53,6 +53,7 @@ export class Flusher implements FlushControl {
       this.#people.numbers.map(async (number) => {
         const partition = await this.#people.running(number);
         for (const person of partition.retaining) if (this.#isDue(person, nowMs)) this.#schedule(person);
+        this.#relieve(partition);
         partition.renew(nowMs);
         await partition.trim();
       }),

@@ -5,6 +5,7 @@ import { type Claim, isMoved, movedError, writeAsOwner } from "../../cluster/own
 import { recordsOf } from "../../journal/writer.ts";
 import { decrypt } from "../keys/cipher.ts";
 import type { PersonKey } from "../keys/keys.ts";
+import type { Space } from "../../load/space.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
@@ -73,6 +74,11 @@ export class Feed implements JournalListener {
   /** An earlier consumer may have acted on the change that is being consumed. */
   get isReplaying(): boolean {
     return this.position < this.#endAtOpening;
+  }
+
+  /** The space to which the consumer charges its rows. */
+  get space(): Space {
+    return this.#people.services.space;
   }
 
   start(consume: (item: FeedItem) => void): void {

@@ -43,6 +43,8 @@ export class Follower implements PersonListener {
 
   notify(notice: Notice): void {
     if (!isWithin(notice.row, this.#within)) return;
+    // A catch-up leaves out the messages that change meanwhile, so it needs every notice.
+    if (notice.isQuiet === true && this.#delivered >= this.#behindUntil) return;
     this.#queue.push(notice);
     this.#queueBytes += notice.row.json.length;
     if (this.#queueBytes > QUEUE_BYTES) this.#dropQueue(notice.row.changed);

@@ -34,6 +34,8 @@ export interface Within {
 }
 
 export interface Acting extends Within {
+  /** Names the share of space that a write counts against. */
+  readonly caller?: string | undefined;
   /** The caller has a person's token, which must leave the messages of channels as they are. */
   readonly isByPerson?: boolean | undefined;
   /** That token has `post` without `write`, so it adds and changes only the person's own words. */
@@ -49,6 +51,8 @@ export interface Covering extends Acting {
 export interface UpdateOptions extends Acting {
   /** The result may lack the content, which would make each delta as large as the whole text. */
   readonly isMinimal?: boolean | undefined;
+  /** The accounts with which the caller is known to be permitted to send. The default is all. */
+  readonly accounts?: readonly string[] | undefined;
 }
 
 /** What an erasure has removed. */

@@ -104,6 +104,20 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   return { message: { ...message, changed }, delta: isOnlyDelta ? delta : undefined };
 }
 
+/** Returns whether a patch replaces what a channel can get of a message. The other fields belong to the history. */
+export const rewrites = (old: Message, patch: MessagePatch): boolean =>
+  (patch.text !== undefined && (patch.text ?? undefined) !== old.text) ||
+  ("content" in patch && JSON.stringify(patch.content) !== JSON.stringify(old.content));
+
+/** Returns whether a patch decides what a channel will get, so that it needs the permission to send. */
+export function reachesChannel(old: Message, patch: MessagePatch): boolean {
+  const { direction, status, campaign, channelIds, channelChange } = old;
+  if (direction !== "out") return false;
+  if (status === "open" || status === "interrupted") return true;
+  const mayBeRetried = status === "failed" && campaign !== undefined && channelIds === undefined;
+  return (status === "accepted" || mayBeRetried || channelChange?.status === "accepted") && rewrites(old, patch);
+}
+
 /** Returns the status of a channel's message that has just been completed. Rejects one that has nothing to send. */
 function acceptedStatus({ id, text = "", files, location }: Message): "accepted" {
   if (text.trim() !== "" || (files ?? location) !== undefined) return "accepted";

@@ -37,8 +37,41 @@ export function rowOf(message: Message, origin: string | undefined, mark?: strin
   return { id, conversation, position, changed, status, origin, mark, json: JSON.stringify(message) };
 }
 
+/** A message with more parts than this is parsed only once, because each part and each receipt reads it. */
+const FEW_PARTS = 3;
+const COPIERS = new WeakMap<object, () => Message>();
+
+/** Returns a function that copies a message of many parts without reading its text. */
+function copierOf(message: Message): () => Message {
+  const [text, ids] = [message.text, [...partsOf(message)]];
+  const json = JSON.stringify({ ...message, text: text && "", channelIds: [] });
+  return () => ({ ...(JSON.parse(json) as Message), ...(text !== undefined && { text }), channelIds: [...ids] });
+}
+
+/** Like `rowOf`, for a message whose next part will soon replace the row. The JSON is made only if it is read. */
+export function lazyRowOf(message: Message, origin: string | undefined, mark?: string): Row {
+  const { id, conversation, position, changed, status } = message;
+  const copy = copierOf(message);
+  let json: string | undefined;
+  const fields = { id, conversation, position, changed, status, origin, mark };
+  const row = {
+    ...fields,
+    get json(): string {
+      return (json ??= JSON.stringify(copy()));
+    },
+  };
+  COPIERS.set(row, copy);
+  return row;
+}
+
 /** Returns a new object each time, so callers cannot change what is stored. */
-export const messageOf = ({ json }: Pick<Row, "json">): Message => JSON.parse(json) as Message;
+export function messageOf(row: Pick<Row, "json">): Message {
+  const copy = COPIERS.get(row);
+  if (copy !== undefined) return copy();
+  const message = JSON.parse(row.json) as Message;
+  if ((message.channelIds?.length ?? 0) > FEW_PARTS) COPIERS.set(row, copierOf(message));
+  return message;
+}
 
 /** Returns a message as readers get it: without a role of its own, a received one is `user` and a sent one `assistant`. */
 export function withRole(message: Message): Message {

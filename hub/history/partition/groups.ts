@@ -30,6 +30,7 @@ interface Copies {
   readonly name: string;
   readonly copies: readonly Copy[];
   readonly isLarge?: boolean;
+  readonly payer?: string | undefined;
 }
 
 /**
@@ -100,7 +101,9 @@ export class Groups {
           await mapInParallel(members.splice(0, isLarge ? LARGE_MEMBERS : Infinity), async ([name, all]) => {
             const partition = hubs.partitionOf(keys.pseudonymOf(name));
             for (const copies of slicesOf(all))
-              await this.#copy(partition, { group: source, name, copies, isLarge }).catch(skipDamaged);
+              await this.#copy(partition, { group: source, name, copies, isLarge, payer: group.payer }).catch(
+                skipDamaged,
+              );
           });
         group.confirmCopies(last.row.changed);
       });
@@ -144,9 +147,14 @@ function* slicesOf(copies: readonly Copy[]): Generator<Copy[]> {
   yield slice;
 }
 
-async function applyCopies(people: LoadedPeople, member: Person, { group, name, copies }: Copies): Promise<void> {
+async function applyCopies(
+  people: LoadedPeople,
+  member: Person,
+  { group, name, copies, payer }: Copies,
+): Promise<void> {
   // An edit in the group must not bring back a member who was erased.
   if (member.key === undefined && !copies.some(({ isNew }) => isNew)) return;
+  member.payer = payer;
   const key = await keyForWriting(member, name);
   const fromGroup = `${key.hash(`group ${group.id}`)}:`;
   for (const { row: source, isNew, isDelta } of copies) {

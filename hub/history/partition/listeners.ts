@@ -10,6 +10,8 @@ export interface Notice {
   readonly row: Row;
   readonly delta?: Delta | undefined;
   readonly timeMs: number;
+  /** The change causes no event. */
+  readonly isQuiet?: boolean;
 }
 
 /** A durable change to a message. */

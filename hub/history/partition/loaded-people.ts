@@ -131,6 +131,7 @@ export class LoadedPeople {
     this.#slots.delete(number);
     this.services.feeds.delete(number);
     if (partition === undefined) return;
+    if (partition.isRunning) for (const person of partition.retaining) person.recordSending();
     const stopped = Promise.allSettled([partition.stop(movedError()), partition.writer.durable]);
     await within(HANDOVER_MS, stopped);
   }

@@ -4,6 +4,7 @@ import type { PutOperation } from "../../../node/contract/operations.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
+import { ConcordJournal } from "../../journal/concord-journal.ts";
 import { FENCE, JournalWriter, type JournalPoint, type Receipt, recordsOf } from "../../journal/writer.ts";
 import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
@@ -45,6 +46,8 @@ export class Partition {
   readonly outdated = new Set<string>();
   /** No saved activity lacks changes that have left the journal. See `confirmActivities`. */
   hasCurrentActivities = false;
+  /** The size of all records so far, without those that the next flush would only cause again. */
+  newBytes: number;
   readonly #name: string;
   readonly #active = new Map<string, Person>();
   readonly #idle: LRUCache<string, Person>;
@@ -62,6 +65,7 @@ export class Partition {
     this.unconfirmedMerges = merges;
     this.#name = partitionName(claim.number);
     this.#trimmed = start;
+    this.newBytes = end.offset;
     const { ownership } = services.hubs;
     const expected = Math.ceil(ownership.partitions / Math.max(1, ownership.hubs().length));
     this.#idle = new LRUCache({ max: Math.ceil(IDLE_PEOPLE / expected) });
@@ -117,7 +121,7 @@ export class Partition {
       const person = partition.#activate(pseudonym);
       person.recovered?.push(recovered);
       // The time 0 makes the flush due at once.
-      person.needs ??= { ...point, timeMs: 0 };
+      person.needs ??= { ...point, newBytes: point.offset, timeMs: 0 };
       partition.changed(person);
     }
     return partition;
@@ -143,8 +147,14 @@ export class Partition {
 
   /** Above 1, the oldest people must be flushed early. */
   get pressure(): number {
-    const share = Math.max(this.journalBytes / fitted(JOURNAL_BYTES), this.#waiting.size / WAITING_PEOPLE);
-    return share * this.services.hubs.ownership.claims.size;
+    const { space, hubs } = this.services;
+    const [oldest] = this.retaining;
+    const share = Math.max(
+      this.journalBytes / fitted(JOURNAL_BYTES),
+      (this.newBytes - (oldest?.needs?.newBytes ?? this.newBytes)) / space.journalBytes,
+      this.#waiting.size / WAITING_PEOPLE,
+    );
+    return share * hubs.ownership.claims.size;
   }
 
   checkRunning(): void {
@@ -227,8 +237,16 @@ export class Partition {
       if (before <= this.#trimmed) return;
       const writes = [putStart(this.services, this.claim.number, before)];
       if (isSaved && this.hasCurrentActivities) writes.push(this.#confirmation(before));
-      await writeAsOwner(this.services.store, this.claim, writes);
-      await this.services.journal.trim(this.#name, before);
+      const { store, journal } = this.services;
+      try {
+        await writeAsOwner(store, this.claim, writes);
+      } catch (error) {
+        if (!isStoreFull(error) || !(journal instanceof ConcordJournal)) throw error;
+        // A full store accepts only deletions. A replay from the old start skips the gap, if an entry follows it.
+        await writeAsOwner(store, this.claim, [op.delete(confirmationKey(this.services, this.claim))]);
+        return journal.trim(this.#name, before - 1);
+      }
+      await journal.trim(this.#name, before);
       this.#trimmed = before;
     });
   }

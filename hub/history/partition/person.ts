@@ -9,10 +9,11 @@ import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout
 import { applyChange } from "./activity.ts";
 import type { PersonListener } from "./listeners.ts";
 import type { Partition } from "./partition.ts";
-import { type Row, rowOf } from "../model/row.ts";
-import { type Change, JOURNAL_PURPOSE, type JournalRecord, Tail } from "./tail.ts";
+import type { Row } from "../model/row.ts";
+import { type Change, JOURNAL_PURPOSE, type JournalRecord, rowFrom, STOPPED, Tail } from "./tail.ts";
 
 const NO_ACTIVITY = { messages: 0, changed: 0 } as const;
+const NO_TEXT = { offset: 0, text: "" } as const;
 
 /** A record that was in the journal when its partition was opened. */
 export interface RecoveredRecord {
@@ -53,8 +54,10 @@ export class Person {
   /** The operations and followers that keep this object in its partition. */
   users = 0;
   /** The oldest journal entry that this person needs, and when that need began. */
-  needs: (JournalPoint & { readonly timeMs: number }) | undefined;
+  needs: (JournalPoint & { readonly newBytes: number; readonly timeMs: number }) | undefined;
   lastChangeMs = 0;
+  /** The caller of the latest write. Its share of space also pays for what follows, such as statuses and copies. */
+  payer: string | undefined;
   /** Present until the person is loaded. */
   recovered: RecoveredRecord[] | undefined = [];
   #needsAfterFlush: Person["needs"];
@@ -184,27 +187,37 @@ export class Person {
     if (this.key === key) this.keptActivity = kept;
   }
 
+  /** Rejects a write unless there is space for it, as `Space.check` does. The caller holds `writing`. */
+  admit(caller: string | undefined, bytes?: number, count?: number): void {
+    this.partition.services.space.check(caller, bytes, count);
+    this.payer = caller;
+  }
+
   /** Applies a change, hands it to the journal and queues it for the followers. The caller holds `writing`. */
   commit(given: Change): Row {
-    const { type, message, delta, origin, timeMs, copyTo } = given;
+    const { type, message, delta, origin, timeMs, copyTo, part } = given;
     const { position, changed } = message;
     invariant(changed === this.nextChange, "A change must have the person's next number");
     const isJump = changed > this.tail.changed + 1;
     const change = isJump ? { ...given, previous: this.tail.changed } : given;
     // The first change to a message after a flush is recorded whole, so that a replay never needs a file.
     const isBaseRecorded = (this.tail.rows.get(position)?.changed ?? 0) > this.#snapshotted;
-    const isCompact = delta !== undefined && isBaseRecorded && !isJump;
-    const row = rowOf(message, origin, change.mark);
-    if (isCompact) this.#retain({ type: "delta", position, changed, delta, origin, timeMs, copyTo });
-    else this.#retain(change, row.json, delta === undefined ? change : undefined);
+    const isNextPart = part !== undefined && isBaseRecorded && this.tail.sending.has(position);
+    const isCompact = ((delta !== undefined && isBaseRecorded) || isNextPart) && !isJump;
+    const row = rowFrom(change);
+    if (isCompact)
+      this.#retain({ type: "delta", position, changed, delta: delta ?? NO_TEXT, part, origin, timeMs, copyTo });
+    else if (part === undefined) this.#retain(change, row.json, delta === undefined ? change : undefined);
+    else this.#retain({ ...change, isRepeat: true }, JSON.stringify({ ...message, ...STOPPED }));
     this.tail.apply(change, row);
     if (!isCompact) applyChange(this.activity, message, this.existingKey);
     this.partition.readAhead.drop(this, position);
     this.#waiting += 1;
     this.lastChangeMs = timeMs;
     this.partition.changed(this);
-    for (const follower of this.followers) follower.notify({ type, row, delta, timeMs });
-    this.partition.services.broadcast.notify({ type, row, delta, timeMs }, message.person, this.#durable);
+    const notice = { type, row, delta, timeMs, isQuiet: part !== undefined };
+    for (const follower of this.followers) follower.notify(notice);
+    if (!notice.isQuiet) this.partition.services.broadcast.notify(notice, message.person, this.#durable);
     return row;
   }
 
@@ -225,22 +238,28 @@ export class Person {
 
   /** Records the rows again that could not be written, so that they do not hold back the journal of other people. */
   async finishFlush(): Promise<void> {
-    for (const row of this.tail.rows.values()) {
-      if (row.changed > this.#snapshotted) continue;
-      this.lastChangeMs = Date.now();
-      const timeMs = this.tail.open.get(row.position) ?? this.lastChangeMs;
-      this.#retain({ type: "updated", origin: row.origin, mark: row.mark, timeMs, isRepeat: true }, row.json);
-    }
+    for (const row of this.tail.rows.values()) if (row.changed <= this.#snapshotted) this.#repeat(row);
     await Promise.all([this.#durable, this.keepActivity()]);
     this.partition.fileStates.note(this);
     this.needs = this.#needsAfterFlush;
     this.partition.flushed(this);
   }
 
+  /** Records the messages whole that are being sent in parts, so that an owner of any version can continue them. */
+  recordSending(): void {
+    for (const row of this.tail.rows.values()) if (this.tail.sending.delete(row.position)) this.#repeat(row);
+  }
+
+  #repeat({ position, origin, mark, json }: Row): void {
+    this.lastChangeMs = Date.now();
+    const timeMs = this.tail.open.get(position) ?? this.lastChangeMs;
+    this.#retain({ type: "updated", origin, mark, timeMs, isRepeat: true }, json);
+  }
+
   /** Makes this an unknown person again, after the key was deleted. */
   clear(): void {
     if (this.key !== undefined) this.partition.services.broadcast.notifyErased(this.key.name);
-    this.key = this.needs = this.#needsAfterFlush = this.#cacheKey = undefined;
+    this.key = this.needs = this.#needsAfterFlush = this.#cacheKey = this.payer = undefined;
     this.files = [];
     this.partition.readAhead.forget(this);
     this.hasLeftovers = false;
@@ -260,17 +279,22 @@ export class Person {
    */
   #retain(record: JournalRecord | Omit<Change, "message">, message?: string, event?: Change): void {
     const json = JSON.stringify({ ...record, message: undefined });
+    const { newBytes, writer } = this.partition;
+    const before = writer.offset;
     const { at, offset } = this.#record(
       message === undefined ? json : `${json.slice(0, -1)},"message":${message}}`,
       event,
     );
-    this.#needsAfterFlush ??= { at, offset, timeMs: Date.now() };
+    if (!("isRepeat" in record)) this.partition.newBytes += writer.offset - before;
+    this.#needsAfterFlush ??= { at, offset, newBytes, timeMs: Date.now() };
     this.needs ??= this.#needsAfterFlush;
   }
 
   #record(json: string, event?: Change): JournalPoint {
     const { id, cipher } = this.existingKey;
-    const receipt = this.partition.add(this.pseudonym, id, encrypt(cipher, JOURNAL_PURPOSE, json), event);
+    const encrypted = encrypt(cipher, JOURNAL_PURPOSE, json);
+    const receipt = this.partition.add(this.pseudonym, id, encrypted, event);
+    this.partition.services.space.charge(encrypted.length, this.payer);
     this.#durable = receipt.durable;
     return receipt;
   }

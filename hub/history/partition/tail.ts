@@ -1,6 +1,6 @@
 import type { FileState } from "../keys/keys.ts";
 import type { Delta } from "../model/messages.ts";
-import { channelIdsOf, idsOf, messageOf, type Row, rowOf } from "../model/row.ts";
+import { channelIdsOf, channelKey, idsOf, lazyRowOf, messageOf, partsOf, type Row, rowOf } from "../model/row.ts";
 import type { Message, MessageEvent } from "../model/schema.ts";
 
 /** Each restore adds a gap. Only a follower that has been away for this many of them can miss one. */
@@ -15,7 +15,18 @@ interface Effects {
   readonly released?: readonly string[] | undefined;
   /** The number of the previous change, if this one does not follow it directly. */
   readonly previous?: number | undefined;
+  /** The channel's id of a part that was sent, if the change adds nothing else and causes no event (adr/0053). */
+  readonly part?: string | undefined;
 }
+
+/**
+ * The journal stores a message with these fields while only the ids of its further parts follow. Version 0.3.0 ignores
+ * those ids, so it must not continue the message.
+ */
+export const STOPPED = {
+  status: "failed",
+  error: { reason: "channel", detail: "The hub was rolled back during the send, so the last parts may be missing" },
+} as const;
 
 /** A change to one message. */
 export interface Change extends Effects {
@@ -36,8 +47,8 @@ export const JOURNAL_PURPOSE: readonly Uint8Array[] = [Buffer.from("journal")];
 export type JournalRecord =
   | Change
   /**
-   * Text that was added to an open message. The record omits the message, because an earlier record since the last
-   * flush has it.
+   * Text that was added to an open message, or a `part` with no text. The record omits the message, because an earlier
+   * record since the last flush has it.
    */
   | (Effects &
       Pick<Change, "origin"> & {
@@ -72,6 +83,8 @@ export class Tail {
   readonly byChannelId = new Map<string, number>();
   /** The time of each open message's last change, by position. */
   readonly open = new Map<number, number>();
+  /** The positions of the messages whose last change was a `part`. */
+  readonly sending = new Set<number>();
   copies: PendingCopy[] = [];
   /** Attachments that must be removed unless another message has them. */
   readonly released = new Set<string>();
@@ -91,10 +104,14 @@ export class Tail {
     return this.rows.get(this.#positions.get(id) ?? 0);
   }
 
-  apply(change: Change, row: Row = rowOf(change.message, change.origin, change.mark)): void {
+  apply(change: Change, row: Row = rowFrom(change)): void {
+    const { message, part } = change;
     this.#put(row);
-    for (const id of channelIdsOf(change.message))
+    const areOthersKnown = part !== undefined && this.sending.has(row.position);
+    for (const id of areOthersKnown ? [channelKey(row.conversation, part)] : channelIdsOf(message))
       this.byChannelId.set(id, Math.max(row.position, this.byChannelId.get(id) ?? 0));
+    if (part === undefined) this.sending.delete(row.position);
+    else this.sending.add(row.position);
     this.#note(change, row);
   }
 
@@ -110,10 +127,14 @@ export class Tail {
       const base = this.rows.get(record.position);
       // Without its message, the delta is in a file or in a later record, and has reached the members of a group.
       if (base === undefined) return;
-      const old = messageOf(base);
-      const message = { ...old, changed: record.changed, text: (old.text ?? "") + record.delta.text };
+      const { changed, delta, part } = record;
+      const message = { ...messageOf(base), changed };
+      if (part === undefined) message.text = (message.text ?? "") + delta.text;
+      else message.channelIds = [...partsOf(message), part];
+      if (part) message.channelId = part;
       this.apply({ ...record, type: "updated", message, mark: base.mark });
-    } else if (record.message.changed > filed(record.message.position)) this.apply(record);
+    } else if (record.message.changed > filed(record.message.position))
+      this.apply(record.part === undefined ? record : resumed(record));
     else this.#note(record, rowOf(record.message, record.origin));
   }
 
@@ -126,6 +147,7 @@ export class Tail {
     for (const row of this.rows.values()) {
       if (row.changed > filed(row.position)) continue;
       this.rows.delete(row.position);
+      this.sending.delete(row.position);
       for (const id of idsOf(row)) this.#positions.delete(id);
     }
     for (const [id, position] of this.byChannelId) if (!this.rows.has(position)) this.byChannelId.delete(id);
@@ -149,4 +171,13 @@ export class Tail {
       this.copies.push({ row, members: copyTo, isNew: type === "stored", isDelta: delta !== undefined });
     for (const id of released) this.released.add(id);
   }
+}
+
+export const rowFrom = ({ message, origin, mark, part }: Change): Row =>
+  (part === undefined ? rowOf : lazyRowOf)(message, origin, mark);
+
+/** Undoes `STOPPED`. */
+function resumed(change: Change): Change {
+  const { error: _, ...message } = change.message;
+  return { ...change, message: { ...message, status: "accepted" } };
 }

@@ -9,6 +9,8 @@ import {
   type MessageInput,
   newMessage,
   patchedMessage,
+  reachesChannel,
+  rewrites,
   withoutContent,
 } from "../model/messages.ts";
 import { unknownMessage } from "../model/missing.ts";
@@ -54,6 +56,7 @@ export async function appendMessages(
   const { idempotencyKey, onConflict, accept, isDryRun, isByPerson = false, isPost, within } = options;
   const inputs = isPost === true || within !== undefined ? await permittedInputs(person, batch, options) : batch;
   if (inputs.length === 0) return { messages: [], added: 0 };
+  if (options.caller !== undefined) admitCopies(person, options.caller, inputs);
   // An unknown person has no attachments. Checking first keeps a rejected request from creating a key.
   const accepted = accept ?? ((input: MessageInput) => input);
   const completed = (given: MessageInput, index: number, newBefore: number): MessageInput | Promise<MessageInput> =>
@@ -115,6 +118,19 @@ export async function appendMessages(
   }
   return { messages, added: fresh.size };
 }
+
+/** A request's own size was checked when it arrived, but its copies can be a hundred times as large. */
+function admitCopies(person: Person, caller: string, inputs: readonly MessageInput[]): void {
+  const copied = inputs.filter(({ copyTo }) => copyTo !== undefined);
+  const bytes = copied.reduce((sum, input) => sum + versionsOf(input) * Buffer.byteLength(JSON.stringify(input)), 0);
+  person.admit(
+    caller,
+    bytes,
+    copied.reduce((sum, input) => sum + versionsOf(input), 0),
+  );
+}
+
+const versionsOf = ({ copyTo = [] }: MessageInput): number => 1 + copyTo.length;
 
 export const idOfKey = (key: PersonKey, idempotencyKey: string, at: number): string =>
   `ms_${key.hash(`id ${at} ${idempotencyKey}`)}`;
@@ -181,12 +197,26 @@ export async function updateMessage(
   person: Person,
   id: string,
   patch: MessagePatch,
-  { isMinimal, ...by }: UpdateOptions = {},
+  { isMinimal, accounts, ...by }: UpdateOptions = {},
 ): Promise<Message> {
   const row = await findRow(person, id);
   if (row === undefined || !isLive(row)) throw unknownMessage(id);
   const old = messageOf(row);
   if (by.isByPerson === true) await checkChangeable(person, row, patch, by);
+  if (old.account !== undefined && accounts?.includes(old.account) === false) {
+    if (reachesChannel(old, patch))
+      throw new ConcordError(
+        "CONCORD_PERMISSION_DENIED",
+        `The account "${old.account}" has yet to send the message "${id}". To edit it, use a token that may send`,
+      );
+    // A receipt can still fail this message, and its campaign does not retry one without `expires`.
+    if (old.status === "sent" && old.campaign !== undefined && rewrites(old, patch)) delete old.expires;
+  }
+  if (by.caller !== undefined) {
+    // A small patch records a large message again, unless it is a delta.
+    const bytes = Buffer.byteLength(JSON.stringify(patch)) + (patch.delta === undefined ? row.json.length : 0);
+    person.admit(by.caller, versionsOf(old) * bytes, versionsOf(old));
+  }
   const attach = patch.attach && (await withAttachments(person, { files: patch.attach }, by)).files;
   const message = commitPatch(person, row, attach === undefined ? patch : { ...patch, attach }, old);
   return isMinimal === true ? withoutContent(message) : withRole(message);

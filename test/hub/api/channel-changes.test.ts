@@ -54,6 +54,21 @@ test("onChannel needs the permissions on the account and on the person", async (
   expect((await hub.call(tokens.both, `DELETE ${PATH}/none?onChannel=true`)).status).toBe(404);
 });
 
+test("the text and content of a waiting message need the account, and its metadata does not", async () => {
+  const line = `PATCH ${PATH}/later`;
+  await send({ id: "later", text: "Old", sendAt: new Date(Date.now() + 3_600_000).toISOString() });
+  for (const patch of [{ text: "Evil" }, { text: null }, { content: ["Evil"] }]) await expectDenied(line, patch);
+  // The owner checks again, because the message can change after the API has read it.
+  await expect(hub.engine.update("sandbox:ann", "later", { text: "Evil" }, { accounts: [] })).rejects.toMatchObject({
+    code: "CONCORD_PERMISSION_DENIED",
+  });
+  expect((await hub.call(tokens.history, line, { text: "Old", metadata: { seen: "yes" } })).status).toBe(200);
+  expect((await hub.call(tokens.both, line, { text: "New" })).status).toBe(200);
+  expect(await stored("later")).toMatchObject({ status: "accepted", text: "New", metadata: { seen: "yes" } });
+  await sent("past");
+  expect((await hub.call(tokens.history, `PATCH ${PATH}/past`, { text: "Redacted" })).status).toBe(200);
+});
+
 test("gRPC edits and deletes on the channel", async () => {
   await sent("grpc");
   using client = grpcClient(hub.grpcAddress, hub.token);

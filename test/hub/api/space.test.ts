@@ -19,6 +19,7 @@ async function serve(hub: TestHub, store: Concord, sources: Partial<SpaceSources
   const defaults = { store, prefix: "hub/data/", quota, storeDir: join(hub.dataDir, "store"), historyDir: undefined };
   const space = await Space.open({ ...defaults, ...sources });
   onTestFinished(() => space.close());
+  hub.engine.space = space;
   const { url } = await hub.serve({ shares: new Shares(space) });
   const { json } = await send(url, hub.token, "POST /v1/people/ann/tokens", { verbs: ["read", "write"] });
   const asRoot = async (line: string, body?: unknown) => (await send(url, hub.token, line, body)).status;
@@ -59,15 +60,16 @@ test("one person cannot fill the disk, and health recovers once they are erased"
   expect(await probes()).toEqual([200, 200, 200]);
 });
 
-test("one person cannot fill the store, and health reports when another client has", async () => {
+test("the journal leaves a small store long before it is full, and health reports when another client has filled it", async () => {
   await using store = await Concord.open({ memory: true, quotaBytes: 4 * MIB });
   await using hub = await startTestHub({ engine: { store } });
-  const { asRoot, fill } = await serve(hub, store, { storeDir: undefined });
-  await fill("POST /v1/people/ann/messages", (text) => ({ text }));
-  expect(store.status().alarms).toEqual([]);
+  const { asRoot } = await serve(hub, store, { storeDir: undefined });
+  for (let count = 0; count < 8; count++) {
+    expect(await asRoot("POST /v1/people/ann/messages", { text: randomBytes(MIB / 16).toString("hex") })).toBe(201);
+    expect(hub.engine.status().journalBytes).toBeLessThan(MIB / 2);
+  }
   expect(await asRoot("POST /v1/people/bob/messages", { text: "Hello" })).toBe(201);
-  // The journal keeps Ann's messages until they are flushed and delivery has saved its position.
-  await until(() => hub.engine.flush().then(() => store.status().databaseBytesInUse < MIB), { intervalMs: 50 });
+  await until(() => hub.engine.flush().then(() => store.status().databaseBytesInUse < MIB / 2), { intervalMs: 50 });
 
   const unaware = await serve(hub, store, { quota: () => Promise.resolve({ quotaBytes: 0, usedBytes: 0 }) });
   await expect(async () => {
@@ -77,6 +79,49 @@ test("one person cannot fill the store, and health reports when another client h
   expect(await asRoot("GET /v1/people/bob/messages")).toBe(200);
   await store.compact((await store.delete({ prefix: "filler/" })).revision);
   await expect.poll(unaware.probes).toEqual([200, 200, 200]);
+});
+
+test("a caller's share includes copies and repeats, and channels may write after callers may not", async () => {
+  await using store = await Concord.open({ memory: true });
+  await using hub = await startTestHub({ engine: { store } });
+  let usedBytes = 90 * MIB;
+  const quota = () => Promise.resolve({ quotaBytes: 100 * MIB, usedBytes });
+  const { asRoot } = await serve(hub, store, { storeDir: undefined, quota });
+  const text = "a".repeat(MIB / 8);
+  const members = (length: number) => Array.from({ length }, (_, at) => `member${at}`);
+  expect(await asRoot("POST /v1/people/team/messages", { text, copyTo: members(30) })).toBe(507);
+  expect(await asRoot("POST /v1/people/team/messages", { id: "a", text, copyTo: members(12) })).toBe(201);
+  expect(await asRoot("PATCH /v1/people/team/messages/a", { metadata: { seen: "yes" } })).toBe(507);
+
+  await asRoot("PUT /v1/accounts/try", { type: "sandbox" });
+  const hook = () => asRoot("POST /v1/hooks/try", { messages: [{ from: "ann", text: "Hello" }] });
+  usedBytes = 95.5 * MIB;
+  await serve(hub, store, { storeDir: undefined, quota });
+  expect([await asRoot("POST /v1/people/bob/messages", { text: "Hello" }), await hook()]).toEqual([507, 200]);
+  usedBytes = 97 * MIB;
+  await serve(hub, store, { storeDir: undefined, quota });
+  expect([await hook(), hub.engine.space.isRefusingChannels]).toEqual([507, true]);
+  expect(await asRoot("DELETE /v1/people/team/messages/a")).toBe(204);
+});
+
+test("a hub trims its journal in a store that another client has filled, and then writes again", async () => {
+  await using store = await Concord.open({ memory: true, quotaBytes: 4 * MIB });
+  await using hub = await startTestHub({ engine: { store } });
+  const { engine, delivery } = hub;
+  for (let count = 0; count < 12; count++)
+    await engine.append("ann", [{ text: randomBytes(MIB / 16).toString("hex") }]);
+  await delivery.accounts.put("try", { type: "sandbox" });
+  // This saves the feed's position.
+  await delivery.failed("try");
+  await expect(async () => {
+    for (let at = 0; at < 100; at++) await store.put(`filler/${at}`, randomBytes(MIB / 8));
+  }).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  await expect(engine.append("ann", [{ text: "Lost" }])).rejects.toMatchObject({ code: "CONCORD_NO_SPACE" });
+  await engine.flush();
+  expect(await store.count({ prefix: "hub/data/journal/entries/" })).toBe(1);
+  await store.compact(store.status().revision);
+  await expect.poll(() => engine.append("ann", [{ id: "b", text: "Later" }])).toMatchObject({ added: 1 });
+  expect((await engine.list("ann")).items).toHaveLength(13);
 });
 
 test("a hub on a full cluster still reads a partition whose write was rejected", async () => {

@@ -256,6 +256,19 @@ test("a retried message whose call a crash has interrupted cannot be cancelled",
   await expect(cancelled).rejects.toThrow("may have reached the channel");
 });
 
+test("a retry never sends the text of a caller who may not send", async () => {
+  const rig = await TestDelivery.open();
+  const edit = ({ person, id }: Message) => rig.engine.update(person, id, { text: "Evil" }, { accounts: [] });
+  const messages = await offer(rig, 2);
+  await settle(rig, { sent: 2 });
+  await edit(messages[0]!);
+  for (const message of messages) await receipt(rig, message, "failed", { reason: "channel" });
+  await expect(edit(messages[1]!)).rejects.toMatchObject({ code: "CONCORD_PERMISSION_DENIED" });
+  await rig.delivery.campaigns.retry("spring");
+  await settle(rig, { sent: 1, failed: 1, channel: 1 });
+  expect(rig.channel.texts("p0")).toEqual(["0"]);
+});
+
 test("a retry leaves out a split message of which the person has a part", async () => {
   const rig = await TestDelivery.open();
   const telegram = await rig.addAccount("bot", new MockTelegram());
