@@ -123,7 +123,9 @@ export function* splitRows(text: string): Steps<{ columns: unknown; rows: string
     else if (token === "{" || token === "[") {
       if (depth++ === wanted) [start, parts] = [at - 1, 0];
       checkParts(++parts);
-    } else if (--depth !== wanted) continue;
+    } else if (--depth === 1 && columns !== undefined)
+      return { ...(JSON.parse(text.slice(at).replace(/^,?/, "{")) as object), columns, rows };
+    else if (depth !== wanted) continue;
     else if (columns === undefined) columns = JSON.parse(text.slice(start, at));
     else rows.push(text.slice(start, at));
   }

@@ -151,7 +151,7 @@ export const ROUTES: readonly Route[] = [
     priority: "read",
     summary: "Lists conversations",
     query: schema.ConversationOptions,
-    response: json(schema.pageOf(schema.Conversation)),
+    response: json(schema.partialPageOf(schema.Conversation)),
     handle: ({ engine, admission, names, query }) =>
       engine.conversationsJson(names.person, query, coveringOf(admission, "read")),
   }),
@@ -261,7 +261,7 @@ export const ROUTES: readonly Route[] = [
         // A download that breaks off may have revealed any of them.
         const target = { linkedTo: access.audit.pseudonym(names.person) };
         for (const person of linked) access.audit.record({ ...admission, person }, { target });
-        await exchange.download(engine.exportWith(names.person, scope), {
+        await exchange.download(engine.exportWith(names.person, scope, query), {
           name: "history.zip",
           type: "application/zip",
         });

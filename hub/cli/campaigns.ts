@@ -7,7 +7,7 @@ import type { CampaignInfo } from "../delivery/campaign-schema.ts";
 import type { FailedPage } from "../delivery/schema.ts";
 import { missingField, type MissingPerson } from "../history/model/partial.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
-import { formatTable, oneLine } from "./format.ts";
+import { formatTable, oneLine, warnOfMissing } from "./format.ts";
 import { repeatable, TEXT } from "./options.ts";
 
 const PAGE_ITEMS = 500;
@@ -33,9 +33,9 @@ export function registerCampaigns(hub: Command, io: StreamingIo): void {
       print(io, flags.output, info, () => formatCampaigns([info]));
     });
   clientCommand(parent, "failed <name>", "list the recipients whose messages have failed")
-    .option("--partial", "go on without the people who cannot be read, and name them")
-    .action(async (name: string, flags: ClientFlags & { readonly partial?: boolean }) => {
-      const options = { limit: PAGE_ITEMS, partial: flags.partial };
+    .option("--allow-partial", "go on without the people who cannot be read, and name them")
+    .action(async (name: string, flags: ClientFlags & { readonly allowPartial?: boolean }) => {
+      const options = { limit: PAGE_ITEMS, partial: flags.allowPartial };
       const list = await all(flags, (at, cursor) => at.listCampaignFailures(checked(name), { ...options, cursor }));
       const rows = list.items.map(({ person, id, error }) => ({ person, id, ...error }));
       print(io, flags.output, list, () => formatTable(["person", "id", "reason", "code", "detail"], rows));
@@ -59,10 +59,6 @@ function checked(name: string): string {
   if (/^\.{0,2}$/.test(name))
     throw usageError(`"${name}" is not the name of a campaign. Run "concord hub campaign list"`);
   return name;
-}
-
-function warnOfMissing(io: StreamingIo, { missing = [] }: { readonly missing?: readonly MissingPerson[] }): void {
-  for (const { person = "A person", message } of missing) io.stderr(`${oneLine(`${person} is missing: ${message}`)}\n`);
 }
 
 function all<Item>(

@@ -1,5 +1,6 @@
-import { existsSync, statSync } from "node:fs";
+import { createReadStream, existsSync, statSync } from "node:fs";
 import { createInterface } from "node:readline/promises";
+import { buffer } from "node:stream/consumers";
 import { type Command, Option } from "commander";
 import { fileLocation } from "../../common/objects/file-location.ts";
 import { print } from "../../node/cli/output.ts";
@@ -8,9 +9,9 @@ import { ConcordError, usageError } from "../../common/errors.ts";
 import type { History } from "../history/history.ts";
 import { DATE_ORDERS } from "../history/transfer/formats/whatsapp-time.ts";
 import type { ImportOptions } from "../history/transfer/import.ts";
-import { type AllFlags, exportAllTo, sqlAll, subjectOf, withAllOptions } from "./across/commands.ts";
+import { type AllFlags, exportAllTo, partialOf, sqlAll, subjectOf, withAllOptions } from "./across/commands.ts";
 import { clientCommand, type ClientFlags, connectOptions, withHub } from "./client.ts";
-import { formatErasure, formatMatches, formatReport, formatResult, oneLine } from "./format.ts";
+import { formatErasure, formatMatches, formatReport, formatResult, oneLine, warnOfMissing } from "./format.ts";
 import { quoted, registerLinks } from "./links.ts";
 import { option, switchOption, TEXT } from "./options.ts";
 
@@ -24,6 +25,7 @@ interface EraseFlags extends ScopeFlags {
   readonly removeOptOut?: boolean;
 }
 
+const ZIP_END_BYTES = 22;
 const KEPT_OPT_OUT =
   "The opt-out was kept as a keyed hash, so that no campaign reaches this address. " +
   "To remove it, run erase --remove-opt-out with each erased name\n";
@@ -35,21 +37,28 @@ const scopeOf = ({ alone }: ScopeFlags): { linked?: false } => (alone === true ?
 export function registerCommands(hub: Command, io: StreamingIo): void {
   const command = clientCommand.bind(undefined, hub);
   const alone = (): Option => switchOption("--alone", "leave out the histories that are linked to this one");
+  const partial = (): Option => switchOption("--allow-partial", "go on without what cannot be read, and warn");
   registerLinks(hub, io);
   withAllOptions(command("sql [person] [sql]", "run one SELECT over the messages of a person, or of all people"))
     .addOption(switchOption("--linked", "include the histories that are linked to this one"))
+    .addOption(partial())
     .action(async (first: Argument, second: Argument, flags: AllFlags & { readonly linked?: boolean }) => {
       const [person, sql] = subjectOf(first, second, flags, "the SQL in quotes");
       if (person === undefined) return sqlAll(sql, flags, io);
       await using history = await connect(flags);
       // `*` is a valid name, so this is not an error.
       if (person === "*") io.stderr('Warning: "*" names one person. To query everybody, use sql --all "SELECT ..."\n');
-      const result = await history.sql(person, sql, undefined, flags.linked === true ? { linked: true } : {});
+      const result = await history.sql(person, sql, undefined, {
+        ...(flags.linked === true && { linked: true }),
+        ...partialOf(flags),
+      });
       print(io, flags.output, result, () => formatResult(result));
+      warnOfMissing(io, result);
     });
   command("export [person] [path]", "save a person's messages and attachments, decrypted, in a ZIP file")
     .addOption(alone())
     .addOption(switchOption("--all", "save or update everybody as Parquet files in the folder at path; give no person"))
+    .addOption(partial())
     .action((first: Argument, second: Argument, flags: ScopeFlags & AllFlags) => {
       const [person, path] = subjectOf(first, second, flags, "the path to write");
       return person === undefined ? exportAllTo(path, flags, io) : exportTo(person, path, flags, io);
@@ -89,7 +98,7 @@ async function connect(flags: ClientFlags): Promise<History> {
   return History.connect(connectOptions(flags));
 }
 
-async function exportTo(person: string, path: string, flags: ScopeFlags, io: StreamingIo): Promise<void> {
+async function exportTo(person: string, path: string, flags: ScopeFlags & AllFlags, io: StreamingIo): Promise<void> {
   // The finished file is renamed to this path, which would replace a device or a pipe.
   if (existsSync(path) && !statSync(path).isFile())
     throw usageError(`"${path}" is not a regular file. Name the ZIP file to write`);
@@ -101,6 +110,7 @@ async function exportTo(person: string, path: string, flags: ScopeFlags, io: Str
     return fileLocation(path).write(
       hub.export(person, {
         ...scopeOf(flags),
+        ...partialOf(flags),
         onStart(subject) {
           ({ person, linked } = subject);
           if (!subject.found || subject.others.length > 0) io.stderr(`Warning: ${formatMatches(subject, "exported")}`);
@@ -112,7 +122,12 @@ async function exportTo(person: string, path: string, flags: ScopeFlags, io: Str
   });
   const { size: bytes } = statSync(path);
   const text = `Saved ${bytes} bytes in ${path}\n${linkedLine(linked)}`;
-  print(io, flags.output, { person, linked, file: path, bytes }, () => text);
+  // An incomplete archive ends with this entry, whose name comes just before the last record.
+  const { INCOMPLETE } = await import("../history/model/partial.ts");
+  const end = await buffer(createReadStream(path, { start: bytes - ZIP_END_BYTES - INCOMPLETE.length }));
+  const incomplete = end.includes(INCOMPLETE) || undefined;
+  print(io, flags.output, { person, linked, file: path, bytes, incomplete }, () => text);
+  if (incomplete) io.stderr(`Warning: The archive is incomplete. Its file ${INCOMPLETE} says what is missing\n`);
 }
 
 async function erase(person: string, flags: EraseFlags, io: StreamingIo): Promise<void> {

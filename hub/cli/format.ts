@@ -1,13 +1,15 @@
 import { table } from "../../node/cli/output.ts";
+import type { StreamingIo } from "../../node/cli/program.ts";
 import type { AccountInfo, EndpointInfo } from "../delivery/schema.ts";
 import type { ErasureReport } from "../history/model/backend.ts";
-import type { Failure, HistoryEvent, Message, SqlResult } from "../history/model/schema.ts";
+import type { Failure, HistoryEvent, Message, MissingPerson, SqlResult } from "../history/model/schema.ts";
 import type { ImportReport } from "../history/transfer/import.ts";
 
 /** Characters that control a terminal or reorder a line, apart from the line feed. */
 const UNSAFE = /(?!\n)[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu;
 /** The width up to which a column is padded. Otherwise one long message would widen every row of a result. */
 const COLUMN_WIDTH_MAX = 60;
+const MISSING_MAX = 10;
 
 /** Escapes unsafe characters as JSON does, so that JSON output keeps its meaning. */
 export function escapeControls(text: string): string {
@@ -120,4 +122,16 @@ export function formatMatches({ person, found, others }: ErasureReport, done: "e
   return names.length > 0
     ? `Nothing was ${done}: ${name} fits several people. Use an exact name: ${names.join(", ")}\n`
     : `Nothing was ${done}: there is no such person as ${name}. Check the name, or use a number with its plus sign\n`;
+}
+
+/** Names the first missing people with their causes, on one line each. */
+export function formatMissing(missing: readonly MissingPerson[]): string {
+  const lines = missing
+    .slice(0, MISSING_MAX)
+    .map(({ person, message }) => oneLine(person === undefined ? message : `"${person}": ${message}`));
+  return [...lines, ...(missing.length > MISSING_MAX ? [`and ${missing.length - MISSING_MAX} more`] : [])].join("\n");
+}
+
+export function warnOfMissing(io: StreamingIo, { missing }: { missing?: MissingPerson[] }): void {
+  if (missing !== undefined) io.stderr(`Warning: The result is incomplete.\n${formatMissing(missing)}\n`);
 }

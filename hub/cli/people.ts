@@ -2,9 +2,9 @@ import { Argument, type Command } from "commander";
 import { invalidArgument } from "../../common/errors.ts";
 import { examples, table } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
-import type { PersonInfo, PersonPatch } from "../history/model/schema.ts";
+import type { MissingPerson, Page, PersonInfo, PersonPatch } from "../history/model/schema.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
-import { escapeControls, formatTable, oneLine } from "./format.ts";
+import { escapeControls, formatTable, oneLine, warnOfMissing } from "./format.ts";
 import { integer } from "./options.ts";
 
 const PAGE_PEOPLE = 1000;
@@ -39,9 +39,11 @@ export function registerPeople(hub: Command, io: StreamingIo): void {
     .option("--limit <count>", `the most people to list (default: all that match, or else ${LIMIT_DEFAULT})`)
     .addHelpText("after", examples("hub people --waiting", 'hub people --search "0151 23456789"'))
     .action(async (flags: ListFlags) => {
-      const { items, cursor } = await listPeople(flags);
+      const page = await listPeople(flags);
+      const { items, cursor } = page;
       const columns = ["name", "lastActive", "waitingSince", "handledBy", "optedOut", "displayName"];
-      print(flags, { items, cursor }, formatTable(columns, items));
+      print(flags, page, formatTable(columns, items));
+      warnOfMissing(io, page);
       if (cursor !== undefined) io.stderr(`These are the first ${items.length} people. Raise --limit to see more\n`);
     });
 
@@ -65,21 +67,27 @@ export function registerPeople(hub: Command, io: StreamingIo): void {
     .action((person: string, handledBy: "bot" | "human", flags: ClientFlags) => update(person, { handledBy }, flags));
 }
 
-function listPeople(flags: ListFlags): Promise<{ items: PersonInfo[]; cursor: string | undefined }> {
+function listPeople(flags: ListFlags): Promise<Page<PersonInfo>> {
   const { search, waiting, optedOut } = flags;
   const unlimited = (search ?? waiting ?? optedOut) === undefined ? LIMIT_DEFAULT : Infinity;
   const count = flags.limit === undefined ? unlimited : integer(1, Number.MAX_SAFE_INTEGER).parse(flags.limit);
   if (typeof count !== "number") throw invalidArgument("--limit is not a positive integer, expected one such as 200");
   return withHub(flags, async (at) => {
     const items: PersonInfo[] = [];
+    const missing = new Map<string, MissingPerson>();
     let cursor: string | undefined;
     do {
       const limit = Math.min(PAGE_PEOPLE, count - items.length);
       const page = await at.people({ search, waiting, optedOut, sort: "active", limit, cursor });
       items.push(...page.items);
+      for (const each of page.missing ?? []) missing.set(each.person ?? each.message, each);
       cursor = page.cursor;
     } while (cursor !== undefined && items.length < count);
-    return { items, cursor };
+    return {
+      items,
+      ...(cursor !== undefined && { cursor }),
+      ...(missing.size > 0 && { missing: [...missing.values()] }),
+    };
   });
 }
 

@@ -60,6 +60,7 @@ export type {
   MessageFile,
   MessagePage,
   MessagePatch,
+  MissingPerson,
   NewMessage,
   Page,
   PageOptions,

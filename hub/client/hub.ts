@@ -155,8 +155,11 @@ export class Hub extends HistoryMethods {
   }
 
   /** Returns a page of the messages of many people. Pass its `rest` to the next call, until that is empty. */
-  exportMessages(people: readonly schema.ExportStart[], options?: CallOptions): Promise<schema.ExportPage> {
-    return this.#call("POST", "/v1/export", {}, { people }, "read", options);
+  exportMessages(
+    people: readonly schema.ExportStart[],
+    options?: CallOptions & Pick<schema.ExportOptions, "partial">,
+  ): Promise<schema.ExportPage> {
+    return this.#call("POST", "/v1/export", {}, { people, partial: options?.partial }, "read", options);
   }
 
   /** Describes the caller's token. */

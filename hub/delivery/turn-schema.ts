@@ -3,6 +3,8 @@ import {
   CLOSED,
   count,
   LINKED,
+  MISSING,
+  PARTIAL,
   Message,
   MESSAGE_EVENT_TYPES,
   MessagePatch,
@@ -94,6 +96,7 @@ export const ContextRequest = Type.Object(
       Type.Integer({ minimum: 1, maximum: 1000, description: "About how many messages. The default is 50." }),
     ),
     linked: optional(LINKED),
+    partial: optional(PARTIAL),
   },
   CLOSED,
 );
@@ -108,5 +111,6 @@ export const TurnContext = Type.Object({
     }),
     { description: "The conversation as a model should see it, oldest first. It ends with the turn's messages." },
   ),
+  missing: optional(MISSING),
 });
 export type TurnContext = Static<typeof TurnContext>;

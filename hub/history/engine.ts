@@ -174,8 +174,9 @@ export class Engine implements Backend {
     { may, within }: Covering = {},
   ): ReturnType<Operations["list"]> {
     const [pseudonym, options] = [this.pseudonymOf(name), { ...checked("options", schema.ListOptions, given), within }];
-    if (options.linked === true) return this.linkedPages.messages(await this.links.groupOf(name, may), options);
-    return this.#owner.list(pseudonym, { ...options, asJson: true });
+    if (options.linked !== true) return this.#owner.list(pseudonym, { ...options, asJson: true });
+    const missing = options.partial === true ? [] : undefined;
+    return this.linkedPages.messages(await this.links.groupOf(name, may, missing), { ...options, missing });
   }
 
   async conversations(name: string, given: schema.ConversationOptions = {}): Promise<schema.Page<schema.Conversation>> {
@@ -193,9 +194,12 @@ export class Engine implements Backend {
   ): ReturnType<Operations["conversations"]> {
     const pseudonym = this.pseudonymOf(name);
     const options = { ...checked("options", schema.ConversationOptions, given), within };
-    if (options.linked === true)
-      return this.linkedPages.page(await this.links.groupOf(name, may), "conversations", options);
-    return this.#owner.conversations(pseudonym, { ...options, asJson: true });
+    if (options.linked !== true) return this.#owner.conversations(pseudonym, { ...options, asJson: true });
+    const missing = options.partial === true ? [] : undefined;
+    return this.linkedPages.page(await this.links.groupOf(name, may, missing), "conversations", {
+      ...options,
+      missing,
+    });
   }
 
   async people(options: schema.PeopleOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
@@ -265,8 +269,9 @@ export class Engine implements Backend {
     const [pseudonym, query] = [this.pseudonymOf(name), checked("query", schema.SqlQuery, given)];
     const { linked, may, caller, signal } = options;
     if (linked !== true) return this.#owner.sql(pseudonym, { query, format, caller }, signal);
-    const names = (await this.links.groupOf(name, may)).map((member) => member.name);
-    return this.across.sqlLinked(names, query, format, options);
+    const missing: schema.MissingPerson[] = [];
+    const names = (await this.links.groupOf(name, may, missing)).map((member) => member.name);
+    return this.across.sqlLinked(names, missing, query, format, options);
   }
 
   sqlAll(given: schema.SqlAllQuery, format: SqlFormat, options: Querying = {}): Promise<Uint8Array> {
@@ -288,12 +293,14 @@ export class Engine implements Backend {
   }
 
   async *export(name: string, given: schema.ExportOptions = {}): AsyncGenerator<Uint8Array> {
-    const { linked } = checked("options", schema.ExportOptions, given);
-    yield* this.exportWith(name, await this.links.scopeOf(name, linked));
+    const options = checked("options", schema.ExportOptions, given);
+    yield* this.exportWith(name, await this.links.scopeOf(name, options.linked), options);
   }
 
-  async *exportWith(name: string, scope: Scope): AsyncGenerator<Uint8Array> {
-    yield* await this.#owner.export(this.pseudonymOf(name), scope);
+  async *exportWith(name: string, scope: Scope, { linked, partial }: schema.ExportOptions): AsyncGenerator<Uint8Array> {
+    const missing: schema.MissingPerson[] = [];
+    if (linked !== false && scope.hasAttributes) await this.links.groupOf(name, undefined, missing);
+    yield* await this.#owner.export(this.pseudonymOf(name), { ...scope, partial, missing });
   }
 
   async importSalt(name: string): Promise<string> {

@@ -2,12 +2,13 @@ import { ConcordError } from "../../common/errors.ts";
 import { Stream } from "../cluster/stream.ts";
 import type { FileTransfers } from "./files/file-transfers.ts";
 import type { Download } from "./model/backend.ts";
+import { missingField, type MissingPerson, requireComplete } from "./model/partial.ts";
 import { isLive } from "./model/row.ts";
-import type { PersonInfo } from "./model/schema.ts";
+import type { ExportOptions, PersonInfo } from "./model/schema.ts";
 import { personSlice } from "../load/time-slices.ts";
 import type { LoadedPeople } from "./partition/loaded-people.ts";
 import type { Person } from "./partition/person.ts";
-import { blockAt } from "./partition/reads.ts";
+import { blockAt, despiteUnreadable } from "./partition/reads.ts";
 import type { ForPerson, Runner } from "./partition/runner.ts";
 import type { Scope } from "./people/links.ts";
 import { exportArchive, type Exported } from "./transfer/export.ts";
@@ -20,6 +21,7 @@ interface PageRequest {
   readonly historyId: string | undefined;
   readonly first: number;
   readonly last: number;
+  readonly isPartial?: boolean;
 }
 
 /** The part of the directory that the caller may see. */
@@ -32,6 +34,12 @@ interface Page {
   readonly lines: string[];
   /** The position at which the next page begins. */
   readonly next: number;
+  readonly missing?: readonly MissingPerson[];
+}
+
+export interface ExportScope extends Scope, Pick<ExportOptions, "partial"> {
+  /** The linked histories whose names cannot be read. */
+  readonly missing?: readonly MissingPerson[];
 }
 
 /**
@@ -43,17 +51,20 @@ export function defineExport(
   runner: Runner,
   transfers: FileTransfers,
   describe: (pseudonym: string) => Promise<PersonInfo | undefined>,
-): ForPerson<Scope | undefined, AsyncIterable<Uint8Array>> {
+): ForPerson<ExportScope | undefined, AsyncIterable<Uint8Array>> {
   const page = runner.defineRead("exportPage", readPage);
   /** @param last - the last position to export. The default is the last one when the export reaches the history */
   function exported(pseudonym: string, historyId: string | undefined, view: View, last?: number): Exported {
-    async function* read(): AsyncGenerator<string[]> {
+    async function* read(isPartial = false): AsyncGenerator<string[]> {
+      const skipped: MissingPerson[] = [];
       for (let first = 1; first <= (last ?? 0);) {
-        const { lines, next } = await page(pseudonym, { historyId, first, last: last ?? 0 });
+        const { lines, next, missing = [] } = await page(pseudonym, { historyId, first, last: last ?? 0, isPartial });
+        skipped.push(...missing);
         yield lines;
         first = next;
         await personSlice(pseudonym);
       }
+      requireComplete(skipped);
     }
     async function* files(): AsyncGenerator<Download> {
       const key = await people.keyOf(pseudonym);
@@ -71,28 +82,30 @@ export function defineExport(
     }
     return { source: { lane: pseudonym, read }, files: files(), describe: info };
   }
-  return runner.defineUse("export", ({ pseudonym, key, tail }, scope: Scope | undefined) => {
-    const { covered = [], others = [], hasAttributes = false } = scope ?? {};
+  return runner.defineUse("export", ({ pseudonym, key, tail }, scope: ExportScope | undefined) => {
+    const { covered = [], others = [], hasAttributes = false, partial, missing } = scope ?? {};
     const view = { names: [key?.name ?? "", ...covered.map(({ name }) => name), ...others], hasAttributes };
     const linked = new Map<string, Exported | undefined>();
     for (const member of covered) linked.set(member.name, exported(member.pseudonym, member.id, view));
     for (const name of others) linked.set(name, undefined);
-    return new Stream(undefined, exportArchive(exported(pseudonym, key?.id, view, tail.changed), linked));
+    const own = exported(pseudonym, key?.id, view, tail.changed);
+    return new Stream(undefined, exportArchive(own, linked, partial === true ? key?.name : undefined, missing));
   });
 }
 
 const erased = (): ConcordError => new ConcordError("CONCORD_NOT_FOUND", "The person was erased during the read");
 
-async function readPage(person: Person, { historyId, first, last }: PageRequest): Promise<Page> {
-  const block = await blockAt(person, first);
+async function readPage(person: Person, { historyId, first, last, isPartial }: PageRequest): Promise<Page> {
+  const missing = isPartial === true ? [] : undefined;
+  const block = await blockAt(person, first, despiteUnreadable(person, missing));
   if (person.key?.id !== historyId) throw erased();
   const lines: string[] = [];
   let characters = 0;
   for (const row of block.rows) {
     if (row.position < first || row.position > last || !isLive(row)) continue;
-    if (characters >= PAGE_CHARACTERS) return { lines, next: row.position };
+    if (characters >= PAGE_CHARACTERS) return { lines, next: row.position, ...missingField(missing) };
     lines.push(row.json);
     characters += row.json.length;
   }
-  return { lines, next: Math.min(block.last, last) + 1 };
+  return { lines, next: Math.min(block.last, last) + 1, ...missingField(missing) };
 }

@@ -33,6 +33,7 @@ export type {
   Message,
   MessagePage,
   MessagePatch,
+  MissingPerson,
   NewMessage,
   Page,
   PageOptions,

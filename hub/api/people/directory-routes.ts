@@ -1,5 +1,5 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { pageOf, PeopleOptions, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
+import { partialPageOf, PeopleOptions, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
 import { type Caller, personKey } from "../access/caller.ts";
 import { json, type Route, route, warn } from "../route.ts";
 
@@ -25,14 +25,15 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     priority: "read",
     summary: "Lists and searches the people who have a history",
     query: PeopleOptions,
-    response: json(pageOf(PersonInfo)),
-    responseHeaders: { Warning: "Present while the entries of some people are still being built." },
+    response: json(partialPageOf(PersonInfo)),
+    responseHeaders: { Warning: "Present if the list is incomplete." },
     async handle({ engine, admission: { caller }, exchange, query }) {
       const page = await engine.directory.list(query, {
         mayRead: caller.readsAll === true ? undefined : (name) => mayRead(caller, name),
         waitMs: BUILD_WAIT_MS,
-        onIncomplete: () => warn(exchange, "The directory is still being built, so the list may lack people"),
       });
+      if (page.missing !== undefined)
+        warn(exchange, "The list of people is incomplete. Its field missing has the causes");
       return { ...page, items: page.items.map((info) => visibleTo(caller, info)) };
     },
   }),

@@ -18,19 +18,33 @@ export const SQL_ROUTES: readonly Route[] = [
     permission: "read",
     priority: "query",
     summary: "Runs one SELECT over the person's messages. Accept chooses between JSON and Arrow",
-    query: Type.Object({ linked: schema.optional(schema.LINKED) }, schema.CLOSED),
+    query: Type.Object(
+      { linked: schema.optional(schema.LINKED), partial: schema.optional(schema.PARTIAL) },
+      schema.CLOSED,
+    ),
     body: schema.SqlQuery,
     response: RESULT,
     handle: ({ engine, admission, exchange, names, query, body }) => {
-      const { linked = query.linked, ...rest } = Object(body) as schema.SqlQuery & typeof query;
-      if (typeof (linked ?? true) !== "boolean") throw invalidArgument("query.linked must be true or false");
+      const {
+        linked = query.linked,
+        partial = query.partial,
+        ...rest
+      } = Object(body) as schema.SqlQuery & typeof query;
+      for (const [name, value] of Object.entries({ linked, partial }))
+        if (typeof (value ?? true) !== "boolean") throw invalidArgument(`query.${name} must be true or false`);
       return respond(exchange, (format) =>
-        engine.sql(names.person, (linked === undefined ? body : rest) as schema.SqlQuery, format, {
-          signal: exchange.signal,
-          caller: callerKey(admission.caller),
-          linked,
-          may: coveringOf(admission, "read").may,
-        }),
+        engine.sql(
+          names.person,
+          (linked === undefined && partial === undefined ? body : rest) as schema.SqlQuery,
+          format,
+          {
+            signal: exchange.signal,
+            caller: callerKey(admission.caller),
+            linked,
+            partial,
+            may: coveringOf(admission, "read").may,
+          },
+        ),
       );
     },
   }),
@@ -60,15 +74,13 @@ export const SQL_ROUTES: readonly Route[] = [
     summary: "Returns a page of the messages of many people",
     body: schema.ExportRequest,
     response: json(schema.ExportPage),
-    async handle({ engine, access, admission, exchange, body }) {
-      const page = await access.audited(
+    handle: ({ engine, access, admission, body }) =>
+      access.audited(
         admission,
         () => engine.across.exportPage(body, callerKey(admission.caller)),
         undefined,
         () => ({ people: (body as { people: unknown[] }).people.length }),
-      );
-      exchange.send(page, JSON_TYPE);
-    },
+      ),
   }),
 ];
 

@@ -4,7 +4,7 @@ import { durationMs } from "../../../common/text/units.ts";
 import { print } from "../../../node/cli/output.ts";
 import type { StreamingIo } from "../../../node/cli/program.ts";
 import { type ClientFlags, withHub } from "../client.ts";
-import { formatResult } from "../format.ts";
+import { formatResult, warnOfMissing } from "../format.ts";
 import { option, type Parser, switchOption } from "../options.ts";
 import type { ExportReport } from "./export-all.ts";
 
@@ -14,7 +14,12 @@ export interface AllFlags extends ClientFlags {
   readonly all?: boolean;
   readonly since?: string;
   readonly until?: string;
+  readonly allowPartial?: boolean;
 }
+
+/** A hub of 0.3.0 rejects the option, so it is sent only if it is set. */
+export const partialOf = ({ allowPartial }: AllFlags): { partial?: true } =>
+  allowPartial === true ? { partial: true } : {};
 
 const TIME: Parser = {
   expected: "a date such as 2027-01-05, a time such as 2027-01-05T09:00:00Z, or an age such as 7d or 12h",
@@ -45,11 +50,13 @@ export function subjectOf(
 }
 
 export async function sqlAll(sql: string, flags: AllFlags, io: StreamingIo): Promise<void> {
-  const result = await withHub(flags, (hub) => hub.sqlAll(sql, undefined, { since: flags.since, until: flags.until }));
+  const options = { since: flags.since, until: flags.until, ...partialOf(flags) };
+  const result = await withHub(flags, (hub) => hub.sqlAll(sql, undefined, options));
   print(io, flags.output, result, () => formatResult(result));
+  warnOfMissing(io, result);
 }
 
-export async function exportAllTo(folder: string, flags: ClientFlags, io: StreamingIo): Promise<void> {
+export async function exportAllTo(folder: string, flags: AllFlags, io: StreamingIo): Promise<void> {
   const { exportAll } = await import("./export-all.ts");
   const interrupted = io.interrupted();
   const show = ({ updatedPeople, messages }: ExportReport, total: number): void =>
@@ -57,7 +64,7 @@ export async function exportAllTo(folder: string, flags: ClientFlags, io: Stream
   io.progress("Listing the people");
   const report = await withHub(flags, (hub) => {
     interrupted.addEventListener("abort", () => void hub.close());
-    return exportAll(hub, folder, show);
+    return exportAll(hub, folder, show, partialOf(flags));
   })
     .catch((error: unknown) => {
       const message = "The export was interrupted. Run the command again to continue";
@@ -66,5 +73,7 @@ export async function exportAllTo(folder: string, flags: ClientFlags, io: Stream
     .finally(() => io.progress(""));
   const { people, updatedPeople, removedPeople, messages } = report;
   const counts = `people: ${people}, updated: ${updatedPeople}, removed: ${removedPeople}, messages read: ${messages}`;
-  print(io, flags.output, { folder, ...report }, () => `The export in ${folder} is up to date (${counts})\n`);
+  const state = report.missing === undefined ? "up to date" : "incomplete";
+  print(io, flags.output, { folder, ...report }, () => `The export in ${folder} is ${state} (${counts})\n`);
+  warnOfMissing(io, report);
 }

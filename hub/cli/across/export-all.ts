@@ -1,14 +1,23 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { ignore } from "../../../common/concurrency.ts";
-import { usageError } from "../../../common/errors.ts";
-import { makeDirectory, targetOfPartial } from "../../../common/objects/file-location.ts";
+import { ConcordError, type ErrorCode, usageError } from "../../../common/errors.ts";
+import { fileLocation, makeDirectory, targetOfPartial } from "../../../common/objects/file-location.ts";
 import { locationError } from "../../../common/objects/location.ts";
 import { openDataDirectory } from "../../../node/storage/data-directory.ts";
 import type { Hub } from "../../client/hub.ts";
 import { LIMITS } from "../../history/model/limits.ts";
-import type { Message } from "../../history/model/schema.ts";
-import { Part, SPOOL, STATE } from "./part.ts";
+import {
+  INCOMPLETE,
+  isUnreadable,
+  missingField,
+  missingPerson,
+  type MissingPerson,
+} from "../../history/model/partial.ts";
+import type { ExportStart, Message } from "../../history/model/schema.ts";
+import { formatMissing } from "../format.ts";
+import { Part, SPOOL, STATE, UNKNOWN, type Version } from "./part.ts";
 import { PEOPLE, writeTable } from "./tables.ts";
 
 type Source = Pick<Hub, "people" | "exportMessages">;
@@ -22,14 +31,20 @@ export interface ExportReport {
   removedPeople: number;
   /** The number of messages that this run has read. */
   messages: number;
+  /** Those who could not be read. It is present only if the export is incomplete. */
+  missing?: MissingPerson[];
 }
+
+/** The people who cannot be read, by their name, or else by the error. */
+type Missing = Map<string, MissingPerson>;
 
 /** A kill loses the work on at most this many people. */
 const PART_PEOPLE = 5000;
 const HELD_CHARACTERS = 32 * 2 ** 20;
 
 /**
- * Brings a folder up to date with the people and messages of a hub.
+ * Brings a folder up to date with the people and messages of a hub. Once it has listed the people, the folder loses all
+ * that the hub has removed, even if the run fails.
  *
  * @param onProgress - gets the report so far, and the number of people whom the run must update
  */
@@ -37,43 +52,75 @@ export async function exportAll(
   hub: Source,
   folder: string,
   onProgress: (report: ExportReport, total: number) => void = ignore,
-  { partPeople = PART_PEOPLE, heldCharacters = HELD_CHARACTERS } = {},
+  { partial = false, partPeople = PART_PEOPLE, heldCharacters = HELD_CHARACTERS } = {},
 ): Promise<ExportReport> {
   try {
     using _lock = await prepare(folder);
-    const listed = await exportPeople(hub, folder);
+    const missing: Missing = new Map();
+    const listed = await exportPeople(hub, folder, missing);
+    const sign = fileLocation(join(folder, INCOMPLETE));
+    const markIncomplete = () =>
+      sign.write(Readable.from([Buffer.from(JSON.stringify({ missing: [...missing.values()] }))]));
+    await markIncomplete();
     const report = { people: listed.size, updatedPeople: 0, removedPeople: 0, messages: 0 };
     const added = new Map(listed);
-    let [parts, total] = [0, listed.size];
-    // Erasures come first, so that no failure of a download delays them.
-    for (; existsSync(Part.statePath(folder, parts)); parts += 1) {
-      const part = new Part(folder, parts, heldCharacters);
-      const gone = new Map<string, undefined>();
-      for (const [name, { changed }] of part.people) {
-        if (!added.delete(name)) gone.set(name, undefined);
-        if (listed.get(name) === changed) total -= 1;
+    /** The people of each part whose rows may have something that the hub has removed. */
+    const outdated: Map<string, Version>[] = [];
+    // Erasures come first, so that they do not wait for any download.
+    while (existsSync(Part.statePath(folder, outdated.length))) {
+      const part = new Part(folder, outdated.length, heldCharacters);
+      const [gone, changed] = [new Map<string, undefined>(), new Map<string, Version>()];
+      for (const [name, old] of part.people) {
+        const now = listed.get(name);
+        if (now === undefined || areOtherHistories(old, now)) gone.set(name, undefined);
+        else if (added.delete(name) && (now.changed !== old.changed || missing.has(name))) changed.set(name, now);
       }
       await part.replace(gone, []);
+      await part.identify(listed);
       report.removedPeople += gone.size;
+      outdated.push(changed);
     }
-    for (let number = 0; number < parts || added.size > 0; number += 1) {
-      const part = new Part(folder, number, heldCharacters);
-      const versions = new Map<string, number | undefined>();
-      for (const [name, { changed }] of part.people)
-        if (listed.get(name) !== changed) versions.set(name, listed.get(name));
-      const room = number < parts - 1 ? 0 : Math.max(0, partPeople - part.people.size);
-      for (const [name, changed] of [...added].slice(0, room)) if (added.delete(name)) versions.set(name, changed);
-      await part.replace(
-        versions,
-        download(hub, [...versions.keys()], report, () => onProgress(report, total)),
-      );
+    const total = outdated.reduce((sum, { size }) => sum + size, added.size);
+    let number = 0;
+    try {
+      for (; number < outdated.length || added.size > 0; number += 1) {
+        const part = new Part(folder, number, heldCharacters);
+        const versions = new Map(outdated[number]);
+        const room = number < outdated.length - 1 ? 0 : Math.max(0, partPeople - part.people.size);
+        for (const [name, version] of [...added].slice(0, room)) if (added.delete(name)) versions.set(name, version);
+        await part.replace(
+          versions,
+          download(hub, versions, missing, report, () => onProgress(report, total)),
+        );
+      }
+    } catch (error) {
+      // Nobody can tell what these people have deleted, so all their rows go until the next run.
+      rmSync(join(folder, SPOOL), { recursive: true, force: true });
+      for (; number < outdated.length; number += 1) {
+        const versions = [...(outdated[number] ?? [])].map(([name, version]) => [name, unread(version)] as const);
+        await new Part(folder, number, heldCharacters).replace(new Map(versions), []);
+      }
+      throw error;
     }
-    return report;
+    await (missing.size > 0 ? markIncomplete() : sign.remove());
+    if (!partial && missing.size > 0) throw incomplete(folder, [...missing.values()]);
+    return { ...report, ...missingField([...missing.values()]) };
   } catch (error) {
     throw error instanceof Error && "syscall" in error
       ? locationError(`Cannot write the export in "${folder}"`, error)
       : error;
   }
+}
+
+/** Without both ids, an erased history looks like a changed one, whose rows are replaced too. */
+const areOtherHistories = ({ historyId: a }: Version, { historyId: b }: Version): boolean => (a ?? b) !== (b ?? a);
+const unread = (version: Version): Version => ({ ...version, changed: UNKNOWN });
+
+function incomplete(folder: string, missing: MissingPerson[]): ConcordError {
+  const message =
+    `The export in "${folder}" is up to date except for the people below. ` +
+    `Repair their files and run it again, or pass --allow-partial\n${formatMissing(missing)}`;
+  return new ConcordError(missing[0]?.code as ErrorCode, message, { details: { missing } });
 }
 
 /** Locks the folder, and removes what a killed run has left. */
@@ -90,14 +137,15 @@ async function prepare(folder: string): Promise<Disposable> {
   return { [Symbol.dispose]: () => lock.close() };
 }
 
-/** Writes the table of people, and returns the last change of each. */
-async function exportPeople(hub: Source, folder: string): Promise<Map<string, number>> {
-  const listed = new Map<string, number>();
+/** Writes the table of people, and returns the version of each. */
+async function exportPeople(hub: Source, folder: string, missing: Missing): Promise<Map<string, Version>> {
+  const listed = new Map<string, Version>();
   async function* batches(): AsyncGenerator<string[]> {
     let cursor: string | undefined;
     do {
       const page = await hub.people({ limit: LIMITS.pageItems, cursor });
-      for (const { name, changed } of page.items) listed.set(name, changed);
+      for (const { name, changed, historyId } of page.items) listed.set(name, { changed, historyId });
+      for (const each of page.missing ?? []) missing.set(each.person ?? each.message, each);
       yield page.items.map((info) => JSON.stringify(info));
       ({ cursor } = page);
     } while (cursor !== undefined);
@@ -106,19 +154,32 @@ async function exportPeople(hub: Source, folder: string): Promise<Map<string, nu
   return listed;
 }
 
+/** Yields the messages of these people. Whoever cannot be read gets a version that makes the next run try again. */
 async function* download(
   hub: Source,
-  names: string[],
+  versions: Map<string, Version>,
+  missing: Missing,
   report: ExportReport,
   onPage: () => void,
 ): AsyncGenerator<Message[]> {
-  while (names.length > 0)
-    for (let people = names.splice(0, LIMITS.pageItems).map((name) => ({ name })); people.length > 0;) {
-      const { items, rest } = await hub.exportMessages(people);
-      report.updatedPeople += people.length - rest.length;
-      report.messages += items.length;
+  const batches: ExportStart[][] = [];
+  for (const names = [...versions.keys()]; names.length > 0;)
+    batches.push(names.splice(0, LIMITS.pageItems).map((name) => ({ name })));
+  for (let people = batches.pop(); people !== undefined; people = batches.pop()) {
+    const page = await hub.exportMessages(people).catch((error: unknown) => {
+      if (!isUnreadable(error)) throw error;
+      return error;
+    });
+    if ("items" in page) {
+      report.updatedPeople += people.length - page.rest.length;
+      report.messages += page.items.length;
       onPage();
-      yield items;
-      people = rest;
+      yield page.items;
+      if (page.rest.length > 0) batches.push(page.rest);
     }
+    // A hub of 0.3.0 does not tell whose file has failed a request, and halving it works with every hub.
+    else if (people.length > 1) batches.push(people.splice(people.length >> 1), people);
+    else for (const { name } of people) missing.set(name, missingPerson(name, page));
+  }
+  for (const [name, version] of versions) if (missing.has(name)) versions.set(name, unread(version));
 }

@@ -9,13 +9,18 @@ import { MESSAGES, messagesIn, writeTable } from "./tables.ts";
 export const STATE = "_state";
 export const SPOOL = join(STATE, "spool");
 /** No person has this version, so the next run reads them again. */
-const UNKNOWN = -1;
+export const UNKNOWN = -1;
 
 /** The number of a person's messages on a day, and their highest `changed`. Every change moves one of the two. */
 type Tally = readonly [count: number, changed: number];
 
-interface Entry {
+export interface Version {
   readonly changed: number;
+  /** Neither a hub nor an export of 0.3.0 has this. */
+  readonly historyId?: string | undefined;
+}
+
+interface Entry extends Version {
   readonly days: Record<string, Tally>;
 }
 
@@ -49,10 +54,10 @@ export class Part {
   /**
    * Replaces all messages of some people, and rewrites the days on which that changes anything.
    *
-   * @param versions - has the last change of each person, or undefined for one who is to be removed
+   * @param versions - has the version of each person, or undefined for one who is to be removed. It is read after `pages`
    */
   async replace(
-    versions: ReadonlyMap<string, number | undefined>,
+    versions: ReadonlyMap<string, Version | undefined>,
     pages: AsyncIterable<Message[]> | [],
   ): Promise<void> {
     if (versions.size === 0) return;
@@ -73,13 +78,23 @@ export class Part {
     }
     // After a kill, the next run must know every file that may have these people, in case one is erased meanwhile.
     await this.#save();
-    for (const [name, changed] of versions)
-      if (changed === undefined) this.people.delete(name);
-      else this.people.set(name, { changed, days: fresh.get(name) ?? {} });
+    for (const [name, version] of versions)
+      if (version === undefined) this.people.delete(name);
+      else this.people.set(name, { ...version, days: fresh.get(name) ?? {} });
     const [used, replaced] = [this.#days(), new Set(versions.keys())];
     for (const day of outdated) await (used.has(day) ? this.#rewrite(day, replaced, spool) : this.#remove(day));
     await this.#save();
     rmSync(spool.folder, { recursive: true, force: true });
+  }
+
+  /** Adds the ids that an export of 0.3.0 has not recorded, for the people who are still the same. */
+  async identify(listed: ReadonlyMap<string, Version>): Promise<void> {
+    const unidentified = [...this.people].filter(([name, { changed, historyId }]) => {
+      const now = listed.get(name);
+      return historyId === undefined && now?.historyId !== undefined && now.changed === changed;
+    });
+    for (const [name, entry] of unidentified) this.people.set(name, { ...entry, ...listed.get(name) });
+    if (unidentified.length > 0) await this.#save();
   }
 
   async #rewrite(day: string, replaced: ReadonlySet<string>, spool: Spool): Promise<void> {
@@ -103,7 +118,7 @@ export class Part {
     if (doubted.length === 0) return;
     const days = { ...this.people.get(name)?.days };
     for (const day of doubted) days[day] = [UNKNOWN, UNKNOWN];
-    this.people.set(name, { changed: UNKNOWN, days });
+    this.people.set(name, { ...this.people.get(name), changed: UNKNOWN, days });
   }
 
   #days(): Set<string> {

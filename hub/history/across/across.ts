@@ -6,8 +6,9 @@ import type { Querying, SqlFormat } from "../model/backend.ts";
 import { checked, checkedName, utcTime } from "../model/input.ts";
 import { Lanes } from "../../load/lanes.ts";
 import { fitted } from "../../load/memory.ts";
+import { leaveOut, missingField, type MissingPerson, requireComplete } from "../model/partial.ts";
 import { tooLarge } from "../model/plain-input.ts";
-import { ExportRequest, SqlAllQuery, type SqlQuery } from "../model/schema.ts";
+import { type ExportPage, ExportRequest, SqlAllQuery, type SqlQuery } from "../model/schema.ts";
 import { stepSlice } from "../../load/time-slices.ts";
 import { ALL_TIME, type Period } from "../parquet/select.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
@@ -55,7 +56,7 @@ export class Across {
   }
 
   async sqlAll(given: SqlAllQuery, format: SqlFormat, { signal, caller = "library" }: Querying): Promise<Uint8Array> {
-    const { since, until, ...query } = checked("query", SqlAllQuery, given);
+    const { since, until, partial = false, ...query } = checked("query", SqlAllQuery, given);
     const period = {
       sinceMs: timeOf("since", since) ?? ALL_TIME.sinceMs,
       untilMs: timeOf("until", until) ?? ALL_TIME.untilMs,
@@ -69,46 +70,54 @@ export class Across {
       cacheKey: `${JOINT}${sinceMs} ${untilMs}`,
       view: { ...period, isAll: true },
       messages: {
-        versions: () => this.#survey(period),
-        read: (people, fields) => this.#gatherer.messages(people, { sinceMs, untilMs, fields }),
+        versions: (missing) => this.#survey(period, missing),
+        read: (people, fields, missing) => this.#gatherer.messages(people, { sinceMs, untilMs, fields }, missing),
       },
       people: {
-        versions: async () =>
-          (await this.#gatherer.survey("people", (since ?? until) === undefined ? undefined : period)).versions,
-        read: (people) => this.#rowsOf(people),
+        versions: async (missing) =>
+          (await this.#gatherer.survey("people", missing, (since ?? until) === undefined ? undefined : period))
+            .versions,
+        read: (people, _, missing) => this.#rowsOf(people, missing),
       },
+      isPartial: partial,
     };
     return this.#inOrder(caller, () => this.#ofAll.query(source, query, format, signal));
   }
 
-  /** Queries the histories with these names as one. */
+  /** Queries the histories with these names as one. `unnamed` has the others that belong to them but cannot be read. */
   async sqlLinked(
     names: readonly string[],
+    unnamed: readonly MissingPerson[],
     query: SqlQuery,
     format: SqlFormat,
-    { signal, caller }: Querying,
+    { signal, caller, partial = false }: Querying,
   ): Promise<Uint8Array> {
     this.#people.services.hubs.requireUpgraded("SQL over linked histories");
     const source: JointSource = {
       cacheKey: JOINT + createHash("sha256").update(JSON.stringify(names.toSorted())).digest("hex"),
       view: { ...ALL_TIME, isAll: false },
       messages: {
-        versions: async () =>
-          new Map(await mapInParallel(names, async (name) => [name, await this.#gatherer.versionOf(name)] as const)),
-        read: (people, fields) => this.#gatherer.messages(people, { ...ALL_TIME, fields }),
+        versions: (missing) => {
+          missing.push(...unnamed);
+          return this.#gatherer.versionsOf(names, missing);
+        },
+        read: (people, fields, missing) => this.#gatherer.messages(people, { ...ALL_TIME, fields }, missing),
       },
+      isPartial: partial,
     };
     return this.#ofPersons.query(source, query, format, signal, caller);
   }
 
-  /** Returns the JSON of an `ExportPage`. */
-  async exportPage(given: unknown, caller = "library"): Promise<Buffer> {
-    const { people } = checked("export", ExportRequest, given);
+  /** Returns a page whose items are JSON texts. */
+  async exportPage(given: unknown, caller = "library"): Promise<Omit<ExportPage, "items"> & { items: string[] }> {
+    const { people, partial } = checked("export", ExportRequest, given);
     people.forEach(({ name }, at) => checkedName(`export.people[${at}].name`, name));
     this.#people.services.hubs.requireUpgraded("The export of all people");
     await this.#exporters.enter(caller, 1);
-    const { lines, rest } = await this.#gatherer.page(people).finally(() => this.#exporters.leave(caller, 1));
-    return Buffer.from(`{"items":[${lines.slice(0, -1).replaceAll("\n", ",")}],"rest":${JSON.stringify(rest)}}`);
+    const missing: MissingPerson[] = [];
+    const { lines, rest } = await this.#gatherer.page(people, missing).finally(() => this.#exporters.leave(caller, 1));
+    if (partial !== true) requireComplete(missing);
+    return { items: lines.split("\n").slice(0, -1), rest: rest as ExportPage["rest"], ...missingField(missing) };
   }
 
   /** Drops the tables with several people at every hub, because one of them has been erased. */
@@ -120,8 +129,8 @@ export class Across {
     return this.#ofAll.close();
   }
 
-  async #survey(period: Period): Promise<Versions> {
-    const { versions, messages } = await this.#gatherer.survey("messages", period);
+  async #survey(period: Period, missing: MissingPerson[]): Promise<Versions> {
+    const { versions, messages } = await this.#gatherer.survey("messages", missing, period);
     const limit = fitted(ALL_LIMITS.messages);
     if (messages <= limit) return versions;
     const [count, people, most] = [messages, versions.size, limit].map((each) => Math.round(each).toLocaleString("en"));
@@ -130,10 +139,12 @@ export class Across {
     );
   }
 
-  async *#rowsOf(people: Versions): AsyncGenerator<string> {
+  async *#rowsOf(people: Versions, missing: MissingPerson[]): AsyncGenerator<string> {
     const lineOf = async (name: string): Promise<string> => {
       await stepSlice(LANE);
-      const info = await this.#directory.find(this.#people.services.keys.pseudonymOf(name));
+      const info = await this.#directory
+        .find(this.#people.services.keys.pseudonymOf(name))
+        .catch((error: unknown) => leaveOut(missing, name, error));
       // `linked` also changes with the links of the other histories.
       if (info?.linked?.[0] !== undefined) people.set(name, UNKNOWN);
       return info === undefined ? "" : `${JSON.stringify({ ...PERSON_DEFAULTS, ...info })}\n`;

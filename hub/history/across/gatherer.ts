@@ -1,12 +1,13 @@
 import { randomInt } from "node:crypto";
-import { ignore } from "../../../common/concurrency.ts";
+import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
 import { LIMITS } from "../model/limits.ts";
+import { leaveOut, type MissingPerson } from "../model/partial.ts";
 import { ALL_TIME, type Period, type Selection, type Start } from "../parquet/select.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import type { Card } from "../people/cards.ts";
-import { cardsOf } from "../people/roster.ts";
+import { readCards } from "../people/roster.ts";
 import type { TableName, Versions } from "../sql/joint.ts";
 import { type Page, PageReader, type PageRequest } from "./pages.ts";
 
@@ -21,6 +22,8 @@ interface Found {
   readonly versions: readonly (readonly [name: string, version: number])[];
   /** An estimate, which takes each person's messages to be spread evenly between their first and their last. */
   readonly messages: number;
+  /** The people of the partition whose messages may be from any period. An owner of 0.3.0 does not report them. */
+  readonly missing?: readonly MissingPerson[];
 }
 
 const PAGE_PEOPLE = 256;
@@ -28,7 +31,10 @@ const PAGE_PEOPLE = 256;
 const PAGES_AT_ONCE = 3;
 const REPEATABLE = { isRepeatable: true };
 
-/** Collects messages from the owners of all partitions. Each page goes to its current owner, so partitions can move. */
+/**
+ * Collects messages from the owners of all partitions. Each page goes to its current owner, so partitions can move. The
+ * methods add the people who cannot be read to `missing`, and go on without them.
+ */
 export class Gatherer {
   readonly #people: LoadedPeople;
   readonly #find: AtOwner<Question, Found>;
@@ -41,37 +47,51 @@ export class Gatherer {
     this.#find = hubs.atOwner("peopleInPeriod", (question) => find(people, question), REPEATABLE);
     this.#read = hubs.atOwner(
       "readPeople",
-      async ({ number, starts, selection }) =>
-        new PageReader(await people.running(number), runner, selection).read(starts),
+      async (request) => new PageReader(await people.running(request.number), runner, request).read(request.starts),
       REPEATABLE,
     );
     this.#version = runner.defineRead("version", ({ tail }) => tail.changed);
   }
 
-  versionOf(name: string): Promise<number> {
-    return this.#version(this.#people.services.keys.pseudonymOf(name), undefined);
+  async versionsOf(names: readonly string[], missing: MissingPerson[]): Promise<Versions> {
+    const versions: Versions = new Map();
+    await mapInParallel(names, (name) =>
+      this.#version(this.#people.services.keys.pseudonymOf(name), undefined).then(
+        (version) => versions.set(name, version),
+        (error: unknown) => leaveOut(missing, name, error),
+      ),
+    );
+    return versions;
   }
 
   /** Returns the versions of the people whose history overlaps a period. Without one, it returns everybody. */
-  async survey(table: TableName, period?: Period): Promise<{ readonly versions: Versions; readonly messages: number }> {
+  async survey(
+    table: TableName,
+    missing: MissingPerson[],
+    period?: Period,
+  ): Promise<{ readonly versions: Versions; readonly messages: number }> {
     const versions: Versions = new Map();
     let messages = 0;
     await this.#people.services.hubs.forEachPartition(async (number) => {
       const found = await this.#find(number, { number, table, period });
       for (const [name, changed] of found.versions) versions.set(name, changed);
       messages += found.messages;
+      for (const each of found.missing ?? []) {
+        if (each.person !== undefined) versions.delete(each.person);
+        missing.push(each);
+      }
     });
     return { versions, messages };
   }
 
   /** Yields the lines of all pages, in no particular order. */
-  async *messages(people: Versions, selection: Selection): AsyncGenerator<string> {
+  async *messages(people: Versions, selection: Selection, missing: MissingPerson[]): AsyncGenerator<string> {
     const waiting = new Map<number, PageRequest["starts"][number][]>();
     const running: Promise<Page>[] = [];
     const fill = (): void => {
       for (const [number, starts] of waiting) {
         while (starts.length > 0 && running.length < PAGES_AT_ONCE) {
-          const page = this.#read(number, { number, starts: starts.splice(-PAGE_PEOPLE), selection });
+          const page = this.#read(number, { number, starts: starts.splice(-PAGE_PEOPLE), selection, isPartial: true });
           page.catch(ignore);
           running.push(page);
         }
@@ -84,7 +104,8 @@ export class Gatherer {
     for (const [name, changed] of people) add({ name, changed });
     fill();
     while (running.length > 0) {
-      const { lines, rest } = await (running.shift() as Promise<Page>);
+      const { lines, rest, missing: failed = [] } = await (running.shift() as Promise<Page>);
+      missing.push(...failed);
       rest.forEach(add);
       fill();
       yield lines;
@@ -92,16 +113,17 @@ export class Gatherer {
   }
 
   /** Reads one page of whole messages. */
-  async page(starts: readonly Start[]): Promise<Page> {
+  async page(starts: readonly Start[], missing: MissingPerson[]): Promise<Page> {
     const rest: Start[] = [];
     let lines = "";
     for (const [number, own] of Map.groupBy(starts, (start) => this.#partitionOf(start))) {
       const isFull = lines.length >= LIMITS.pageBytes;
-      const page = isFull
+      const page: Page = isFull
         ? { lines: "", rest: own }
-        : await this.#read(number, { number, starts: own, selection: ALL_TIME });
+        : await this.#read(number, { number, starts: own, selection: ALL_TIME, isPartial: true });
       lines += page.lines;
       rest.push(...page.rest);
+      missing.push(...(page.missing ?? []));
     }
     return { lines, rest };
   }
@@ -113,15 +135,19 @@ export class Gatherer {
 }
 
 async function find(people: LoadedPeople, { number, table, period }: Question): Promise<Found> {
-  const cards = await cardsOf(await people.running(number));
+  const { cards, missing } = await readCards(await people.running(number), (roster) => ({
+    cards: [...roster.cards.all],
+    missing: [...roster.missing.values()],
+  }));
   const { sinceMs, untilMs } = period ?? ALL_TIME;
   const touched = period ? cards.filter(({ firstMs, lastMs }) => lastMs >= sinceMs && firstMs < untilMs) : cards;
-  if (table === "people") return { versions: touched.map((card) => [card.name, serialOf(card)]), messages: 0 };
+  if (table === "people") return { versions: touched.map((card) => [card.name, serialOf(card)]), messages: 0, missing };
   const shareOf = (firstMs: number, endMs: number): number =>
     (Math.min(endMs, untilMs) - Math.max(firstMs, sinceMs)) / (endMs - firstMs);
   return {
     versions: touched.map(({ name, changed }) => [name, changed]),
     messages: touched.reduce((sum, { firstMs, lastMs, messages }) => sum + messages * shareOf(firstMs, lastMs + 1), 0),
+    missing,
   };
 }
 

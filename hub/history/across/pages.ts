@@ -1,9 +1,9 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { PersonKey } from "../keys/keys.ts";
+import { isListed, isUnreadable, leaveOut, missingField, type MissingPerson } from "../model/partial.ts";
 import { isLive } from "../model/row.ts";
 import { stepSlice } from "../../load/time-slices.ts";
 import { selectInWorker } from "../parquet/encoder.ts";
-import { isDamaged } from "../parquet/files.ts";
 import { ERASED, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import type { Selection, Start, Stretch } from "../parquet/select.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -17,6 +17,8 @@ export interface PageRequest {
   /** These people belong to one partition. With `changed`, most of their folders need not be listed. */
   readonly starts: readonly (Start & { readonly changed?: number })[];
   readonly selection: Selection;
+  /** The caller understands `missing`, which a hub of 0.3.0 does not. */
+  readonly isPartial?: true;
 }
 
 export interface Page {
@@ -24,6 +26,8 @@ export interface Page {
   readonly lines: string;
   /** The request for the next page. */
   readonly rest: readonly Start[];
+  /** These people are in neither of the other fields. */
+  readonly missing?: readonly MissingPerson[];
 }
 
 /** No further file is read for a page once its files and tails have this size. */
@@ -36,22 +40,26 @@ export class PageReader {
   readonly #partition: Partition;
   readonly #runner: Runner;
   readonly #selection: Selection;
+  readonly #missing: MissingPerson[] | undefined;
   readonly #keys = new Map<string, PersonKey>();
   #bytes = 0;
   /** The thread has failed to read a file, perhaps because a flush has replaced it. It now gets each file's bytes. */
   #isRepeated = false;
 
-  constructor(partition: Partition, runner: Runner, selection: Selection) {
+  constructor(partition: Partition, runner: Runner, { selection, isPartial }: PageRequest) {
     this.#partition = partition;
     this.#runner = runner;
     this.#selection = selection;
+    this.#missing = isPartial && [];
   }
 
   async read(starts: PageRequest["starts"]): Promise<Page> {
     const unread: Start[] = [];
     const stretches = await mapInParallel(starts, async (start) => {
       await stepSlice(LANE);
-      if (this.#bytes < PAGE_BYTES) return this.#person(start);
+      if (isListed(this.#missing, start.name)) return [];
+      const leave = (error: unknown): undefined => leaveOut(this.#missing, start.name, error);
+      if (this.#bytes < PAGE_BYTES) return (await this.#person(start).catch(leave)) ?? [];
       unread.push(start);
       return [];
     });
@@ -59,8 +67,10 @@ export class PageReader {
     this.#partition.checkRunning();
     const { lines, rest, damaged } = await selectInWorker({ stretches: stretches.flat(), selection: this.#selection });
     const key = damaged && this.#keys.get(damaged.name);
-    if (!damaged || !key) return { lines, rest: [...rest, ...unread] };
-    if (this.#isRepeated) throw this.#partition.services.files.damage(key, damaged.file, new Error(damaged.cause));
+    if (!damaged || !key) return { lines, rest: [...rest, ...unread], ...missingField(this.#missing) };
+    const { files } = this.#partition.services;
+    if (this.#isRepeated)
+      leaveOut(this.#missing, damaged.name, files.damage(key, damaged.file, new Error(damaged.cause)));
     [this.#isRepeated, this.#bytes] = [true, 0];
     return this.read(starts);
   }
@@ -72,7 +82,7 @@ export class PageReader {
       if (stretches !== undefined) return stretches;
     } catch (error) {
       // A flush may have replaced the file. If it is really missing, the next read fails too.
-      if (!isDamaged(error)) throw error;
+      if (!isUnreadable(error)) throw error;
     }
     return this.#runner.read(pseudonym, (person) =>
       consistently(person, async () => {

@@ -19,7 +19,7 @@ import type { TranscriptEntry, TranscriptOptions } from "./transcript.ts";
 
 type SqlParams = schema.SqlQuery["params"];
 
-export interface SqlAllOptions extends Pick<SqlOptions, "signal"> {
+export interface SqlAllOptions extends Pick<SqlOptions, "signal" | "partial"> {
   /** `messages` has only those from this time on, and only their files are read. */
   readonly since?: string | Date | undefined;
   /** `messages` has only those before this time. */
@@ -392,15 +392,15 @@ export class HistoryMethods implements AsyncDisposable {
   }
 
   #query(person: string, sql: string, params: SqlParams, format: SqlFormat, options?: SqlOptions): Promise<Uint8Array> {
-    const { signal, linked } = options ?? {};
+    const { signal, linked, partial } = options ?? {};
     return this.#bytes((backend) =>
-      backend.sql(person, { sql, params } as schema.SqlQuery, format, { signal, linked }),
+      backend.sql(person, { sql, params } as schema.SqlQuery, format, { signal, linked, partial }),
     );
   }
 
   #queryAll(sql: string, params: SqlParams, format: SqlFormat, options?: SqlAllOptions): Promise<Uint8Array> {
-    const { signal, since, until } = options ?? {};
-    const query = { sql, params, since, until } as schema.SqlAllQuery;
+    const { signal, since, until, partial } = options ?? {};
+    const query = { sql, params, since, until, partial } as schema.SqlAllQuery;
     return this.#bytes((backend) => backend.sqlAll(query, format, { signal }));
   }
 

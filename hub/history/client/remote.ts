@@ -132,7 +132,7 @@ export class RemoteBackend implements Backend {
   }
 
   async sql(person: string, query: schema.SqlQuery, format: SqlFormat, options: Querying = {}): Promise<Uint8Array> {
-    const path = pathOf(`${P}/sql`, { person }, { linked: options.linked });
+    const path = pathOf(`${P}/sql`, { person }, { linked: options.linked, partial: options.partial });
     return this.#query(path, this.#check("query", query, "sql"), format, options);
   }
 
@@ -155,8 +155,8 @@ export class RemoteBackend implements Backend {
     await this.json({ method: "DELETE", path: pathOf(`${P}/files/{id}`, { person, id }), effect: "write" });
   }
 
-  async *export(person: string, { linked, onStart }: RemoteExportOptions = {}): AsyncGenerator<Uint8Array> {
-    const response = await this.#open(pathOf(`${P}/export`, { person }, { linked }), EXPORT_WAIT_MS);
+  async *export(person: string, { linked, partial, onStart }: RemoteExportOptions = {}): AsyncGenerator<Uint8Array> {
+    const response = await this.#open(pathOf(`${P}/export`, { person }, { linked, partial }), EXPORT_WAIT_MS);
     onStart?.(subjectOf(person, response));
     yield* response.chunks();
   }

@@ -108,6 +108,8 @@ export interface SqlOptions {
   readonly signal?: AbortSignal | undefined;
   /** The table also has the messages of the linked histories that the caller may read. */
   readonly linked?: boolean | undefined;
+  /** A query over several histories goes on without those that cannot be read, and names them in `missing`. */
+  readonly partial?: boolean | undefined;
 }
 
 export interface Querying extends SqlOptions, Pick<Covering, "may"> {

@@ -19,6 +19,9 @@ export const MISSING = Type.Array(MissingPerson, {
   description: "The people who could not be read. It is present only if the result is incomplete.",
 });
 
+/** An archive or the folder of an export has this file only if it is incomplete. It has the field `missing`. */
+export const INCOMPLETE = "_INCOMPLETE.json";
+
 export const missingPerson = (person: string | undefined, { code, message }: ConcordError): MissingPerson => ({
   ...(person !== undefined && { person }),
   code,

@@ -1,6 +1,7 @@
 import { type Static, type TSchema, Type } from "typebox";
 import { ChannelChange, channelFields, Contact, Failure, Link, OrderItem, Quote } from "./channel-schema.ts";
 import { LIMITS } from "./limits.ts";
+import { MISSING, type MissingPerson, PARTIAL } from "./partial.ts";
 import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
 
 // The only description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
@@ -176,7 +177,9 @@ const pageFields = {
 export const PageOptions = Type.Object(pageFields, CLOSED);
 export type PageOptions = Optional<Static<typeof PageOptions>>;
 
-export const ConversationOptions = Type.Object({ linked: optional(LINKED), ...pageFields }, CLOSED);
+const linkedFields = { linked: optional(LINKED), partial: optional(PARTIAL), ...pageFields };
+
+export const ConversationOptions = Type.Object(linkedFields, CLOSED);
 export type ConversationOptions = Optional<Static<typeof ConversationOptions>>;
 
 export const ListOptions = Type.Object(
@@ -188,8 +191,7 @@ export const ListOptions = Type.Object(
           "Extends the page until its oldest message has the role `user`, so that no tool result lacks its call.",
       }),
     ),
-    linked: optional(LINKED),
-    ...pageFields,
+    ...linkedFields,
   },
   CLOSED,
 );
@@ -197,13 +199,16 @@ export type ListOptions = Optional<Static<typeof ListOptions>>;
 
 export const pageOf = <Item extends TSchema>(item: Item) =>
   Type.Object({ items: Type.Array(item), cursor: optional(name("Present if more items may follow.")) });
+export const partialPageOf = <Item extends TSchema>(item: Item) =>
+  Type.Object({ ...pageOf(item).properties, missing: optional(MISSING) });
 export interface Page<Item> {
   items: Item[];
   cursor?: string;
+  missing?: MissingPerson[];
 }
 
 export const MessagePage = Type.Object({
-  ...pageOf(Message).properties,
+  ...partialPageOf(Message).properties,
   changed: count("Pass this as `after` to follow every change that the page does not include."),
 });
 export type MessagePage = Static<typeof MessagePage>;
@@ -223,6 +228,7 @@ const OptedOut = Type.Boolean({ description: "The person gets no messages of cam
 export const PersonInfo = Type.Object({
   name: name("The name of the person."),
   changed: count("The number of the person's last change."),
+  historyId: optional(text("A history that starts again under an erased name has another id.")),
   displayName: optional(text("The name that you have set, or else the name on the channel.")),
   username: optional(text("The username on the channel, without `@`.")),
   language: optional(text("The language of the person's app, as an IETF tag such as `pt-br`.")),
@@ -269,21 +275,16 @@ export type PersonPatch = Static<typeof PersonPatch>;
 export const LinkRequest = Type.Object({ person: name("Another history of the same human.") }, CLOSED);
 export type LinkRequest = Static<typeof LinkRequest>;
 
-export const ExportOptions = Type.Object(
-  {
-    linked: optional(
-      Type.Boolean({
-        description: "False leaves the linked histories out. The default is true.",
-      }),
-    ),
-  },
-  CLOSED,
-);
+const scopeFields = {
+  linked: optional(Type.Boolean({ description: "False leaves the linked histories out. The default is true." })),
+};
+
+export const ExportOptions = Type.Object({ ...scopeFields, partial: optional(PARTIAL) }, CLOSED);
 export type ExportOptions = Optional<Static<typeof ExportOptions>>;
 
 export const EraseOptions = Type.Object(
   {
-    ...ExportOptions.properties,
+    ...scopeFields,
     keepOptOut: optional(
       Type.Boolean({
         description: "False also removes the record that the person has opted out. The default is true.",
@@ -301,12 +302,13 @@ export const ExportStart = Type.Object(
 export type ExportStart = Static<typeof ExportStart>;
 
 export const ExportRequest = Type.Object(
-  { people: Type.Array(ExportStart, { minItems: 1, maxItems: LIMITS.pageItems }) },
+  { people: Type.Array(ExportStart, { minItems: 1, maxItems: LIMITS.pageItems }), partial: optional(PARTIAL) },
   CLOSED,
 );
 export const ExportPage = Type.Object({
   items: Type.Array(Message),
   rest: Type.Array(ExportStart, { description: "The `people` of the next request. It is empty at the end." }),
+  missing: optional(MISSING),
 });
 export type ExportPage = Static<typeof ExportPage>;
 

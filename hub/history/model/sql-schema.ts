@@ -1,4 +1,5 @@
 import { type Static, Type } from "typebox";
+import { MISSING, PARTIAL } from "./partial.ts";
 import { CLOSED, name, optional, text } from "./schema-fields.ts";
 
 // The JSON of queries.
@@ -24,6 +25,7 @@ export const SqlAllQuery = Type.Object(
     sql: name("One SELECT over the tables `messages` and `people`. A period leaves out the people outside it."),
     since: optional(text("`messages` has only those from this time on: RFC 3339 with a time zone, or a date in UTC.")),
     until: optional(text("`messages` has only those before this time.")),
+    partial: optional(PARTIAL),
   },
   CLOSED,
 );
@@ -32,5 +34,6 @@ export type SqlAllQuery = Static<typeof SqlAllQuery>;
 export const SqlResult = Type.Object({
   columns: Type.Array(Type.Object({ name: Type.String(), type: text("The DuckDB type.") })),
   rows: Type.Array(Type.Record(Type.String(), Type.Unknown())),
+  missing: optional(MISSING),
 });
 export type SqlResult = Static<typeof SqlResult>;

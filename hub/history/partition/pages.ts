@@ -1,6 +1,7 @@
 import { invalidArgument } from "../../../common/errors.ts";
 import type { Within } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
+import { missingField, type MissingPerson } from "../model/partial.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "./person.ts";
 import { newestRows, tallyAll } from "./reads.ts";
@@ -27,17 +28,19 @@ export async function listMessages(
   const items: (Message | string)[] = [];
   let last: Pick<Row, "json" | "position"> | undefined;
   let bytes = 0;
+  const missing: MissingPerson[] | undefined = options.partial === true ? [] : undefined;
   const isFull = (): boolean => last !== undefined && isPageFull(options, items.length, bytes, last);
   try {
-    for await (const row of newestRows(person, Math.min(changed, positionOf(cursor)), conversation ?? within)) {
-      if (isFull()) return { items, cursor: String(row.position), changed };
+    const upTo = Math.min(changed, positionOf(cursor));
+    for await (const row of newestRows(person, upTo, conversation ?? within, missing)) {
+      if (isFull()) return { items, cursor: String(row.position), changed, ...missingField(missing) };
       const { json, position } = row;
       last = { json, position };
       items.push(options.asJson ? jsonWithRole(row) : withRole(messageOf(row)));
       if ((bytes % SLICE_BYTES) + json.length >= SLICE_BYTES) await personSlice(person.pseudonym);
       bytes += json.length;
     }
-    return { items, changed };
+    return { items, changed, ...missingField(missing) };
   } catch (error) {
     // The damaged file was read only to see whether more follows, so the next page reports it.
     if (isDamaged(error) && isFull()) return { items, cursor: String((last?.position ?? 0) - 1), changed };

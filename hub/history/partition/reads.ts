@@ -1,5 +1,6 @@
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { mapInParallel } from "../../../common/concurrency.ts";
+import { leaveOut, type MissingPerson } from "../model/partial.ts";
 import type { ParquetFile } from "../parquet/format.ts";
 import { fileAt, firstIndex, messagesFolder, type Range, type StoredFile } from "../parquet/layout.ts";
 import { addTally, hashOfId, type Summary, type Tally, tallyConversations } from "../parquet/summary.ts";
@@ -81,15 +82,36 @@ export async function* blocksIn(person: Person, range: Range, skips?: FileFilter
   }
 }
 
+/** Extends a filter, so that a read goes on without unreadable files and adds their person to `missing`. */
+export function despiteUnreadable(
+  person: Person,
+  missing?: MissingPerson[],
+  skips?: FileFilter,
+): FileFilter | undefined {
+  if (missing === undefined) return skips;
+  return async (file) => {
+    try {
+      if ((await skips?.(file)) === true) return true;
+      await person.partition.services.files.content(person.existingKey, file);
+      return false;
+    } catch (error) {
+      // If a flush has replaced the file, the read is repeated.
+      if (person.files.includes(file)) leaveOut(missing, person.key?.name, error);
+      return true;
+    }
+  };
+}
+
 /** Yields the live rows up to a position, newest first, of all conversations or of the given ones. */
 export async function* newestRows(
   person: Person,
   upTo: number,
   only?: string | readonly string[],
+  missing?: MissingPerson[],
 ): AsyncGenerator<Row> {
   const within = typeof only === "string" ? [only] : only;
   const matches = (row: Row): boolean => isLive(row) && isWithin(row, within);
-  const skips = within === undefined ? undefined : lacksConversation(person, ...within);
+  const skips = despiteUnreadable(person, missing, within && lacksConversation(person, ...within));
   for (let last = upTo; last > 0;) {
     const { first, rows } = await blockAt(person, last, skips);
     yield* rows.filter((row) => row.position <= last && matches(row)).reverse();

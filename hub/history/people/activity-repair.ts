@@ -3,7 +3,7 @@ import { isLive, messageOf } from "../model/row.ts";
 import { ignoreDamage } from "../parquet/files.ts";
 import { addMessage, addToRecent, handoverOf, isByHuman, isInOrder, sideOf, stampOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
-import { blockAt, blocksIn, type FileFilter } from "../partition/reads.ts";
+import { blockAt, blocksIn, consistently, type FileFilter } from "../partition/reads.ts";
 
 /** Makes `person.activity` current. It takes `person.writing` itself, and reads files only if the activity is stale. */
 export async function repairActivity(person: Person): Promise<void> {
@@ -31,9 +31,32 @@ export async function repairActivity(person: Person): Promise<void> {
       // Messages that cannot be read may be from any time, and a query over that time must report them.
       if (unread.size > 0)
         Object.assign(activity, { firstMs: -Number.MAX_SAFE_INTEGER, lastMs: Number.MAX_SAFE_INTEGER });
+      for (const { name, isLost } of unread) if (!isLost) activity.unread = [...new Set(activity.unread).add(name)];
       person.activity = activity;
       await person.keepActivity();
     });
+}
+
+/**
+ * Like `repairActivity`, but fails while a file is damaged without which the activity was built. Once those files are
+ * back, it builds the activity again.
+ *
+ * @param coversKnown - also fails for the other files in which a read has found damage
+ */
+export async function completeActivity(person: Person, coversKnown = false): Promise<void> {
+  const { files } = person.partition.services;
+  await repairActivity(person);
+  const { key, activity } = person;
+  if (key === undefined) return;
+  await consistently(person, async () => {
+    for (const file of person.files.filter(({ isLost }) => !isLost))
+      if (activity.unread?.includes(file.name) === true || (coversKnown && files.isKnownDamaged(key, file)))
+        await files.verified(key, file);
+  });
+  if (activity.unread === undefined) return;
+  activity.stale = "all";
+  person.partition.outdated.add(person.pseudonym);
+  return completeActivity(person);
 }
 
 /** Returns the position of the newest reply before which no message can be waiting, or 1. */

@@ -4,6 +4,7 @@ import type { AtOwner } from "../../cluster/hubs.ts";
 import type { Profile } from "../keys/keys.ts";
 import { checked, checkedName } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
+import { isListed, isUnreadable, leaveOut, missingField, type MissingPerson } from "../model/partial.ts";
 import { isLive, messageOf, withRole } from "../model/row.ts";
 import { type Page, PeopleOptions, type PersonInfo, PersonPatch } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
@@ -14,6 +15,7 @@ import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import { rowAt } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
+import { completeActivity } from "./activity-repair.ts";
 import { infoFrom, infoOf } from "./info.ts";
 import type { Links } from "./links.ts";
 import { inheritOptOut, optIn, optOut } from "./opt-outs.ts";
@@ -23,18 +25,27 @@ import { cursorOf, type Found, orderOf, placeIn, type Query, select } from "./se
 /** A list of 1,000 people with the largest attributes stays within the size of a page. */
 export const ATTRIBUTES_BYTES = 4096;
 
+const UNBUILT: MissingPerson = {
+  code: "CONCORD_TIMEOUT",
+  message: "The directory is still being built, so the list may lack people. Try again later",
+};
+
 /** The limits of a caller who does not own the history. */
 export interface Viewer {
   /** Absent if the caller may read everybody. */
   readonly mayRead?: ((name: string) => boolean) | undefined;
-  /** Bounds the wait for people whose entries are still being built. If some remain, `onIncomplete` is called. */
+  /** Bounds the wait for people whose entries are still being built. */
   readonly waitMs?: number;
-  readonly onIncomplete?: () => void;
 }
 
 interface Wanted {
   readonly last?: boolean | undefined;
+  /** Asks for `missing`. */
+  readonly isForList?: true;
 }
+
+/** `missing` has the person themselves, if a part of their history cannot be read. */
+type Described = PersonInfo & { missing?: MissingPerson[] };
 
 interface AliasChange {
   readonly alias: string;
@@ -49,7 +60,7 @@ export class PeopleDirectory {
   readonly #links: Links;
   readonly #select: AtOwner<Query, Found>;
   /** An owner of version 0.2.0 returns only `name` and `changed`. */
-  readonly #describe: ForPerson<Wanted | undefined, PersonInfo[]>;
+  readonly #describe: ForPerson<Wanted | undefined, Described[]>;
   readonly #update: ForPerson<PersonPatch, void>;
   readonly #saveAlias: ForPerson<AliasChange, void>;
 
@@ -64,30 +75,30 @@ export class PeopleDirectory {
     );
     this.#describe = runner.define(
       "describe",
-      async (pseudonym, wanted: Wanted | undefined) => {
-        const last = wanted?.last === true;
-        return (
-          (last ? undefined : await this.#saved(pseudonym)) ??
-          runner.read(pseudonym, (person) => describe(person, last))
-        );
-      },
+      async (pseudonym, wanted: Wanted | undefined) =>
+        (wanted?.last === true ? undefined : await this.#saved(pseudonym)) ??
+        runner.read(pseudonym, (person) => describe(person, wanted)),
       routing,
     );
     this.#update = runner.defineWrite("updatePerson", (person, patch) => this.#apply(person, patch), routing);
     this.#saveAlias = runner.defineWrite("saveAddress", saveAlias, routing);
   }
 
-  /** Without a search, a filter or `sort`, the list has everybody in the order of their pseudonyms. */
+  /**
+   * Without a search, a filter or `sort`, the list has everybody in the order of their pseudonyms. A person who cannot be
+   * read never fails it.
+   */
   async list(given: PeopleOptions, viewer: Viewer = {}): Promise<Page<PersonInfo>> {
     const options = checked("options", PeopleOptions, given);
     const { search, waiting, optedOut, sort, last, cursor, limit = DEFAULT_LIMIT } = options;
     if (search !== undefined && search.length > LIMITS.nameBytes)
       throw invalidArgument(`search has ${search.length} characters, expected at most ${LIMITS.nameBytes}`);
     const after = placeIn(cursor, sort);
+    const missing: MissingPerson[] = [];
     const places =
       (search ?? waiting ?? optedOut ?? sort) === undefined
         ? (await this.#people.services.keys.pseudonyms(cursor ?? "", limit + 1)).map((pseudonym) => ({ pseudonym }))
-        : await this.#gather({ search, waiting, optedOut, sort, after, limit: limit + 1 }, viewer);
+        : await this.#gather({ search, waiting, optedOut, sort, after, limit: limit + 1 }, viewer, missing);
     const items: PersonInfo[] = [];
     let [count, bytes] = [0, 0];
     // Without `last`, the largest page is small enough.
@@ -95,17 +106,17 @@ export class PeopleDirectory {
     while (count < Math.min(limit, places.length) && bytes < LIMITS.pageBytes) {
       const batch = places.slice(count, Math.min(limit, count + step));
       count += batch.length;
-      for (const info of await mapInParallel(batch, ({ pseudonym }) => this.#describeInSlice(pseudonym, { last }))) {
+      for (const info of await mapInParallel(batch, ({ pseudonym }) => this.#itemOf(pseudonym, last, missing))) {
         if (info === undefined) continue;
         items.push(viewer.mayRead?.(info.name) === false ? { name: info.name, changed: info.changed } : info);
         if (info.last !== undefined) bytes += JSON.stringify(info.last).length;
       }
     }
     const end = count < places.length ? places[count - 1] : undefined;
-    return end === undefined ? { items } : { items, cursor: cursorOf(end, sort) };
+    return { items, ...(end && { cursor: cursorOf(end, sort) }), ...missingField(missing) };
   }
 
-  async find(pseudonym: string, wanted: Wanted = {}): Promise<PersonInfo | undefined> {
+  async find(pseudonym: string, wanted: Wanted = {}): Promise<Described | undefined> {
     const [info] = await this.#describe(pseudonym, wanted);
     // The owner marks the few people who have links with an empty list.
     if (info?.linked !== undefined) info.linked = (await this.#links.readable(info.name)).map(({ name }) => name);
@@ -149,7 +160,11 @@ export class PeopleDirectory {
     }
   }
 
-  async #gather(query: Omit<Query, "partition">, { mayRead, waitMs, onIncomplete }: Viewer): Promise<Found["places"]> {
+  async #gather(
+    query: Omit<Query, "partition">,
+    { mayRead, waitMs }: Viewer,
+    missing: MissingPerson[],
+  ): Promise<Found["places"]> {
     const { hubs } = this.#people.services;
     hubs.requireUpgraded("Searching, filtering and sorting people");
     const numbers = Array.from({ length: hubs.ownership.partitions }, (_, number) => number);
@@ -159,7 +174,11 @@ export class PeopleDirectory {
       const found = await Promise.all(
         numbers.map((partition) => this.#select(partition, { ...query, partition, after, limit, waitMs })),
       );
-      if (found.some(({ isIncomplete }) => isIncomplete)) onIncomplete?.();
+      if (limit === query.limit) {
+        if (found.some(({ isIncomplete }) => isIncomplete)) missing.push(UNBUILT);
+        for (const each of found.flatMap((part) => part.missing ?? []))
+          if (each.person === undefined || mayRead?.(each.person) !== false) missing.push(each);
+      }
       const best = found.flatMap((each) => each.places).sort(orderOf(query.sort));
       for (const place of best.slice(0, limit)) if (mayRead?.(place.name) !== false) places.push(place);
       if (places.length >= query.limit || best.length < limit) return places.slice(0, query.limit);
@@ -168,20 +187,31 @@ export class PeopleDirectory {
     }
   }
 
-  async #describeInSlice(pseudonym: string, wanted: Wanted): Promise<PersonInfo | undefined> {
+  async #itemOf(pseudonym: string, last: Wanted["last"], missing: MissingPerson[]): Promise<PersonInfo | undefined> {
     await personSlice(LANE, "short");
-    return this.find(pseudonym, wanted);
+    try {
+      const info = await this.find(pseudonym, { last, isForList: true });
+      if (info?.missing !== undefined && !isListed(missing, info.name)) missing.push(...info.missing);
+      delete info?.missing;
+      return info;
+    } catch (error) {
+      const key = isUnreadable(error) ? await this.#people.keyOf(pseudonym).catch(ignoreDamage) : undefined;
+      leaveOut(missing, key?.name, error);
+      // A program that reads whoever is listed then meets the error, and does not take the person for erased.
+      return key && { name: key.name, changed: 0, historyId: key.id };
+    }
   }
 
   /** Describes a person from their key entry alone, if that is known to be current. */
   async #saved(pseudonym: string): Promise<PersonInfo[] | undefined> {
-    const { hubs, keys } = this.#people.services;
+    const { hubs, keys, files } = this.#people.services;
     const partition = this.#people.ifRunning(hubs.partitionOf(pseudonym));
     if (partition?.hasCurrentActivities !== true || partition.peek(pseudonym) !== undefined) return undefined;
     if (partition.outdated.has(pseudonym)) return undefined;
     const key = await keys.find(pseudonym);
     const activity = key?.fileState?.activity;
-    return key && activity && [marked(infoFrom(key, activity, activity.changed), key.profile)];
+    if (key === undefined || activity === undefined || activity.unread || files.hasKnownDamage(key)) return undefined;
+    return [marked(infoFrom(key, activity, activity.changed), key.profile)];
   }
 
   async #apply(person: Person, { displayName, attributes, optedOut, handledBy, lease }: PersonPatch): Promise<void> {
@@ -203,15 +233,18 @@ export class PeopleDirectory {
 
 const marked = (info: PersonInfo, { links }: Profile): PersonInfo => (links ? { ...info, linked: [] } : info);
 
-async function describe(person: Person, withLast: boolean): Promise<PersonInfo[]> {
+async function describe(person: Person, wanted?: Wanted): Promise<Described[]> {
+  const missing: MissingPerson[] = [];
+  const leave = (error: unknown): undefined => leaveOut(missing, person.key?.name, error);
+  await completeActivity(person, wanted?.isForList).catch(leave);
   const info = await infoOf(person);
   const { key, activity } = person;
   if (info === undefined || key === undefined) return [];
-  if (withLast && activity.active !== undefined) {
-    const row = await rowAt(person, activity.active.position).catch(ignoreDamage);
+  if (wanted?.last === true && activity.active !== undefined) {
+    const row = await rowAt(person, activity.active.position).catch(leave);
     if (row !== undefined && isLive(row)) info.last = withRole(messageOf(row));
   }
-  return [marked(info, key.profile)];
+  return [{ ...marked(info, key.profile), ...(wanted?.isForList && missingField(missing)) }];
 }
 
 async function saveAlias(person: Person, { alias, isRemoved = false }: AliasChange): Promise<void> {

@@ -25,7 +25,7 @@ export function infoFrom(key: PersonKey, activity: Activity, changed: number): P
     waitingSince: waiting && isoTime(waiting.timeMs),
   };
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);
-  return { name: key.name, changed, ...Object.fromEntries(present) };
+  return { name: key.name, changed, historyId: key.id, ...Object.fromEntries(present) };
 }
 
 /** Like `infoFrom`, for a loaded person. The caller must not hold `person.writing`. */

@@ -1,6 +1,7 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import type { Within } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
+import { isListed, leaveOut, missingField, type MissingPerson } from "../model/partial.ts";
 import { isLive, isWithin, jsonWithRole, messageOf, type Row } from "../model/row.ts";
 import type { ListOptions, Page } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
@@ -24,7 +25,11 @@ export interface Timed extends Pick<Row, "json" | "mark"> {
 }
 
 type Kind = "messages" | "conversations";
-type Options = ListOptions & Within;
+
+interface Options extends ListOptions, Within {
+  /** Collects the members who cannot be read. Without it, such a member fails the list. */
+  readonly missing?: MissingPerson[] | undefined;
+}
 
 interface PartRequest extends Within {
   readonly id: string;
@@ -71,7 +76,9 @@ export class LinkedPages {
 
   /** Returns a page of JSON texts. `changed` is that of the first member. */
   async messages(members: readonly Member[], options: Options): Promise<Page<string> & { changed: number }> {
-    const changed = members[0] === undefined ? 0 : await this.#changed(members[0].pseudonym, undefined);
+    const [own] = members;
+    const leave = (error: unknown): undefined => leaveOut(options.missing, own?.name, error);
+    const changed = (own && (await this.#changed(own.pseudonym, undefined).catch(leave))) ?? 0;
     return { ...(await this.page(members, "messages", options)), changed };
   }
 
@@ -80,25 +87,27 @@ export class LinkedPages {
     let [bytes, last]: [number, Timed | undefined] = [0, undefined];
     for await (const item of this.newest(members, kind, options)) {
       if (last !== undefined && isPageFull(options, items.length, bytes, last))
-        return { items, cursor: last.place.join("_") };
+        return { items, cursor: last.place.join("_"), ...missingField(options.missing) };
       items.push(item.json);
       bytes += item.json.length;
       last = item;
     }
-    return { items };
+    return { items, ...missingField(options.missing) };
   }
 
   /** Yields the items of all members after the cursor, newest first. */
   async *newest(members: readonly Member[], kind: Kind, options: Options): AsyncGenerator<Timed> {
-    const { conversation, cursor, limit = DEFAULT_LIMIT } = options;
+    const { conversation, cursor, missing, limit = DEFAULT_LIMIT } = options;
     const within = conversation === undefined ? options.within : [conversation];
     const request = { kind, within, limit: limit + 1, bytes: LIMITS.pageBytes / members.length };
     for (let after: Place | undefined = placeOf(cursor); after !== undefined;) {
       const [timeMs, history, position] = after;
-      const parts: Part[] = await mapInParallel(members, ({ pseudonym, id }) => {
+      const readable = members.filter(({ name }) => !isListed(missing, name));
+      const parts: Part[] = await mapInParallel(readable, async ({ name, pseudonym, id }) => {
         const own = numberOf(id);
         const before: Moment = [timeMs, own === history ? position : own < history ? END : 0];
-        return this.#part(pseudonym, { ...request, id, before });
+        const part = this.#part(pseudonym, { ...request, id, before });
+        return (await part.catch((error: unknown) => leaveOut(missing, name, error))) ?? { items: [], hasMore: false };
       });
       // After the end of a part that has more, the next item may be one that has not been read.
       const ends = new Set(parts.map(({ items, hasMore }) => hasMore && items.at(-1)));
@@ -123,10 +132,10 @@ function placeOf(cursor: string | undefined): Place {
 async function readPart(person: Person, request: PartRequest): Promise<Part> {
   const { id, kind, within, limit } = request;
   const tallies = kind === "conversations" ? await tallyAll(person) : undefined;
-  const isListed = (row: Row): boolean =>
+  const isWanted = (row: Row): boolean =>
     isWithin(row, within) && (tallies === undefined || tallies.get(row.conversation)?.[1] === row.position);
   const found = await consistently(person, async () =>
-    person.key?.id === id ? newestBefore(person, request, isListed) : [],
+    person.key?.id === id ? newestBefore(person, request, isWanted) : [],
   );
   const items: Timed[] = [];
   let bytes = 0;
@@ -144,12 +153,12 @@ async function readPart(person: Person, request: PartRequest): Promise<Part> {
 async function newestBefore(
   person: Person,
   { before, within, limit }: PartRequest,
-  isListed: (row: Row) => boolean,
+  isWanted: (row: Row) => boolean,
 ): Promise<{ row: Row; moment: Moment }[]> {
   const recent = new Map(person.tail.rows);
   let found: { row: Row; moment: Moment }[] = [];
   const add = (rows: readonly Row[]): void => {
-    const timed = rows.filter((row) => isLive(row) && isListed(row)).map((row) => ({ row, moment: momentOf(row) }));
+    const timed = rows.filter((row) => isLive(row) && isWanted(row)).map((row) => ({ row, moment: momentOf(row) }));
     const all = [...found, ...timed.filter(({ moment }) => compare(moment, before) < 0)];
     found = all.sort((a, b) => compare(b.moment, a.moment)).slice(0, limit + 1);
   };

@@ -4,6 +4,7 @@ import type { PersonKey, StoredLink } from "../keys/keys.ts";
 import type { Covering } from "../model/backend.ts";
 import { checkedName } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
+import { leaveOut, type MissingPerson } from "../model/partial.ts";
 import { ignoreDamage } from "../parquet/files.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
@@ -93,13 +94,19 @@ export class Links {
 
   /** Returns the rest of a history's group, as far as the caller may read it. */
   async readable(name: string, may: Covering["may"] = () => true): Promise<Member[]> {
-    return (await this.groupOf(name, may)).filter((member) => member.name !== name);
+    return (await this.groupOf(name, may, [])).filter((member) => member.name !== name);
   }
 
-  /** Like `readable`, but it starts with the named history. It is empty if there is none. */
-  async groupOf(name: string, may: Covering["may"] = () => true): Promise<Member[]> {
-    const group = await this.#groupOf(await this.#find(this.#pseudonymOf(name)));
-    return group.filter((entry, at) => at === 0 || may(entry.name)).map(memberOf);
+  /**
+   * Like `readable`, but it starts with the named history. It is empty if there is none.
+   *
+   * @param missing - collects the histories whose keys cannot be decrypted. Without it, they fail the call
+   */
+  async groupOf(name: string, may?: Covering["may"], missing?: MissingPerson[]): Promise<Member[]> {
+    const damaged = new Map<string, unknown>();
+    const group = await this.#groupOf(await this.#find(this.#pseudonymOf(name), damaged), damaged);
+    for (const error of damaged.values()) leaveOut(missing, undefined, error);
+    return group.filter((entry, at) => at === 0 || may?.(entry.name) !== false).map(memberOf);
   }
 
   /** Decides what an export or an erasure covers. */
@@ -164,12 +171,12 @@ export class Links {
   }
 
   /** Returns an entry and all that its links reach, nearest first. */
-  async #groupOf(first: Entry | undefined): Promise<Entry[]> {
+  async #groupOf(first: Entry | undefined, damaged?: Map<string, unknown>): Promise<Entry[]> {
     if (first === undefined) return [];
     const group = new Map([[first.id, first]]);
     for (const entry of group.values()) {
       const halves = entry.links.filter((half) => holds(half) && !group.has(half.id));
-      for (const other of await mapInParallel(halves, ({ pseudonym }) => this.#find(pseudonym)))
+      for (const other of await mapInParallel(halves, ({ pseudonym }) => this.#find(pseudonym, damaged)))
         if (other !== undefined && holds(halfOf(entry, other)) && holds(halfOf(other, entry)))
           group.set(other.id, other);
     }
@@ -177,8 +184,12 @@ export class Links {
   }
 
   /** A history that cannot be loaded must not block the others, so its stored key tells its links. */
-  async #find(pseudonym: string): Promise<Entry | undefined> {
-    const stored = entryOf(pseudonym, await this.#people.keyOf(pseudonym).catch(ignoreDamage));
+  async #find(pseudonym: string, damaged?: Map<string, unknown>): Promise<Entry | undefined> {
+    const key = await this.#people.keyOf(pseudonym).catch((error: unknown): undefined => {
+      ignoreDamage(error);
+      damaged?.set(pseudonym, error);
+    });
+    const stored = entryOf(pseudonym, key);
     if (stored === undefined || stored.links.length === 0) return stored;
     return this.#read(pseudonym, undefined).catch(() => stored);
   }

@@ -2,14 +2,15 @@ import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
 import type { Claim } from "../../cluster/ownership.ts";
 import type { PersonKey } from "../keys/keys.ts";
+import { isUnreadable, missingPerson, type MissingPerson } from "../model/partial.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import { isDamaged } from "../parquet/files.ts";
-import { repairActivity } from "./activity-repair.ts";
+import { ignoreDamage, isDamaged } from "../parquet/files.ts";
+import { completeActivity, repairActivity } from "./activity-repair.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Person } from "../partition/person.ts";
 import type { Services } from "../partition/services.ts";
-import { type Card, Cards } from "./cards.ts";
+import { Cards } from "./cards.ts";
 
 /** The lane in which the directory's long jobs wait for their time slices. */
 export const LANE = "directory";
@@ -24,6 +25,8 @@ export class Roster {
   readonly cards = new Cards();
   /** The people whose saved activity is missing or may be older than their files. */
   readonly unchecked = new Set<string>();
+  /** The people whose card is absent, outdated or incomplete because they cannot be read, by pseudonym. */
+  readonly missing = new Map<string, MissingPerson>();
   readonly #updating = new Mutex();
   readonly #checking = new Mutex();
   #loading: Promise<void> | undefined;
@@ -70,23 +73,38 @@ export class Roster {
       });
   }
 
+  /** Tries some of the missing people again, because their files may have been repaired. */
+  retry(partition: Partition): Promise<void> {
+    return this.#updating.run(() => this.#refresh(partition, firstOf(this.missing.keys())));
+  }
+
   async #refresh(partition: Partition, pseudonyms: readonly string[]): Promise<void> {
     await personSlice(LANE);
     await mapInParallel(pseudonyms, async (pseudonym) => {
       const person = partition.acquire(pseudonym);
+      let missing: MissingPerson | undefined;
       try {
         if (!person.isLoaded) await person.load();
+        await completeActivity(person).catch((error: unknown) => {
+          if (!isUnreadable(error)) throw error;
+          missing = missingPerson(person.key?.name, error);
+        });
         while (person.activity.stale !== undefined) await repairActivity(person);
         if (person.key === undefined) this.cards.delete(pseudonym);
         else this.cards.put(pseudonym, person.key, person.activity, person.tail.changed);
         // The flush of a person who has changes in the journal saves their activity.
         if (person.needs === undefined && !partition.fileStates.noteIfRoom(person)) this.#mayConfirm = false;
       } catch (error) {
-        // The person's own requests report the damage, which must not keep everybody else from being listed.
-        if (!isDamaged(error)) throw error;
+        if (!isUnreadable(error)) throw error;
+        // The failure may pass, so the next owner must check this person again.
+        if (!isDamaged(error)) this.#mayConfirm = false;
+        missing = missingPerson((await partition.services.keys.find(pseudonym).catch(ignoreDamage))?.name, error);
       } finally {
         partition.release(person);
       }
+      // Whoever fails again goes to the end, so that `retry` reaches everybody.
+      this.missing.delete(pseudonym);
+      if (missing !== undefined) this.missing.set(pseudonym, missing);
       partition.outdated.delete(pseudonym);
       this.unchecked.delete(pseudonym);
     });
@@ -96,7 +114,7 @@ export class Roster {
 const isUnsettled = (person: Person | undefined): boolean =>
   person?.activity.stale !== undefined && Date.now() - person.lastChangeMs < QUIET_MS;
 
-function firstOf(pseudonyms: ReadonlySet<string>): string[] {
+function firstOf(pseudonyms: Iterable<string>): string[] {
   const batch: string[] = [];
   for (const pseudonym of pseudonyms) if (batch.push(pseudonym) === BATCH_PEOPLE) break;
   return batch;
@@ -139,9 +157,10 @@ function loadCard({ roster, isCurrent }: Target, pseudonym: string, open: () => 
     const key = open();
     const activity = key.fileState?.activity;
     roster.cards.put(pseudonym, key, activity ?? { messages: 0 }, activity?.changed ?? 0);
-    if (activity === undefined || !isCurrent) roster.unchecked.add(pseudonym);
+    if (activity === undefined || activity.unread !== undefined || !isCurrent) roster.unchecked.add(pseudonym);
   } catch (error) {
-    if (!isDamaged(error)) throw error;
+    ignoreDamage(error);
+    roster.unchecked.add(pseudonym);
   }
 }
 
@@ -152,20 +171,19 @@ function loadCard({ roster, isCurrent }: Target, pseudonym: string, open: () => 
  */
 export async function readCards<Result>(
   partition: Partition,
-  read: (cards: Cards, isIncomplete: boolean) => Result,
+  read: (roster: Roster) => Result,
   waitMs?: number,
 ): Promise<Result> {
   const roster = await Roster.of(partition);
+  if (roster.missing.size > 0) await roster.retry(partition);
   if (roster.unchecked.size > 0) {
     const stop = new AbortController();
     const checked = roster.check(partition, stop.signal);
     await (waitMs === undefined ? checked : within(waitMs, checked).finally(() => stop.abort()));
   }
   await personSlice(LANE);
-  const result = read(roster.cards, roster.unchecked.size > 0);
+  const result = read(roster);
   await partition.writer.durable.catch(ignore);
   partition.checkRunning();
   return result;
 }
-
-export const cardsOf = (partition: Partition): Promise<Card[]> => readCards(partition, ({ all }) => [...all]);

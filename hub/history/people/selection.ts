@@ -1,8 +1,8 @@
-import type { PeopleOptions } from "../model/schema.ts";
+import type { MissingPerson, PeopleOptions } from "../model/schema.ts";
 import { unknownCursor } from "../partition/pages.ts";
 import type { Partition } from "../partition/partition.ts";
 import { type Card, type Cards, OPTED_OUT, WAITING } from "./cards.ts";
-import { readCards } from "./roster.ts";
+import { readCards, type Roster } from "./roster.ts";
 import { type Matcher, matcherFor } from "./search.ts";
 
 // Selects the first people of a list in one partition.
@@ -25,6 +25,8 @@ export interface Found {
   readonly places: (Place & Pick<Card, "name">)[];
   /** The entries of some people are still being built. */
   readonly isIncomplete: boolean;
+  /** The people who may belong in the list, but cannot be read. An owner of 0.3.0 does not report them. */
+  readonly missing?: readonly MissingPerson[];
 }
 
 const byPseudonym = (a: Place, b: Place): number =>
@@ -45,9 +47,10 @@ export function placeIn(cursor: string | undefined, sort: Query["sort"]): Place 
 
 export async function select(partition: Partition, query: Query): Promise<Found> {
   const matcher = query.search === undefined ? undefined : await matcherFor(query.search);
-  const read = (cards: Cards, isIncomplete: boolean): Found => ({
+  const read = ({ cards, unchecked, missing }: Roster): Found => ({
     places: firstIn(cards, query, matcher),
-    isIncomplete,
+    isIncomplete: unchecked.size > 0,
+    missing: [...missing.values()],
   });
   return readCards(partition, read, query.waitMs);
 }

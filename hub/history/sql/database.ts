@@ -10,7 +10,7 @@ import {
 } from "@duckdb/node-api";
 import { ConcordError } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
-import type { SqlQuery } from "../model/schema.ts";
+import type { MissingPerson, SqlQuery } from "../model/schema.ts";
 import { type Batch, BATCH_BYTES } from "./batches.ts";
 import { BlockLoader } from "./blocks.ts";
 import { columnsRead } from "./plan.ts";
@@ -112,12 +112,12 @@ export class Database {
   }
 
   /** Yields the parts of the encoded result. */
-  async *query(query: SqlQuery, format: SqlFormat): AsyncGenerator<Uint8Array> {
+  async *query(query: SqlQuery, format: SqlFormat, missing: readonly MissingPerson[]): AsyncGenerator<Uint8Array> {
     using connection = await this.#reader();
     let result: DuckDBResult | undefined;
     try {
       result = await (await prepare(connection.value, query)).stream();
-      yield* encodeResult(result, format);
+      yield* encodeResult(result, format, missing);
     } catch (error) {
       if (!isCausedByQuery(error) || ConcordError.is(error)) throw error;
       throw invalid(error.message);

@@ -1,4 +1,5 @@
 import type { Period, Selection } from "../parquet/select.ts";
+import type { MissingPerson } from "../model/partial.ts";
 import { tooLarge } from "../model/plain-input.ts";
 import { JOINT_TYPES, PEOPLE_TYPES } from "./table.ts";
 
@@ -13,12 +14,12 @@ export interface View extends Period {
 /** A number for each person's name, which changes when their rows do. */
 export type Versions = Map<string, number>;
 
-/** The rows that people have in one table. */
+/** The rows that people have in one table. Both methods add those who cannot be read to `missing`. */
 export interface Rows {
   /** Returns the people whose rows the view needs. */
-  versions(): Promise<Versions>;
+  versions(missing: MissingPerson[]): Promise<Versions>;
   /** Yields lines of JSON with their rows. It sets a version to `UNKNOWN` if the next query must read it again. */
-  read(people: Versions, fields: Selection["fields"]): AsyncIterable<string>;
+  read(people: Versions, fields: Selection["fields"], missing: MissingPerson[]): AsyncIterable<string>;
 }
 
 /** The messages of several people, as SQL reads them. */
@@ -28,6 +29,8 @@ export interface JointSource {
   readonly view: View;
   readonly messages: Rows;
   readonly people?: Rows;
+  /** The query runs even if people are missing. */
+  readonly isPartial: boolean;
 }
 
 export type TableName = "messages" | "people";
@@ -58,15 +61,23 @@ export class JointContents {
     return this.#messages.bytes + this.#people.bytes;
   }
 
-  /** Yields the changes that a query needs. */
-  async *changes(source: JointSource, { columns, hasPeople }: Reads, bytesMax: number): AsyncGenerator<JointChange> {
-    if (columns !== undefined) {
-      const current = await source.messages.versions();
-      yield* this.#messages.widen(["person", "time", ...columns]);
-      yield* this.#messages.refresh(source.messages, current, bytesMax);
+  /** Yields the changes that a query needs, and adds the people whom its tables lack to `missing`. */
+  async *changes(
+    source: JointSource,
+    reads: Reads,
+    bytesMax: number,
+    missing: MissingPerson[],
+  ): AsyncGenerator<JointChange> {
+    const found: MissingPerson[] = [];
+    if (reads.columns !== undefined) {
+      const current = await source.messages.versions(found);
+      yield* this.#messages.widen(["person", "time", ...reads.columns]);
+      yield* this.#messages.refresh(source.messages, current, bytesMax, found);
     }
-    if (hasPeople && source.people)
-      yield* this.#people.refresh(source.people, await source.people.versions(), bytesMax);
+    if (reads.hasPeople && source.people)
+      yield* this.#people.refresh(source.people, await source.people.versions(found), bytesMax, found);
+    // Both tables can report the same person.
+    for (const each of new Map(found.map((each) => [each.person ?? each.message, each])).values()) missing.push(each);
   }
 }
 
@@ -94,27 +105,37 @@ class TableContents {
   }
 
   /** Replaces the people whose version has moved. */
-  async *refresh(rows: Rows, current: Versions, bytesMax: number): AsyncGenerator<JointChange> {
+  async *refresh(
+    rows: Rows,
+    current: Versions,
+    bytesMax: number,
+    missing: MissingPerson[],
+  ): AsyncGenerator<JointChange> {
     const [table, columns] = [this.#table, this.#columns];
     const stale: string[] = [];
     for (const [name, version] of this.#versions) if (current.get(name) !== version) stale.push(name);
     if (stale.length > 0) yield { kind: "remove", table, names: stale };
     for (const name of stale) this.#versions.delete(name);
-    const missing: Versions = new Map();
-    for (const [name, version] of current) if (!this.#versions.has(name)) missing.set(name, version);
+    const wanted: Versions = new Map();
+    for (const [name, version] of current) if (!this.#versions.has(name)) wanted.set(name, version);
     // If the load fails, the next one removes what it has left.
-    for (const name of missing.keys()) this.#versions.set(name, UNKNOWN);
+    for (const name of wanted.keys()) this.#versions.set(name, UNKNOWN);
     // Replaced rows count too. They only remove the database from the cache.
     const limit = bytesMax + (stale.length > 0 ? this.bytes : 0);
     const fields = columns.includes("message") ? undefined : columns.filter((name) => name !== "person");
-    for await (const lines of rows.read(missing, fields)) {
+    const known = missing.length;
+    for await (const lines of rows.read(wanted, fields, missing)) {
       if ((this.bytes += lines.length) > limit)
         throw tooLarge(
           `The query reads more than ${bytesMax / 2 ** 20} MiB of ${table}, which is the limit. ${WAY_OUT}`,
         );
       if (lines !== "") yield { kind: "add", table, lines, columns };
     }
-    for (const [name, version] of missing) this.#versions.set(name, version);
+    for (const [name, version] of wanted) this.#versions.set(name, version);
+    // The pages before a damaged file have been loaded, but a person is in the table completely or not at all.
+    const failed = missing.slice(known).flatMap(({ person }) => person ?? []);
+    if (failed.length > 0) yield { kind: "remove", table, names: failed };
+    for (const name of failed) this.#versions.delete(name);
   }
 }
 

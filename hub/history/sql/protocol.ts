@@ -1,6 +1,6 @@
 import type { ErrorCode } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
-import type { SqlQuery } from "../model/schema.ts";
+import type { MissingPerson, SqlQuery } from "../model/schema.ts";
 import type { Batch } from "./batches.ts";
 import type { JointChange, Reads, View } from "./joint.ts";
 import type { ColumnName } from "./table.ts";
@@ -12,7 +12,13 @@ export type SqlRequest =
   /** These two are for a database with several people. */
   | { readonly kind: "view"; readonly key: string; readonly query: SqlQuery; readonly view: View }
   | { readonly kind: "change"; readonly key: string; readonly change: JointChange }
-  | { readonly kind: "query"; readonly key: string; readonly query: SqlQuery; readonly format: SqlFormat }
+  | {
+      readonly kind: "query";
+      readonly key: string;
+      readonly query: SqlQuery;
+      readonly format: SqlFormat;
+      readonly missing: readonly MissingPerson[];
+    }
   | { readonly kind: "drop"; readonly key: string };
 
 /** A piece of a result. The pieces of a query come before its response. */

@@ -3,6 +3,7 @@ import { columnFromArray, tableFromColumns, tableToIPC } from "@uwdata/flechette
 import { ConcordError } from "../../../common/errors.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
+import type { MissingPerson } from "../model/partial.ts";
 import { type Conversion, conversionOf } from "./values.ts";
 
 interface Column extends Conversion {
@@ -17,12 +18,17 @@ interface Encoder {
 }
 
 /** Yields the parts of a result as DuckDB produces them, so that a result that is too large is never completed. */
-export async function* encodeResult(result: DuckDBResult, format: SqlFormat): AsyncGenerator<Uint8Array> {
+export async function* encodeResult(
+  result: DuckDBResult,
+  format: SqlFormat,
+  missing: readonly MissingPerson[] = [],
+): AsyncGenerator<Uint8Array> {
   const columns = uniqueNames(result.columnNames()).map((name, index) => {
     const type = result.columnType(index);
     return { name, type: type.alias ?? type.toString(), ...conversionOf(type) };
   });
-  const encoder = format === "json" ? jsonEncoder(columns) : arrowEncoder(columns);
+  const missingJson = missing.length === 0 ? undefined : JSON.stringify(missing);
+  const encoder = (format === "json" ? jsonEncoder : arrowEncoder)(columns, missingJson);
   let rows = 0;
   let bytes = 0;
   yield encoder.head;
@@ -37,7 +43,7 @@ export async function* encodeResult(result: DuckDBResult, format: SqlFormat): As
   yield encoder.tail;
 }
 
-function jsonEncoder(columns: readonly Column[]): Encoder {
+function jsonEncoder(columns: readonly Column[], missing: string | undefined): Encoder {
   return {
     head: Buffer.from(`{"columns":${JSON.stringify(columns, ["name", "type"])},"rows":[`),
     rows(chunk, first) {
@@ -48,12 +54,12 @@ function jsonEncoder(columns: readonly Column[]): Encoder {
       });
       return Buffer.from((first ? "" : ",") + JSON.stringify(rows).slice(1, -1));
     },
-    tail: Buffer.from("]}"),
+    tail: Buffer.from(missing === undefined ? "]}" : `],"missing":${missing}}`),
   };
 }
 
 /** An IPC stream is a schema, record batches and an end marker of 8 bytes. Each chunk becomes one batch. */
-function arrowEncoder(columns: readonly Column[]): Encoder {
+function arrowEncoder(columns: readonly Column[], missing: string | undefined): Encoder {
   const stream = (chunk?: DuckDBDataChunk): Uint8Array => {
     const table = tableFromColumns(
       columns.map(({ name, arrow, arrowType }, index) => [
@@ -61,6 +67,7 @@ function arrowEncoder(columns: readonly Column[]): Encoder {
         columnFromArray(chunk?.getColumnValues(index).map(arrow) ?? [], arrowType),
       ]),
     );
+    if (missing !== undefined) table.schema.metadata = new Map([["missing", missing]]);
     return tableToIPC(table, { format: "stream" }) as Uint8Array;
   };
   const empty = stream();

@@ -52,10 +52,10 @@ async function plan(database: Database, request: SqlRequest & { kind: "plan" | "
   return { isEmpty: database.size === 0, columns: database.filled, reads, ms: performance.now() - startMs };
 }
 
-async function run(database: Database, { query, format }: SqlRequest & { kind: "query" }): Promise<void> {
+async function run(database: Database, { query, format, missing }: SqlRequest & { kind: "query" }): Promise<void> {
   await database.commit();
   using _limit = guarded(database);
-  for await (const part of database.query(query, format)) {
+  for await (const part of database.query(query, format, missing)) {
     // A part of the result also leaves garbage behind.
     guard.allow(3 * part.length);
     for (let at = 0; at < part.length; at += PIECE_BYTES) {

@@ -6,6 +6,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import { fitted, MEMORY_BYTES } from "../../load/memory.ts";
 import type { SqlFormat } from "../model/backend.ts";
 import { LIMITS } from "../model/limits.ts";
+import { type MissingPerson, requireComplete } from "../model/partial.ts";
 import type { SqlQuery } from "../model/schema.ts";
 import type { MessageSource } from "../parquet/message-source.ts";
 import { batchesOf, isWorthPlan, narrowed } from "./batches.ts";
@@ -150,15 +151,16 @@ export class SqlWorker {
     this.#keepProgramAlive("ref");
     const loaded = this.#databases.peek(key, { allowStale: true }) ?? { changed: 0, bytes: 0, columns: COLUMNS };
     this.#databases.delete(key);
+    const missing: MissingPerson[] = [];
     try {
       const planMs = await ("view" in source
-        ? this.#loadJoint(source, loaded, query)
+        ? this.#loadJoint(source, loaded, query, missing)
         : this.#load(source, loaded, query).catch((error: unknown) => {
             // A process with half a load is in an unknown state.
             this.stop(internal("The messages could not be loaded"));
             throw error;
           }));
-      this.#send({ kind: "query", key, query, format });
+      this.#send({ kind: "query", key, query, format, missing });
       await this.#receive(planMs);
       return active.result.bytes();
     } finally {
@@ -219,14 +221,14 @@ export class SqlWorker {
   }
 
   /** Like `#load`, for several people. If reading them fails, the next query continues with the same database. */
-  async #loadJoint(source: JointSource, loaded: Loaded, query: SqlQuery): Promise<number> {
+  async #loadJoint(source: JointSource, loaded: Loaded, query: SqlQuery, missing: MissingPerson[]): Promise<number> {
     const { cacheKey: key, view } = source;
     const contents = (loaded.joint ??= new JointContents());
     this.#send({ kind: "view", key, query, view });
     const planned = await this.#catchUp();
     invariant(planned?.reads !== undefined, "A view must have a plan");
     try {
-      for await (const change of contents.changes(source, planned.reads, this.#limits.historyBytes)) {
+      for await (const change of contents.changes(source, planned.reads, this.#limits.historyBytes, missing)) {
         this.#send({ kind: "change", key, change }, change.kind === "add" ? change.lines.length : 0);
         await this.#catchUp(READ_AHEAD_BYTES);
       }
@@ -234,6 +236,8 @@ export class SqlWorker {
       loaded.bytes = contents.bytes;
       await this.#catchUp();
     }
+    // The query fails only now, so that everybody else's deleted messages have left the tables.
+    if (!source.isPartial) requireComplete(missing);
     return planned.ms;
   }
 

@@ -4,6 +4,7 @@ import { Zip, type ZipInputFile } from "fflate";
 import { ByteWriter, type ColumnSource, ParquetWriter } from "hyparquet-writer";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Download } from "../model/backend.ts";
+import { INCOMPLETE, isListed, missingPerson, type MissingPerson } from "../model/partial.ts";
 import { contentColumns, publicColumns, schemaOf } from "../parquet/columns.ts";
 import type { Message, PersonInfo } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
@@ -13,8 +14,12 @@ type Bytes = AsyncIterable<Uint8Array>;
 export interface ExportSource {
   /** The lane in which the export waits for its time slices. */
   readonly lane: string;
-  /** Yields the JSON of the live messages in order, without those that were added after the export began. */
-  read(): AsyncIterable<readonly string[]>;
+  /**
+   * Yields the JSON of the live messages in order, without those that were added after the export began.
+   *
+   * @param isPartial - an unreadable file fails the iteration only at its end
+   */
+  read(isPartial?: boolean): AsyncIterable<readonly string[]>;
 }
 
 /** One history of an archive. */
@@ -40,17 +45,21 @@ const KEPT_CHARACTERS = 8 * 1024 * 1024;
  * Yields a ZIP archive with a person's messages and attachments. It reads only as fast as the caller does.
  *
  * @param linked - the linked histories by name. Each gets a folder, unless it is undefined
+ * @param partialName - the name of the own history, if the archive may lack parts of it
+ * @param unnamed - the linked histories whose names cannot be read
  */
 export async function* exportArchive(
   own: Exported,
   linked: ReadonlyMap<string, Exported | undefined> = new Map(),
+  partialName?: string,
+  unnamed: readonly MissingPerson[] = [],
 ): AsyncGenerator<Uint8Array> {
   const output: Uint8Array[] = [];
   const zip = new Zip((error, bytes) => {
     if (error !== null) throw error;
     output.push(bytes);
   });
-  for await (const { name, content, compress } of allEntries(own, linked)) {
+  for await (const { name, content, compress } of allEntries(own, linked, partialName, [...unnamed])) {
     const file: ZipInputFile = { filename: name, size: 0, crc: 0, compression: 8 };
     zip.add(file);
     // Deflate without compression still marks the end of an entry, which readers of a stream need. Unlike fflate's
@@ -67,27 +76,36 @@ export async function* exportArchive(
   yield Buffer.concat(output);
 }
 
-/** A linked history that cannot be read to its end does not fail the archive. `linked.jsonl` reports it. */
-async function* allEntries(own: Exported, linked: ReadonlyMap<string, Exported | undefined>): AsyncGenerator<Entry> {
-  yield* entries(own);
-  const list: object[] = [];
-  for (const [person, history] of linked) {
-    const line: { person: string; folder?: string; problem?: string } = { person };
-    list.push(line);
-    if (history === undefined) continue;
+/** A linked history that cannot be read to its end never fails the archive. */
+async function* allEntries(
+  own: Exported,
+  linked: ReadonlyMap<string, Exported | undefined>,
+  partialName: string | undefined,
+  missing: MissingPerson[],
+): AsyncGenerator<Entry> {
+  async function* readable(person: string, history: Exported, folder = ""): AsyncGenerator<Entry> {
     async function* untilFailure<Item>(items: AsyncIterable<Item> | Iterable<Item>): AsyncGenerator<Item> {
       try {
         yield* items;
       } catch (error) {
         if (!ConcordError.is(error)) throw error;
-        line.problem ??= `The folder is incomplete: ${error.message}`;
+        if (!isListed(missing, person)) missing.push(missingPerson(person, error));
       }
     }
-    const folder = (line.folder = `linked/${list.length}/`);
-    for await (const { name, content, compress } of untilFailure(entries(history)))
+    const source = { ...history.source, read: () => untilFailure(history.source.read(true)) };
+    for await (const { name, content, compress } of untilFailure(entries({ ...history, source })))
       yield { name: folder + name, content: untilFailure(content), compress };
   }
+  yield* partialName === undefined ? entries(own) : readable(partialName, own);
+  const list: object[] = [];
+  for (const [person, history] of linked) {
+    const folder = history && `linked/${list.length + 1}/`;
+    if (history !== undefined) yield* readable(person, history, folder);
+    const cause = missing.find((each) => each.person === person)?.message;
+    list.push({ person, folder, problem: cause && `The folder is incomplete: ${cause}` });
+  }
   if (list.length > 0) yield { name: "linked.jsonl", content: jsonLines(list), compress: true };
+  if (missing.length > 0) yield { name: INCOMPLETE, content: jsonLines([{ missing }]), compress: true };
 }
 
 async function* entries(history: Exported): AsyncGenerator<Entry> {

@@ -4,7 +4,7 @@ import { DuckDBInstance } from "@duckdb/node-api";
 import { afterAll, expect, test } from "vitest";
 import { exportAll } from "../../../hub/cli/across/export-all.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
-import type { ExportPage } from "../../../hub/history/model/schema.ts";
+import type { Message } from "../../../hub/history/model/schema.ts";
 import { temporaryFolder } from "../../support/folder.ts";
 import { Prng } from "../../support/prng.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
@@ -19,9 +19,13 @@ afterAll(() => {
 
 const on = (day: number, text = `day ${day}`) => ({ text, time: new Date(Date.UTC(2026, 0, day, 12)).toISOString() });
 
-const sourceOf = (engine: Engine): Parameters<typeof exportAll>[0] => ({
+type Source = Parameters<typeof exportAll>[0];
+const sourceOf = (engine: Engine): Source => ({
   people: (options) => engine.people(options),
-  exportMessages: async (people) => JSON.parse((await engine.across.exportPage({ people })).toString()) as ExportPage,
+  exportMessages: async (people) => {
+    const { items, rest } = await engine.across.exportPage({ people });
+    return { items: items.map((json) => JSON.parse(json) as Message), rest };
+  },
 });
 
 const rowsIn = async (folder: string, table: string, columns: string) =>
@@ -82,10 +86,11 @@ test("a run reads only the people who have changed, and replaces only the days t
   await expectCurrent(folder, engine);
 });
 
-test("a person who is erased after an interrupted run leaves no trace, even if the next download fails", async () => {
+test("what is erased or deleted after an interrupted run leaves no trace, even if the next download fails", async () => {
   await using rig = await TestHistory.open();
   const [{ engine }, folder] = [rig, temporaryFolder()];
   await engine.append("ann", [on(1), on(2)]);
+  await engine.append("bob", [on(1), { ...on(2, "Secret"), id: "m" }]);
   await exportAll(sourceOf(engine), folder);
   await engine.append("Secret", [on(1, "Secret"), on(3, "Secret"), on(4, "Secret")]);
   // The run ends at its third file, and leaves what a kill in the middle of that file would.
@@ -97,12 +102,41 @@ test("a person who is erased after an interrupted run leaves no trace, even if t
   expect(await rowsIn(folder, "messages", "count(*) filter (person = 'Secret')::int")).toEqual([[2]]);
 
   await engine.erase("Secret");
-  await engine.append("ann", [on(2)]);
+  await engine.delete("bob", "m");
   const failing = { ...sourceOf(engine), exportMessages: () => Promise.reject(new Error("The hub is gone")) };
   await expect(exportAll(failing, folder)).rejects.toThrow("The hub is gone");
   expect(await rowsIn(folder, "messages", "distinct person")).toEqual([["ann"]]);
+  expect(filesIn(folder)).toContain("_INCOMPLETE.json");
   expect(filesIn(folder).filter((name) => readFileSync(join(folder, name)).includes("Secret"))).toEqual([]);
   await exportAll(sourceOf(engine), folder);
+  await expectCurrent(folder, engine);
+});
+
+test.each(["hub", "export"])("an erased name that is in use again is replaced, after a %s of 0.3.0", async (older) => {
+  await using rig = await TestHistory.open();
+  const [{ engine }, folder] = [rig, temporaryFolder()];
+  const withoutIds: Source = {
+    ...sourceOf(engine),
+    async people(options) {
+      const page = await engine.people(options);
+      return { ...page, items: page.items.map(({ historyId: _, ...info }) => info) };
+    },
+  };
+  const source = older === "hub" ? withoutIds : sourceOf(engine);
+  for (const name of ["ann", "bob"]) await engine.append(name, [on(1, name)]);
+  await exportAll(withoutIds, folder);
+  expect(await exportAll(source, folder)).toMatchObject({ updatedPeople: 0 });
+  await engine.erase("ann");
+  await engine.append("ann", [on(1, "Thanks")]);
+  let duringDownload: unknown;
+  const exportMessages = async (): Promise<never> => {
+    duringDownload = await rowsIn(folder, "messages", "text");
+    throw new Error("The hub is gone");
+  };
+  await expect(exportAll({ ...source, exportMessages }, folder)).rejects.toThrow("The hub is gone");
+  if (older === "export") expect(duringDownload).toEqual([["bob"]]);
+  expect(await rowsIn(folder, "messages", "text")).toEqual([["bob"]]);
+  await exportAll(source, folder);
   await expectCurrent(folder, engine);
 });
 

@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
-import type { ExportPage } from "../../../hub/history/model/schema.ts";
 import { rowsOfAll } from "../../support/hub/reading.ts";
 import { useFormat1 } from "../../support/hub/file-formats.ts";
 import { TestDelivery } from "../../support/hub/delivery.ts";
@@ -53,7 +52,10 @@ test.each([
   ]);
   expect(await rowsOfAll(engine, "select attributes from people where name = 'ann'")).toEqual([{ attributes: odd }]);
   const page = await engine.across.exportPage({ people: [{ name: "ann" }] });
-  expect(JSON.parse(page.toString()) as ExportPage).toEqual({ items: listed, rest: [] });
+  expect({ ...page, items: page.items.map((json) => JSON.parse(json) as unknown) }).toEqual({
+    items: listed,
+    rest: [],
+  });
 });
 
 test("after a restore, a query has the newer files and lacks whoever was erased", async () => {

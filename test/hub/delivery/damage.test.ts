@@ -155,7 +155,7 @@ test("lists of failures, retries, batches, cancels, flushes and backups go on wi
     expect(await call(`GET /v1/${path}/failed`)).toMatchObject(DAMAGED);
     expect(await call(`GET /v1/${path}/failed?partial=true`)).toMatchObject({ items, missing });
   }
-  const listed = await runAtHub(hub, ["campaign", "failed", "spring", "--partial"]);
+  const listed = await runAtHub(hub, ["campaign", "failed", "spring", "--allow-partial"]);
   expect([listed.out, listed.err]).toEqual([expect.stringContaining("shop:bob"), expect.stringContaining("shop:ann")]);
   expect(await call("POST /v1/campaigns/spring/retry")).toEqual({ retried: 1, missing });
   expect((await runAtHub(hub, ["campaign", "retry", "spring"])).status).not.toBe(0);

@@ -174,10 +174,9 @@ describe("the entries", () => {
     await rig.store.delete({ prefix: "hub/data/directory/" });
     await rig.restart();
     const held = rig.hold(/folder\.list/);
-    let isIncomplete = false;
-    await rig.engine.directory.list({ search: "bob" }, { waitMs: 1, onIncomplete: () => (isIncomplete = true) });
+    const { missing } = await rig.engine.directory.list({ search: "bob" }, { waitMs: 1 });
     held.release();
-    expect(isIncomplete).toBe(true);
+    expect(missing).toMatchObject([{ code: "CONCORD_TIMEOUT" }]);
     await expect.poll(async () => (await rig.store.list({ prefix: "hub/data/directory/" })).length).toBe(1);
   });
 });
@@ -210,6 +209,7 @@ describe("a hub", () => {
     expect(json).toEqual({
       name: ANN,
       changed: 1,
+      historyId: (await shop.hub.engine.keyOf(shop.hub.engine.pseudonymOf(ANN)))!.id,
       displayName: "Ann Example",
       addresses: [ANN, "whatsapp:DE.1000001"],
       linked: ["web:1017"],

@@ -1,7 +1,9 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { unzipSync } from "fflate";
 import { parquetReadObjects } from "hyparquet";
+import type { ConcordError } from "../../../common/errors.ts";
+import type { MissingPerson } from "../../../hub/history/model/partial.ts";
 import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events } from "./step.ts";
 import { channelOf, type Human, isRemoved, type Note, pathOf, Violation } from "./world.ts";
@@ -127,39 +129,61 @@ const exportOne: Event = async (shop, step) => {
   return `the shop exports ${person}`;
 };
 
-const isPlaced = ({ place }: Note): boolean => place !== undefined;
+/** Release 0.3.0 rejects the option. */
+const offersPartial = async ({ site }: Shop): Promise<boolean> =>
+  (await site.call("GET /people/nobody/messages?partial=true")).status !== 400;
+
+/** Checks that a result names only damaged people as missing, and has everybody else completely. */
+function checkExcept({ world, promises }: Shop, what: string, found: Note[], missing: MissingPerson[] = []): void {
+  const names = missing.map(({ person = "" }) => person);
+  const healthy = names.find((name) => !world.facts.damaged.has(name));
+  if (healthy !== undefined)
+    throw new Violation("isolation", `${what} lacks a healthy person`, JSON.stringify(missing));
+  promises.checkComplete(what, found, ({ place }) => place !== undefined && !names.includes(place.person));
+}
+
 /** While the store is full, an erased person's words may still be in a group. */
 const withoutPending = ({ full }: Shop, notes: Note[]): Note[] =>
   notes.filter(({ isInGroup }) => !isInGroup || full !== "store");
 
 /** A nightly job brings the folder of a warehouse up to date. Removals must reach it even if the run fails. */
-const exportAll: Event = async (shop) => {
+const exportAll: Event = async (shop, { choice }) => {
   const { world, site, promises } = shop;
   const folder = join(site.folder, "warehouse");
   const client = await site.product.connect({ url: site.url, token: site.tokens.root });
-  const failure = await site.product.exportAll(client, folder).then(
-    () => undefined,
-    (error: unknown) => error as Error,
+  const isOffered = await offersPartial(shop);
+  const partial = isOffered && choice % 2 === 1;
+  const { missing, failure } = await site.product.exportAll(client, folder, undefined, { partial }).then(
+    (report) => ({ missing: report.missing, failure: undefined }),
+    (error: unknown) => {
+      const { details } = error as Partial<ConcordError>;
+      return { missing: details?.["missing"] as MissingPerson[] | undefined, failure: error as Error };
+    },
   );
   await client.close();
-  if (failure !== undefined && !world.hasDamage)
+  if (failure !== undefined && (partial || !world.hasDamage))
     throw new Violation("isolation", "the export of all fails", failure.message);
   const files = parquetFilesIn(join(folder, "messages"));
   const texts = await Promise.all(files.map((path) => columnOf(join(folder, "messages", path), "text")));
   const found = world.notesIn(texts.join());
   promises.checkNoneRemoved("the export of all", withoutPending(shop, found));
-  if (failure === undefined) promises.checkComplete("the export of all", found, isPlaced);
-  return `the shop exports everybody${failure === undefined ? "" : ", which fails"}`;
+  if (failure === undefined || isOffered) checkExcept(shop, "the export of all", found, missing);
+  const isMarked = existsSync(join(folder, "_INCOMPLETE.json"));
+  if (isMarked !== (missing !== undefined) || (isMarked && !partial && failure === undefined))
+    throw new Violation("removal", "the export of all misreports whether it is complete", JSON.stringify(missing));
+  return `the shop exports everybody${partial ? " who can be read" : ""}${failure === undefined ? "" : ", which fails"}`;
 };
 
-const query: Event = async (shop) => {
+const query: Event = async (shop, { choice }) => {
   const { world, promises } = shop;
-  const request = { sql: "SELECT left(text, 40) FROM messages" };
-  const { ok, bytes } = await shop.call("POST /sql", request, { isTroubled: world.hasDamage });
+  const partial = choice % 2 === 1 && (await offersPartial(shop));
+  const request = { sql: "SELECT left(text, 40) FROM messages", ...(partial && { partial }) };
+  const isTroubled = world.hasDamage && !partial;
+  const { ok, bytes, body } = await shop.call<{ missing?: MissingPerson[] }>("POST /sql", request, { isTroubled });
   const found = world.notesIn(String(bytes));
   promises.checkNoneRemoved("a query", withoutPending(shop, found));
-  if (ok) promises.checkComplete("a query", found, isPlaced);
-  return `the shop queries everybody${ok ? "" : ", which fails"}`;
+  if (ok) checkExcept(shop, "a query", found, partial ? body.missing : []);
+  return `the shop queries everybody${partial ? " who can be read" : ""}${ok ? "" : ", which fails"}`;
 };
 
 export const DATA_EVENTS: Events = {
