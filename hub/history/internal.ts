@@ -3,6 +3,7 @@
 
 export { entryOf } from "./client/transcript.ts";
 export type { Engine } from "./engine.ts";
+export type { Sighting } from "./erasure/repeats.ts";
 export { isNotFound, newAttachmentId } from "./storage/attachments.ts";
 export { changeIn, type Feed } from "./follow/feed.ts";
 export type { FeedItem } from "./partition/listeners.ts";

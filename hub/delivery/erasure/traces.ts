@@ -8,6 +8,7 @@ import { channelOf, personAt } from "../accounts/address-resolver.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Task } from "../queue/backlog.ts";
 import { pagesBelow } from "../queue/rows.ts";
+import { sightingOf } from "../receive/repeats.ts";
 import { editFailed, editWaiting, withoutName } from "./events.ts";
 import { Mentions, type Wanted } from "./mentions.ts";
 import type { SharedHistories } from "./shared-histories.ts";
@@ -31,7 +32,7 @@ export class Traces implements Dependents {
   readonly #dropTasks: ForPerson<string, void>;
   readonly #dropParked: ForPerson<string, void>;
   readonly #editEvents: ForPerson<string, void>;
-  readonly #prepare: AtOwner<Wanted & { readonly partition: number }, void>;
+  readonly #prepare: AtOwner<Wanted & { readonly partition: number }, string[] | undefined>;
   readonly #scanning = new Mutex();
   /** The next search of the failed messages and events, which serves all who wait for it. */
   #nextScan: { readonly personIds: Set<string>; readonly done: Promise<void> } | undefined;
@@ -79,14 +80,15 @@ export class Traces implements Dependents {
     const aliases = personId === undefined ? [] : await resolver.aliasesOf(personId);
     const wanted = { name, aliases: [...aliases, ...addresses], extent, otherwise };
     // After a repair, the waiting events are those of whoever has the name now.
+    const events: string[] = [];
     if (otherwise > 0)
-      await engine.hubs.forEachPartition((partition) =>
-        this.#prepare(partition, { name, aliases: wanted.aliases, partition }),
-      );
+      await engine.hubs.forEachPartition(async (partition) => {
+        events.push(...((await this.#prepare(partition, { name, aliases: wanted.aliases, partition })) ?? []));
+      });
     const found = await this.#parts.shared.search(wanted);
     // The aliases go last, because a repeat needs them.
     if (personId !== undefined) await resolver.unlink(name, personId, aliases);
-    return found;
+    return { ...found, events: [...found.events, ...events] };
   }
 
   /** Returns the prefix of names that has this pseudonym, or an empty string if no channel has it. */
@@ -135,12 +137,16 @@ export class Traces implements Dependents {
     await backlog.checkpoint();
   }
 
-  /** Drops the person's deferred events in a partition, and makes sure that all of its shared histories are listed. */
-  async #prepareHere(partition: number, wanted: Wanted): Promise<void> {
+  /**
+   * Drops the person's deferred events in a partition, and makes sure that all of its shared histories are listed.
+   * Returns the digests of those events, which a hub of an older release does not.
+   */
+  async #prepareHere(partition: number, wanted: Wanted): Promise<string[]> {
     const { engine, backlogs, queues } = this.#context;
     const backlog = backlogs.all().find(({ claim }) => claim.number === partition);
     if (backlog === undefined) throw movedError();
     const [mentions, own] = [new Mentions(engine, wanted), engine.pseudonymOf(wanted.name)];
+    const digests: string[] = [];
     for (const account of queues.names("early")) {
       const queue = queues.get(`early/${account}`);
       const lanes = [...queue.lanes].filter((lane) => backlogs.find(lane) === backlog);
@@ -149,13 +155,16 @@ export class Traces implements Dependents {
         const sender = event !== undefined && "sender" in event ? event.sender : undefined;
         const addresses = [event?.address, sender, ...(event?.aliases ?? [])];
         const isOnChannel = this.#parts.shared.isOnChannel(account, wanted);
-        if (task.pseudonym === own || (isOnChannel && addresses.some((each) => mentions.isAddress(each))))
+        if (task.pseudonym === own || (isOnChannel && addresses.some((each) => mentions.isAddress(each)))) {
           queues.drop(task);
+          if (event !== undefined) digests.push(...engine.erasures.repeats.digestOfEvent(sightingOf(account, event)));
+        }
       }
     }
     await backlog.feed.caughtUp();
     await backlog.checkpoint();
     await this.#parts.survey.require(backlog);
+    return digests;
   }
 
   /** Removes a person's rows from the lists of failed messages and events. Their keys contain the history's id. */

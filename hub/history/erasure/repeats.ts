@@ -69,7 +69,11 @@ export class Repeats {
       time: direction === "out" ? undefined : time,
       text: isChanged ? undefined : text,
     };
-    const hashes = this.#hashesOf({ ...message, ...known });
+    return this.digestOfEvent({ ...message, ...known });
+  }
+
+  digestOfEvent(event: Sighting): string[] {
+    const hashes = this.#hashesOf(event);
     return hashes.length === 0 ? [] : [hashes.join(" ")];
   }
 

@@ -203,7 +203,7 @@ const DELIVERY: readonly Module[] = [
   {
     folder: "hub/delivery/erasure/",
     purpose: "Removes an erased person from queues, waiting events, aliases and the histories of group chats.",
-    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "accounts/", "restore/")],
+    imports: [...DELIVERY_BASE, ...delivery("*", "queue/", "accounts/", "restore/", "receive/repeats.ts")],
     packages: [ANY],
   },
   {
