@@ -166,7 +166,7 @@ async function eraseAgain(
   if (keys === undefined) return;
   // The floor of this restore separates the restored messages from those that will be written afterwards.
   await markRestored(store, backup.prefix);
-  const restores = await Restores.open(store, backup.prefix);
+  const restores = await Restores.open(store, backup.prefix, {});
   const parts = { store, prefix: backup.prefix, keys, folder: history, logger: undefined, restores };
   const cleanup = new Cleanup(store, `${backup.prefix}cleanup/`, history, soleOwnership(1));
   await using erasures = new Erasures({ ...parts, cleanup, mentions: new Mentions(parts) });
