@@ -19,6 +19,7 @@ type Argument = string | undefined;
 
 interface ScopeFlags extends ClientFlags {
   readonly alone?: boolean;
+  readonly linked?: boolean;
 }
 
 interface EraseFlags extends ScopeFlags {
@@ -31,13 +32,16 @@ const KEPT_OPT_OUT =
   "To remove it, run erase --remove-opt-out with each erased name\n";
 
 /** A hub of 0.2.0 rejects the parameter, so it is sent only if it differs from the default. */
-const scopeOf = ({ alone }: ScopeFlags): { linked?: false } => (alone === true ? { linked: false } : {});
+const scopeOf = ({ alone, linked }: ScopeFlags): { linked?: boolean } =>
+  alone === true ? { linked: false } : linked === true ? { linked } : {};
 
 /** The commands that query, move, erase and convert histories. */
 export function registerCommands(hub: Command, io: StreamingIo): void {
   const command = clientCommand.bind(undefined, hub);
   const alone = (): Option => switchOption("--alone", "leave out the histories that are linked to this one");
   const partial = (): Option => switchOption("--allow-partial", "go on without what cannot be read, and warn");
+  const linked = (): Option =>
+    switchOption("--linked", "also follow the unconfirmed links that the hub has made").conflicts("alone");
   registerLinks(hub, io);
   withAllOptions(command("sql [person] [sql]", "run one SELECT over the messages of a person, or of all people"))
     .addOption(switchOption("--linked", "include the histories that are linked to this one"))
@@ -57,6 +61,7 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
     });
   command("export [person] [path]", "save a person's messages and attachments, decrypted, in a ZIP file")
     .addOption(alone())
+    .addOption(linked())
     .addOption(switchOption("--all", "save or update everybody as Parquet files in the folder at path; give no person"))
     .addOption(partial())
     .action((first: Argument, second: Argument, flags: ScopeFlags & AllFlags) => {
@@ -77,6 +82,7 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
     });
   command("erase <person>", "permanently delete a person's key, messages and attachments; prompts on a terminal")
     .addOption(alone())
+    .addOption(linked())
     .addOption(switchOption("--remove-opt-out", "also remove the record that the person has opted out"))
     .action((person: string, flags: EraseFlags) => erase(person, flags, io));
   command("convert", "switch to the compressed file format 2, which 0.2.0 cannot read; prompts on a terminal").action(

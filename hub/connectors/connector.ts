@@ -226,7 +226,7 @@ export interface Receipt extends Addressed {
   readonly problem?: string | undefined;
 }
 
-/** The person has another address from now on. */
+/** The person has another address from `timeMs` on. Later events from the old one are about someone else. */
 export interface Moved extends Addressed {
   readonly kind: "moved";
   readonly to: string;
@@ -311,6 +311,11 @@ export interface Connector<Settings = Record<string, unknown>> {
   isInternational?(given: string): boolean;
   /** Returns whether an address is a group chat. An erasure searches those, and chats whose messages have a `sender`. */
   isGroup?(address: string): boolean;
+  /**
+   * Returns whether an address is an id that the channel never gives to another person. It decides whose an event is, and
+   * two such ids are two people unless a `moved` event connects them. Any other address can change hands.
+   */
+  isStable?(address: string): boolean;
   /** Returns whether only one member of a group sees a message. A bot gets it only in private turns of that member. */
   isPrivate?(message: Message): boolean;
   /** Returns the person's own address if this one names a separate chat of theirs. Their erasure erases that chat. */

@@ -33,6 +33,7 @@ const MEMBERS: Readonly<Record<Exclude<keyof Connector, "writtenFor">, Release |
   delete: "0.3.0 step",
   diagnose: "0.3.0 step",
   templates: "0.3.0 step",
+  isStable: "0.4.0",
 };
 
 /**

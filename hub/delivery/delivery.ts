@@ -100,8 +100,8 @@ export class Delivery {
     this.refusals = context.refusals;
     this.endpoints = endpoints;
     this.webhooks = new Webhooks(context, endpoints, () => this.turns, waitingBytesForEndpoint);
-    this.turns = new Turns(context, endpoints, this.webhooks, (account, to) =>
-      this.#sender.hints.keepTyping(account, to, () => this.typing({ account, to })),
+    this.turns = new Turns(context, endpoints, this.webhooks, (account, to, pseudonym) =>
+      this.#sender.hints.keepTyping(account, to, () => this.#outbox.showTyping({ account, to }, pseudonym)),
     );
     context.engine.directory.onTakeover = (personId, lease) => this.turns.takeOver(personId, lease);
     this.#paces = new Paces(context.engine.hubs);
@@ -253,7 +253,7 @@ export class Delivery {
     const { engine, backlogs, resolver, capacity, times } = this.#context;
     const { hubs } = engine;
     await backlogs.regroup();
-    const aliases = { take: () => resolver.forget(), release: () => Promise.resolve() };
+    const aliases = { take: () => resolver.aliases.forget(), release: () => Promise.resolve() };
     for (const keeper of [aliases, backlogs]) this.#keepers.use(hubs.ownership.keep(keeper));
     // The hub must start with a full store, so that people can be read and erased. The backlogs keep trying.
     await backlogs.opened().catch((error: unknown) => {
@@ -325,7 +325,7 @@ export class Delivery {
 
   #sweepAliases(): Promise<unknown> {
     this.#traces.hasExpiredAliases = false;
-    return this.#logged("cleanup of aliases", () => this.#context.resolver.sweep(this.#stopping.signal));
+    return this.#logged("cleanup of aliases", () => this.#context.resolver.aliases.sweep(this.#stopping.signal));
   }
 
   async #refresh(): Promise<void> {

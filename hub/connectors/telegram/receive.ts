@@ -54,7 +54,7 @@ function eventsOf(native: unknown, { settings }: Bot): ChannelEvent[] {
   // Business and guest chats are separate from the bot's own chat with the same id, so a reply would be misrouted.
   if (connection === undefined && !/^(edited_)?(message|channel_post)$/.test(type)) return [notice];
   const [to, from] = [idOf(item["migrate_to_chat_id"]), idOf(item["migrate_from_chat_id"])];
-  if (to ?? from) return [{ kind: "moved", address: from ?? address, to: to ?? address }, notice];
+  if (to ?? from) return [{ kind: "moved", address: from ?? address, to: to ?? address, timeMs }, notice];
   if (namesIn(item).some((name) => SERVICE.test(name))) return [notice];
 
   const message = { ...base, ...contentOf(item), thread: threadOf(item) };

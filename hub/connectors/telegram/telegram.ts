@@ -29,6 +29,7 @@ export const telegram: Connector<Bot["settings"]> = {
   idOf: ({ token }) => token.split(":")[0] ?? token,
   address,
   isGroup,
+  isStable: (given) => !given.startsWith("@"),
   isPrivate: isEphemeral,
   ownerOf,
   validate,

@@ -1,28 +1,30 @@
-import { LRUCache } from "lru-cache";
-import { mapInParallel, Mutex } from "../../../common/concurrency.ts";
-import { op, when } from "../../../node/client/store/operations.ts";
-import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import { writeAsOwner } from "../../cluster/ownership.ts";
+import { mapInParallel } from "../../../common/concurrency.ts";
 import { digitsOf, toAscii } from "../../../common/text/phone-numbers.ts";
-import { decrypt, encrypt, type Engine, type ForPerson, type PersonKey } from "../../history/internal.ts";
+import type { KeyValueStore } from "../../../node/client/store/store.ts";
+import type { ChannelEvent } from "../../connectors/connector.ts";
+import type { Engine, ForPerson, Period, Person, PersonKey } from "../../history/internal.ts";
 import { isName } from "../storable.ts";
 import type { ActiveAccount } from "./accounts.ts";
+import { type Alias, Aliases, type Spans } from "./aliases.ts";
+import { consequencesOf, numbersAt, ownerOf, tenuresOf } from "./holders.ts";
+import { currentAddress, hasShared, idsIn, lastWith, LONG_AGO, untilOf, withPeriod, withShared } from "./periods.ts";
+import { aliasOf, compatible, isStable, type Known, type Report, sightingOf, withStart } from "./reports.ts";
 
-/** The stored entry of an address. It becomes invalid once the person has been erased. */
-interface Alias {
-  readonly pseudonym: string;
-  readonly personId: string;
-  /** The address that replaces this one, encrypted with the person's key. */
-  readonly movedTo?: string | undefined;
-}
-
-const CACHED_ADDRESSES = 50_000;
-const PAGE_ROWS = 1000;
-
-export interface Resolved {
+export interface Destination {
   readonly person: string;
-  readonly movedTo?: string | undefined;
+  readonly address: string;
+  /** The address has had other holders, and `learn` must record the new history. */
+  readonly isNew?: true;
 }
+
+interface PeriodsChange {
+  readonly id: string;
+  readonly old: readonly Period[] | undefined;
+  readonly periods: readonly Period[];
+}
+
+/** Ends the name of a history whose address is already the name of an earlier holder's. */
+const LATER_HOLDER = /~holder\d+$/;
 
 /** Returns the name for a new person who first appears with this address. */
 export const personAt = ({ name, connector }: ActiveAccount, address: string): string =>
@@ -46,160 +48,298 @@ export const spellingRowsOf = (number: string): string[] => [`spelling 1 ${numbe
 export const isSpelled = ({ connector }: ActiveAccount, address: string): boolean =>
   connector.address === undefined && !/^\+?\w*$/.test(address) && /[+＋]/.test(address);
 
-/** See `placeholderAliasOf`. Such a name stands for a message, and is not an address. */
-const isPlaceholderAlias = (name: string): boolean => name.includes(":placeholder ");
+/** Returns what an event with a valid address says about its person. */
+export function reportIn(account: ActiveAccount, event: ChannelEvent): Report {
+  const { kind, address = "", aliases = [], timeMs } = event;
+  const isByPerson = kind === "message" || kind === "moved" || (kind === "notice" && event.optedOut !== undefined);
+  const to = kind === "moved" && isAddress(account, event.to) && event.to !== address ? event.to : undefined;
+  const isIndirect = !isByPerson || event.synced === true;
+  return { addresses: [address, ...aliases], to, timeMs, isIndirect, isReceipt: kind === "receipt" };
+}
 
-/** Maps each address of a person to their single history. */
+const addressIn = (name: string): string => name.slice(channelOf(name).length).replace(LATER_HOLDER, "");
+const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
+const allIn = ({ addresses, to }: Report): readonly string[] => (to === undefined ? addresses : [...addresses, to]);
+
+/** Finds the history of an address at a given time, and the address of a history. `holders.ts` has the rules. */
 export class AddressResolver {
+  readonly aliases: Aliases;
   readonly #engine: Engine;
   readonly #store: KeyValueStore;
-  readonly #prefix: string;
-  /**
-   * Rows by pseudonym. Most addresses have none, and every message would otherwise read the store to find that out.
-   * Only the owner of a pseudonym reads and writes its row, so the cache is never stale.
-   */
-  readonly #rows = new LRUCache<string, Promise<Alias | undefined>>({
-    // With `max`, creating and clearing the cache would write arrays of its full size.
-    maxSize: CACHED_ADDRESSES,
-    sizeCalculation: () => 1,
-  });
-  readonly #read: ForPerson<undefined, Alias | undefined>;
-  readonly #write: ForPerson<Alias, void>;
-  readonly #scanning = new Mutex();
+  readonly #savePeriods: ForPerson<PeriodsChange, boolean>;
+  readonly #firstMsOf: ForPerson<undefined, number | undefined>;
 
   constructor(engine: Engine, store: KeyValueStore, prefix: string) {
+    this.aliases = new Aliases(engine, store, prefix);
     this.#engine = engine;
     this.#store = store;
-    this.#prefix = prefix;
-    const routing = { isRepeatable: true };
-    this.#read = engine.runner.define("alias", (pseudonym) => this.#row(pseudonym), routing);
-    this.#write = engine.runner.define("saveAlias", (pseudonym, alias) => this.#put(pseudonym, alias), routing);
+    this.#savePeriods = engine.runner.defineUse("savePeriods", (person, change: PeriodsChange) =>
+      person.writing.run(() => savePeriods(person, change)),
+    );
+    this.#firstMsOf = engine.runner.defineUse("firstMs", ({ activity }) => activity.firstMs);
   }
 
-  /** Call this when the hub gets a partition, whose rows another hub may have changed. */
-  forget(): void {
-    this.#rows.clear();
-  }
-
-  /** Returns false if the address with this pseudonym can only lead to itself. Only its owner may call this. */
-  async mayBeAlias(pseudonym: string): Promise<boolean> {
-    return (await this.#row(pseudonym)) !== undefined;
-  }
-
-  /** Returns the person of the first address that is known. If none is, the first address names a new person. */
-  async resolve(account: ActiveAccount, address: string, aliases: readonly string[] = []): Promise<Resolved> {
+  /** Returns the name of the history that an event belongs to, which may be a new one. */
+  async ownerOf(account: ActiveAccount, report: Report): Promise<string> {
+    const [address = "", another] = allIn(report);
     const name = personAt(account, address);
-    if (aliases.length === 0) return (await this.alias(name)) ?? { person: name };
-    for (const each of [address, ...aliases]) {
-      const known = await this.#known(personAt(account, each));
-      if (known !== undefined) return each === address ? known : { person: known.person };
+    // Most people are named after a number that nobody else has had.
+    if ((await this.aliases.find(name)) === undefined) {
+      if (another === undefined) return name;
+      if (idsIn((await this.#keyOf(name))?.profile.periods ?? []).includes(another)) return name;
     }
-    return { person: name };
+    const holders = await this.#dated(await this.holdersOf(account, allIn(report)), report.to !== undefined);
+    const owner =
+      ownerOf(holders, sightingOf(account, report, holders)) ?? (report.isReceipt === true ? holders[0] : undefined);
+    return owner?.name ?? this.#newName(account, report.addresses, holders);
   }
 
-  /** Maps the addresses of one person to their history. If they belong to several histories, it links those. */
-  async link(account: ActiveAccount, person: string, addresses: readonly string[]): Promise<void> {
-    const histories = new Set<string>();
-    for (const name of new Set(addresses.map((address) => personAt(account, address)))) {
-      const known: Resolved | undefined = name === person ? { person } : await this.#known(name);
-      if (known === undefined) await this.#reveal(name, person);
-      // A number that its person has given up may belong to someone else by now.
-      else if (known.movedTo === undefined) histories.add(known.person);
+  /** Returns the main history of a name that has a row, whether or not its person still has that address. */
+  async mainOf(name: string): Promise<string | undefined> {
+    return (await this.aliases.find(name))?.holders[0]?.key.name;
+  }
+
+  /** Returns where a new message to an address goes: to its holder, or else to the person who has moved from it. */
+  async destinationOf(account: ActiveAccount, address: string): Promise<Destination> {
+    const name = personAt(account, address);
+    if ((await this.aliases.find(name)) === undefined) return { person: name, address };
+    const holders = await this.holdersOf(account, [address]);
+    const claims = tenuresOf(holders, address).filter(({ period }) => period.takenMs === undefined);
+    const { holder } = claims.find(({ untilMs }) => untilMs === Infinity) ?? claims[0] ?? {};
+    if (holder === undefined) return { person: await this.#newName(account, [address], holders), address, isNew: true };
+    return { person: holder.name, address: currentAddress(holder.periods, address) ?? address };
+  }
+
+  /** Returns the present address of a history's person who has had this one, or undefined if they have none left. */
+  async addressOf(account: ActiveAccount, key: PersonKey, address: string): Promise<string | undefined> {
+    const { periods, aliases } = key.profile;
+    if ((periods ?? aliases) === undefined) return address;
+    return currentAddress(await this.#periodsOf(account, key, []), address);
+  }
+
+  /** Returns the histories that have had one of these addresses, and those with the given keys. */
+  async holdersOf(account: ActiveAccount, addresses: Iterable<string>, keys: PersonKey[] = []): Promise<Known[]> {
+    const found = new Map(keys.map((key) => [key.id, { key, mainFor: [] as string[] }]));
+    const add = (key: PersonKey) => found.get(key.id) ?? found.set(key.id, { key, mainFor: [] }).get(key.id);
+    for (const address of new Set(addresses)) {
+      const name = personAt(account, address);
+      const [main, ...others] = (await this.aliases.find(name))?.holders ?? [];
+      if (main !== undefined) add(main.key)?.mainFor.push(address);
+      for (const { key } of others) add(key);
+      // A history needs no row for the address in its name.
+      const isSettled = main !== undefined && (main.movedTo ?? main.untilMs) === undefined;
+      const named = isSettled || keys.some((key) => key.name === name) ? undefined : await this.#keyOf(name);
+      if (named !== undefined) add(named);
     }
-    if (histories.delete(person)) for (const other of histories) await this.#engine.links.linkForChannel(person, other);
-    for (const address of addresses)
-      if (isSpelled(account, address)) await this.#noteSpelling(account, person, address);
-  }
-
-  /**
-   * Records that the channel knows the recipient of a message by other addresses. If one of them has a history, later
-   * messages go there, because the person's replies do.
-   */
-  async learn(account: ActiveAccount, person: string, address: string, aliases: readonly string[]): Promise<void> {
-    if (isSpelled(account, address)) await this.#noteSpelling(account, person, address);
-    const [first, ...others] = aliases.filter((alias) => alias !== address);
-    if (first === undefined) return;
-    const replying = await this.#known(personAt(account, first));
-    if (replying !== undefined && replying.person !== person) {
-      await this.#reveal(personAt(account, address), replying.person);
-      if (replying.movedTo === undefined) await this.#engine.links.linkForChannel(person, replying.person);
-    }
-    await this.link(account, replying?.person ?? person, [first, ...others]);
-  }
-
-  /** Redirects later messages for an address to another one. Without `to`, it removes the redirect. */
-  async move(account: ActiveAccount, person: string, address: string, to?: string): Promise<void> {
-    if (to !== undefined) await this.link(account, person, [address, to]);
-    await this.#save(personAt(account, address), person, to);
-  }
-
-  /** Returns the person to whom a name leads, if the channel has revealed one. */
-  async alias(name: string): Promise<Resolved | undefined> {
-    const alias = await this.#read(this.#engine.pseudonymOf(name), undefined);
-    if (alias === undefined) return undefined;
-    const { pseudonym, personId, movedTo } = alias;
-    const key = await this.#engine.keyOf(pseudonym);
-    if (key?.id !== personId) return undefined;
-    return { person: key.name, movedTo: movedTo && decrypt(key.cipher, "address", Buffer.from(movedTo, "base64")) };
-  }
-
-  /** Returns the pseudonyms of the addresses that lead to a history, even an erased one. It reads every row. */
-  aliasesOf(personId: string): Promise<string[]> {
-    return this.#scanning.run(async () => {
-      const found: string[] = [];
-      for await (const page of this.#pages())
-        for (const { pseudonym, text } of page) if (text.includes(personId)) found.push(pseudonym);
-      return found;
+    return mapInParallel([...found.values()], async ({ key, mainFor }) => {
+      return { name: key.name, key, mainFor, periods: await this.#periodsOf(account, key, mainFor) };
     });
   }
 
+  /** Records what a channel has reported about the person of a history. A repeat completes an interrupted call. */
+  async learn(account: ActiveAccount, person: string, report: Report): Promise<void> {
+    for (const address of report.addresses)
+      if (isSpelled(account, address)) await this.#noteSpelling(account, person, address);
+    const isOnlyName = allIn(report).every((address) => personAt(account, address) === person);
+    if (isOnlyName && (await this.aliases.find(person)) === undefined) return;
+    for (let isDone = false; !isDone;) isDone = await this.#learn(account, person, report);
+  }
+
   /**
-   * Removes the rows of an erased person, and revokes the tokens of their addresses. It may be repeated.
-   *
-   * @param aliases - the result of `aliasesOf`
+   * Records the addresses that the response to a send has revealed. If one of them has a history, later messages go
+   * there, because the person's replies do.
    */
-  async unlink(name: string, personId: string, aliases: readonly string[]): Promise<void> {
-    const own = this.#engine.pseudonymOf(name);
-    // The name may be an alias of a second history, into which the next owner of the number must not be led.
-    const second = await this.alias(name);
-    if (second !== undefined && (await this.#keyOf(name)) === undefined) {
-      await this.#engine.directory.saveAlias(second.person, { alias: name, isRemoved: true });
-      await this.#write(own, { pseudonym: own, personId });
+  async learnFromSend(account: ActiveAccount, person: string, address: string, aliases: string[]): Promise<void> {
+    const report = { addresses: [...aliases, address] };
+    const key = await this.#keyOf(person);
+    const holders = await this.holdersOf(account, report.addresses, key && [key]);
+    const [sender] = holders;
+    if (key === undefined || sender === undefined) return;
+    const sighting = sightingOf(account, report, holders);
+    const owner = ownerOf(holders, sighting);
+    const at = sender.periods.findLastIndex((each) => !each.isStable && each.addresses.includes(address));
+    if (owner !== undefined || sighting.ids.length === 0 || at < 0)
+      return this.learn(account, owner?.name ?? person, report);
+    // The number has another id than before, so it belongs to someone who has no history yet.
+    const periods = withShared(sender.periods, at, sighting.timeMs);
+    if (await this.#save(sender, periods)) await this.#index(account, address, [{ ...sender, periods }]);
+  }
+
+  /** Lets a name that is not an address lead to a history. */
+  async point(name: string, person: string): Promise<void> {
+    const key = (await this.mainOf(name)) === undefined ? await this.#keyOf(person) : undefined;
+    if (key !== undefined) await this.aliases.save(name, { holders: [{ key }] });
+  }
+
+  /**
+   * Returns when each address was an erased person's. One whose row lacks them was theirs only while no other holder had it.
+   *
+   * @param own - the result of `Aliases.of`
+   */
+  async spansOf(name: string, own: Spans, pseudonyms: readonly string[]): Promise<Spans> {
+    const spans = { ...own };
+    for (const pseudonym of [this.#engine.pseudonymOf(name), ...pseudonyms].filter((each) => !(each in own))) {
+      const { holders = [], isShared } = (await this.aliases.at(pseudonym)) ?? {};
+      const present = holders.find(({ untilMs }) => untilMs === undefined);
+      if (present === undefined)
+        spans[pseudonym] = { afterMs: Math.max(-1, ...holders.map(({ untilMs = 0 }) => untilMs)) };
+      else if (isShared === true) spans[pseudonym] = { untilMs: present.afterMs ?? 0 };
     }
-    await mapInParallel([...new Set([own, ...aliases])], async (pseudonym) => {
+    return spans;
+  }
+
+  /**
+   * Removes an erased person from the rows of their addresses, and revokes the tokens of those. It may be repeated.
+   *
+   * @param spans - the result of `Aliases.of`
+   */
+  async unlink(name: string, spans: Spans): Promise<void> {
+    const own = this.#engine.pseudonymOf(name);
+    if (spans[own]?.untilMs === undefined && (await this.#keyOf(name)) === undefined) await this.#dropForm(name);
+    await mapInParallel([...new Set([own, ...Object.keys(spans)])], async (pseudonym) => {
       // A token may have been issued for an address before it turned out to be an alias.
       if (pseudonym !== own && (await this.#engine.keyOf(pseudonym)) === undefined)
         await this.#store.txn({ then: [this.#engine.revocations.put(pseudonym, Date.now())] });
-      const row = await this.#store.read(this.#prefix + pseudonym);
-      if (row !== undefined) await this.#removeIfInvalid(pseudonym, row.text());
+      await this.aliases.clean(pseudonym);
     });
   }
 
-  /** Removes the rows in this hub's partitions whose person has expired, or was erased without `unlink`. */
-  async sweep(signal: AbortSignal): Promise<void> {
-    const { hubs } = this.#engine;
-    for await (const page of this.#pages()) {
-      if (signal.aborted) return;
-      const owned = page.filter(({ pseudonym }) => hubs.owns(hubs.partitionOf(pseudonym)));
-      await mapInParallel(owned, ({ pseudonym, text }) => this.#removeIfInvalid(pseudonym, text));
+  /** An erased name may be another form of a second history's number, which must not keep it. */
+  async #dropForm(name: string): Promise<void> {
+    const [{ key } = {}, ...others] = (await this.aliases.find(name))?.holders ?? [];
+    const [old = [], address] = [key?.profile.periods, addressIn(name)];
+    if (key === undefined || lastWith(old, address)?.addresses.length === 1) return;
+    await this.#engine.directory.saveAlias(key.name, { alias: name, isRemoved: true });
+    const periods = old.map((each) => ({ ...each, addresses: each.addresses.filter((form) => form !== address) }));
+    await this.#save({ key, periods: old }, periods);
+    await this.aliases.save(name, { holders: others });
+  }
+
+  /** Returns false if a history has changed in the meantime. */
+  async #learn(account: ActiveAccount, person: string, given: Report): Promise<boolean> {
+    const key = await this.#keyOf(person);
+    if (key === undefined) return true;
+    const stored = { name: person, mainFor: [], periods: await this.#periodsOf(account, key, []) };
+    const report = compatible(account, stored.periods, given);
+    const addresses = new Set([...allIn(report), ...numbersAt(stored, report.timeMs ?? Number.MAX_VALUE)]);
+    const found = await this.holdersOf(account, addresses, [key]);
+    const [first, ...others] = await this.#dated(found, found.length > 1);
+    if (first === undefined) return true;
+    const sighting = sightingOf(account, report, found);
+    const owner = { ...first, periods: withStart(first.periods, report) };
+    const { periods, links } = consequencesOf(owner, others, sighting);
+
+    // The owner comes last, because a repeat finds the others through the number that the owner had before.
+    const holders = [...others, owner].map((holder) => ({ ...holder, periods: periods.get(holder) ?? [] }));
+    const touched = new Set(addresses);
+    // Most events tell nothing new.
+    const isSettled = others.length === 0 && report.to === undefined && isSame(key.profile.periods, periods.get(owner));
+    if (
+      isSettled &&
+      !hasShared(first.periods) &&
+      [...addresses].every((each) => first.mainFor.includes(each) || personAt(account, each) === person)
+    )
+      return true;
+    for (const [at, holder] of holders.entries()) {
+      const before = others[at] ?? first;
+      if (!(await this.#save(before, holder.periods))) return false;
+      if (!isSame(before.periods, holder.periods))
+        for (const each of holder.periods) for (const address of each.addresses) touched.add(address);
     }
+    for (const [other, isProven] of links) await this.#engine.links.linkForChannel(person, other.name, isProven);
+    for (const address of touched) {
+      // Messages from the new address of a move stay in the history that it has already.
+      const isMain = report.to === undefined && report.isIndirect !== true && report.addresses.includes(address);
+      await this.#index(account, address, holders.toReversed(), isMain ? person : undefined);
+    }
+    return true;
   }
 
-  /** Any hub may do this, because an invalid row in the owner's cache means the same as none. */
-  async #removeIfInvalid(pseudonym: string, text: string): Promise<void> {
-    const alias = JSON.parse(text) as Alias;
-    if ((await this.#engine.keyOf(alias.pseudonym))?.id === alias.personId) return;
-    const key = this.#prefix + pseudonym;
-    await this.#store.txn({ if: [when.value(key, text)], then: [op.delete(key)] });
-    this.#rows.delete(pseudonym);
+  /** Brings the row of an address up to date, and adds the address to the directory entries of its holders. */
+  async #index(account: ActiveAccount, address: string, changed: readonly Known[], main?: string): Promise<void> {
+    const name = personAt(account, address);
+    const old = await this.aliases.find(name);
+    const isListed = (key: PersonKey): boolean => old?.holders.some((each) => each.key.id === key.id) === true;
+    const isComplete = (old?.holders ?? []).every(({ key }) => changed.some((each) => each.key.id === key.id));
+    const rest = isComplete
+      ? []
+      : await this.holdersOf(
+          account,
+          [address],
+          changed.map(({ key }) => key),
+        );
+    const holders = [...changed, ...rest.slice(changed.length)];
+    const alias = aliasOf(holders, address, [main, old?.holders[0]?.key.name]);
+    const [{ key, ...span } = {}, another] = alias.holders;
+    if (old === undefined && another === undefined && (key?.name ?? name) === name && isSame(span, {})) return;
+    for (const { key: each } of alias.holders)
+      if (each.name !== name && !isListed(each)) await this.#engine.directory.saveAlias(each.name, { alias: name });
+    const summaryOf = (row?: Alias) => [row?.isShared, row?.holders.map((each) => ({ ...each, key: each.key.id }))];
+    if (!isSame(summaryOf(old), summaryOf(alias))) await this.aliases.save(name, alias);
   }
 
-  async *#pages(): AsyncGenerator<{ readonly pseudonym: string; readonly text: string }[]> {
-    for (let after: string | undefined = this.#prefix; after !== undefined;) {
-      const selection: { from: string; to: string } = { from: `${after}\0`, to: `${this.#prefix}~` };
-      const { rows } = await this.#store.page(selection, { limit: PAGE_ROWS });
-      yield rows.map((row) => ({ pseudonym: row.key.slice(this.#prefix.length), text: row.text() }));
-      after = rows.at(-1)?.key;
+  /** Returns false if the history has changed since it was read. */
+  async #save({ key, periods: before }: Pick<Known, "key" | "periods">, periods: readonly Period[]): Promise<boolean> {
+    const { hubs } = this.#engine;
+    const pseudonym = this.#engine.pseudonymOf(key.name);
+    const old = key.profile.periods;
+    const isOnlyName = periods.length === 1 && periods[0]?.addresses.length === 1 && periods[0].isShared !== true;
+    if (isSame(old ?? before, periods) || (old === undefined && isOnlyName)) return true;
+    // An older owner would reject this, and with it the channel's event. The rows then tell what they can.
+    if (!hubs.owns(hubs.partitionOf(pseudonym)) && hubs.ownership.olderHubs("0.4.0").length > 0) return true;
+    return this.#savePeriods(pseudonym, { id: key.id, old, periods });
+  }
+
+  /**
+   * Completes a history's periods with the addresses that only its name or an earlier release has recorded.
+   *
+   * @param mainFor - addresses whose rows lead to the history
+   */
+  async #periodsOf(account: ActiveAccount, key: PersonKey, mainFor: readonly string[]): Promise<readonly Period[]> {
+    let { periods = [] } = key.profile;
+    const isKnown = (address: string): boolean => lastWith(periods, address) !== undefined;
+    const listed = (key.profile.aliases ?? []).map(addressIn);
+    const added =
+      periods.length > 0 ? listed.slice(listed.findLastIndex(isKnown) + 1) : [addressIn(key.name), ...listed];
+    const addresses = new Set([...added, ...mainFor].filter((address) => !isKnown(address)));
+    if (addresses.size === 0) return periods;
+    const last = periods.filter((each) => untilOf(periods, each) === Infinity);
+    for (const address of last.flatMap((each) => each.addresses)) addresses.add(address);
+    const left = new Set<string>();
+    for (const address of addresses) {
+      const [main] = (await this.aliases.find(personAt(account, address)))?.holders ?? [];
+      if (main?.key.id !== key.id || main.movedTo === undefined) continue;
+      left.add(address);
+      addresses.add(main.movedTo);
+    }
+    for (const [kind, all] of Map.groupBy(addresses, (address) => isStable(account, address))) {
+      const sinceMs = periods.findLast((each) => each.isStable === kind)?.sinceMs ?? 0;
+      const [former, kept] = [all.filter((each) => left.has(each)), all.filter((each) => !left.has(each))];
+      periods = withPeriod(periods, { addresses: former, sinceMs, isStable: kind });
+      const movedMs = former.length > 0 ? sinceMs + LONG_AGO : sinceMs;
+      periods = withPeriod(periods, { addresses: kept, sinceMs: movedMs, isStable: kind }, former[0]);
+    }
+    return periods;
+  }
+
+  async #dated(holders: Known[], isNeeded: boolean): Promise<Known[]> {
+    if (!isNeeded) return holders;
+    return mapInParallel(holders, async (holder) => {
+      const firstMs = await this.#firstMsOf(this.#engine.pseudonymOf(holder.name), undefined).catch(() => undefined);
+      return { ...holder, firstMs: Math.min(firstMs ?? Infinity, holder.key.createdMs) };
+    });
+  }
+
+  /** Returns a name that no other person has. A repeat gets the same one until `learn` has recorded its history. */
+  async #newName(account: ActiveAccount, addresses: readonly string[], holders: readonly Known[]): Promise<string> {
+    const [first = "", ...others] = addresses;
+    for (const address of [first, ...others.filter((each) => isStable(account, each))]) {
+      const name = personAt(account, address);
+      if (holders.length === 0 || (await this.#keyOf(name)) === undefined) return name;
+    }
+    for (let count = 2; ; count += 1) {
+      const name = personAt(account, `${first}~holder${count}`);
+      if (!holders.some((holder) => holder.name === name)) return name;
     }
   }
 
@@ -208,49 +348,21 @@ export class AddressResolver {
     const digits = digitsOf(toAscii(address));
     if (digits === undefined) return;
     for (const name of spellingRowsOf(personAt(account, digits))) {
-      const known = await this.alias(name);
-      if (known === undefined) return this.#save(name, person);
-      if (known.person === person) return;
+      const known = await this.mainOf(name);
+      if (known === undefined) return this.point(name, person);
+      if (known === person) return;
     }
-  }
-
-  async #known(name: string): Promise<Resolved | undefined> {
-    return (await this.alias(name)) ?? ((await this.#keyOf(name)) && { person: name });
-  }
-
-  /** The person's entry comes first, because a repeated event finds the alias and does nothing more. */
-  async #reveal(name: string, person: string): Promise<void> {
-    if (!isPlaceholderAlias(name)) await this.#engine.directory.saveAlias(person, { alias: name });
-    await this.#save(name, person);
-  }
-
-  async #save(name: string, person: string, to?: string): Promise<void> {
-    const key = await this.#keyOf(person);
-    if (key === undefined) return;
-    const movedTo = to && encrypt(key.cipher, "address", to).toString("base64");
-    const alias: Alias = { pseudonym: this.#engine.pseudonymOf(person), personId: key.id, movedTo };
-    await this.#write(this.#engine.pseudonymOf(name), alias);
-  }
-
-  async #put(pseudonym: string, alias: Alias): Promise<void> {
-    const { hubs } = this.#engine;
-    const put = op.put(this.#prefix + pseudonym, JSON.stringify(alias));
-    await writeAsOwner(this.#store, hubs.claimOf(hubs.partitionOf(pseudonym)), [put]).finally(() =>
-      this.#rows.delete(pseudonym),
-    );
-  }
-
-  #row(pseudonym: string): Promise<Alias | undefined> {
-    let row = this.#rows.get(pseudonym);
-    if (row === undefined) {
-      row = this.#store.read(this.#prefix + pseudonym).then((found) => found && (JSON.parse(found.text()) as Alias));
-      row.catch(() => this.#rows.delete(pseudonym));
-      this.#rows.set(pseudonym, row);
-    }
-    return row;
   }
 
   #keyOf(person: string): Promise<PersonKey | undefined> {
     return this.#engine.keyOf(this.#engine.pseudonymOf(person));
   }
+}
+
+async function savePeriods(person: Person, { id, old, periods }: PeriodsChange): Promise<boolean> {
+  const { key } = person;
+  if (key?.id !== id) return true;
+  if (!isSame(key.profile.periods, old)) return isSame(key.profile.periods, periods);
+  await person.partition.fileStates.saveProfile(person, { ...key.profile, periods });
+  return true;
 }

@@ -7,6 +7,7 @@ import type { NameUse, PeopleByName, PeopleFound } from "../people-by-name.ts";
 import { isName } from "../storable.ts";
 import type { Accounts } from "./accounts.ts";
 import { type AddressResolver, spellingRowsOf } from "./address-resolver.ts";
+import { hasShared } from "./periods.ts";
 
 /** How long one of several hubs remembers that a name is exact. This saves a read of the store for each request. */
 const EXACT_MS = 2000;
@@ -42,7 +43,8 @@ export class Names implements PeopleByName {
     const isNumber =
       colon < 0 && /[+＋]/.test(given) && /^\(?\+/.test(toAscii(given)) && digitsOf(toAscii(given)) !== undefined;
     if ((named === undefined && !isNumber) || !isName(given)) return NOBODY;
-    if (use !== "whole" && (await this.#isExact(given))) return NOBODY;
+    const own = use === "whole" ? undefined : await this.#historyOf(given);
+    if (own === "alone") return NOBODY;
 
     // An upload prepares a send, which accepts only the attachments of the history that it goes to.
     const isAsSent = use === "upload" && named !== undefined && named.prefix + normalized(named, address) === given;
@@ -56,33 +58,43 @@ export class Names implements PeopleByName {
     const all = [...new Set(found.flatMap((each) => each.all))];
     let fits = [...new Set(found.flatMap((each) => each.fits))];
     if (isAsSent) fits = [...(await this.#lookUp([given], use)).fits];
-    else if (use === "whole" && (await this.#hasHistory(given))) fits = [given];
+    if (own === "shared" || (use === "whole" && (await this.#hasHistory(given)))) fits = [given];
     // Someone who has written only in group chats has no history, and is known there by the channel's form.
     const known = named?.connector.address === undefined ? "" : normalized(named, address);
     if (use === "whole" && fits.length === 0 && known !== "") fits = [`${named?.prefix}${known}`].filter(isName);
     return { fits, related: all.filter((person) => !fits.includes(person)) };
   }
 
-  /** A history that has the name itself comes before the one to which the name is an alias. */
+  /** Finds the histories that have had these addresses. One that has the name itself comes first among equals. */
   async #lookUp(names: readonly string[], use: NameUse): Promise<PeopleFound> {
     const [fits, related]: [string[], string[]] = [[], []];
     for (const name of new Set(names.filter(isName))) {
-      const [hasHistory, alias] = await Promise.all([this.#hasHistory(name), this.#resolver.alias(name)]);
+      const [hasHistory, alias] = await Promise.all([this.#hasHistory(name), this.#resolver.aliases.find(name)]);
+      const { holders = [], isShared = false } = alias ?? {};
+      const listed = holders.map(({ key }) => key.name);
+      const all = hasHistory ? [name, ...listed] : listed;
+      const former = holders.filter((each) => (each.movedTo ?? each.untilMs) !== undefined).map(({ key }) => key.name);
+      const present = all.filter((person) => !former.includes(person));
       // A number that the person has given up may belong to someone else by now, who must not get their token.
-      if (use === "token" && alias?.movedTo !== undefined) continue;
-      if (hasHistory) fits.push(name);
-      if (alias !== undefined) (hasHistory ? related : fits).push(alias.person);
+      if (use === "token") fits.push(...(isShared ? listed : all).filter((each) => present.includes(each)).slice(0, 1));
+      else if (use !== "whole" || present.length === 0) fits.push(...[...present, ...former].slice(0, 1));
+      // The retry of an erasure must not reach the next holder of the number.
+      else if (hasHistory || !isShared || (await this.#engine.revocations.lastErasureOf(name)(true)) === 0)
+        fits.push(...present.slice(0, 1), ...former);
+      related.push(...all);
     }
     return { fits, related };
   }
 
-  async #isExact(name: string): Promise<boolean> {
-    if (!this.#engine.hubs.isShared) return this.#hasHistory(name);
+  /** Returns whether a name has a history, and whether another history has had one of its addresses. */
+  async #historyOf(name: string): Promise<"none" | "alone" | "shared"> {
     const pseudonym = this.#engine.pseudonymOf(name);
-    if (this.#exact.has(pseudonym)) return true;
-    const isExact = await this.#hasHistory(name);
-    if (isExact) this.#exact.set(pseudonym, true);
-    return isExact;
+    if (this.#exact.has(pseudonym)) return "alone";
+    const key = await this.#engine.keyOf(pseudonym);
+    if (key === undefined) return "none";
+    if (hasShared(key.profile.periods)) return "shared";
+    if (this.#engine.hubs.isShared) this.#exact.set(pseudonym, true);
+    return "alone";
   }
 
   async #hasHistory(name: string): Promise<boolean> {

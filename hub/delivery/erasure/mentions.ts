@@ -2,6 +2,7 @@ import { LRUCache } from "lru-cache";
 import { type Engine, type Extent, isNotFound, type Message, type PersonKey } from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { channelOf } from "../accounts/address-resolver.ts";
+import type { Span, Spans } from "../accounts/aliases.ts";
 import { PHONE_NUMBER } from "../anonymous.ts";
 import { isName, OVERFLOW_FILE } from "../storable.ts";
 
@@ -14,6 +15,8 @@ export interface Wanted {
   /** See `Removed`. A hub of an older release passes neither. */
   readonly extent?: Extent;
   readonly otherwise?: number;
+  /** The time for which each address was theirs, by its pseudonym. */
+  readonly spans?: Spans | undefined;
 }
 
 export const extentKeyOf = ({ id }: Pick<PersonKey, "id">): string => id.slice(0, 12);
@@ -37,6 +40,7 @@ export class Mentions {
   readonly #addresses: ReadonlySet<string>;
   readonly #aliases: ReadonlySet<string>;
   readonly #isAlias = new LRUCache<string, boolean>({ max: 10_000, memoMethod: (text) => this.#hashesToAlias(text) });
+  readonly #narrowed = new Map<string, Mentions>();
 
   constructor(engine: Engine, wanted: Wanted) {
     const { name, aliases } = (this.#wanted = wanted);
@@ -46,6 +50,21 @@ export class Mentions {
     const isNumber = address.match(PHONE_NUMBER)?.[0] === address;
     this.#addresses = new Set(isNumber ? [address, digitsOf(address)] : [address].filter(Boolean));
     this.#aliases = new Set(aliases);
+  }
+
+  /** Leaves out the addresses that were someone else's at this time. */
+  at(timeMs: number): Mentions {
+    const { spans = {}, ...wanted } = this.#wanted;
+    const isOutside = ({ afterMs = -1, untilMs = Infinity }: Span): boolean => timeMs <= afterMs || timeMs > untilMs;
+    const foreign = Object.entries(spans).flatMap(([pseudonym, span]) => (isOutside(span) ? [pseudonym] : []));
+    if (foreign.length === 0) return this;
+    let narrowed = this.#narrowed.get(foreign.join());
+    if (narrowed === undefined) {
+      const name = foreign.includes(this.#engine.pseudonymOf(wanted.name)) ? this.#channel : wanted.name;
+      const aliases = wanted.aliases.filter((each) => !foreign.includes(each));
+      this.#narrowed.set(foreign.join(), (narrowed = new Mentions(this.#engine, { ...wanted, name, aliases })));
+    }
+    return narrowed;
   }
 
   isAddress(text: string | undefined): boolean {
@@ -58,6 +77,8 @@ export class Mentions {
    */
   async removedFrom(message: Message, key: PersonKey): Promise<Message | undefined> {
     if (message.position > lastErasedIn(key, this.#wanted)) return message;
+    const then = this.at(Date.parse(message.time));
+    if (then !== this) return then.removedFrom(message, key);
     await personSlice("mentions");
     if (this.isAddress(message.sender) || (await this.#isInOverflow(message))) return undefined;
     const { quote, ...unquoted } = message;

@@ -77,17 +77,18 @@ export class Traces implements Dependents {
     if (removed.name !== undefined) await this.#removeFromGroups(name, mentionedIn);
     this.hasExpiredAliases ||= isExpired;
     if (isExpired || channelOf(name) === "") return undefined;
-    const aliases = personId === undefined ? [] : await resolver.aliasesOf(personId);
-    const wanted = { name, aliases: [...aliases, ...addresses], extent, otherwise };
+    const own = personId === undefined ? {} : await resolver.aliases.of(personId);
+    const spans = await resolver.spansOf(name, own, addresses);
+    const wanted = { name, aliases: [...Object.keys(own), ...addresses], spans, extent, otherwise };
     // After a repair, the waiting events are those of whoever has the name now.
     const events: string[] = [];
     if (otherwise > 0)
       await engine.hubs.forEachPartition(async (partition) => {
-        events.push(...((await this.#prepare(partition, { name, aliases: wanted.aliases, partition })) ?? []));
+        events.push(...((await this.#prepare(partition, { name, aliases: wanted.aliases, spans, partition })) ?? []));
       });
     const found = await this.#parts.shared.search(wanted);
     // The aliases go last, because a repeat needs them.
-    if (personId !== undefined) await resolver.unlink(name, personId, aliases);
+    if (personId !== undefined) await resolver.unlink(name, own);
     return { ...found, events: [...found.events, ...events] };
   }
 
@@ -155,7 +156,8 @@ export class Traces implements Dependents {
         const sender = event !== undefined && "sender" in event ? event.sender : undefined;
         const addresses = [event?.address, sender, ...(event?.aliases ?? [])];
         const isOnChannel = this.#parts.shared.isOnChannel(account, wanted);
-        if (task.pseudonym === own || (isOnChannel && addresses.some((each) => mentions.isAddress(each)))) {
+        const then = mentions.at(event?.timeMs ?? Date.now());
+        if (task.pseudonym === own || (isOnChannel && addresses.some((each) => then.isAddress(each)))) {
           queues.drop(task);
           if (event !== undefined) digests.push(...engine.erasures.repeats.digestOfEvent(sightingOf(account, event)));
         }

@@ -7,7 +7,7 @@ import { decrypt, encrypt, type ForPerson } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { personSlice, sizeOf } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
-import { isAddress, personAt } from "../accounts/address-resolver.ts";
+import { isAddress, personAt, reportIn } from "../accounts/address-resolver.ts";
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import type { Context } from "../context.ts";
 import { OTHER_HUBS_MS } from "../times.ts";
@@ -33,8 +33,6 @@ interface Routed {
   readonly event: ChannelEvent;
   readonly person: string;
   readonly reference: Reference | undefined;
-  /** The event comes from an address that was believed to have moved. */
-  readonly isBack: boolean;
 }
 
 /**
@@ -178,8 +176,7 @@ export class Inbox {
     for (let at = 0; at < events.length;) {
       if (at > 0) await personSlice(account.name);
       const slice = events.slice(at, at + SLICE_EVENTS);
-      // An event can introduce an address that a later one uses, so aliases are saved in between.
-      const count = slice.findIndex(({ kind }) => kind === "moved") + 1 || slice.length;
+      const count = independentIn(slice);
       const routed = await Promise.all(slice.slice(0, count).map((event) => this.#route(account, event)));
       const byPerson = [...Map.groupBy(routed, ({ person }) => person)];
       await Promise.all(byPerson.map(([person, group]) => this.#applyFor(account, person, group, sends)));
@@ -190,20 +187,18 @@ export class Inbox {
   async #route(account: ActiveAccount, given: ChannelEvent): Promise<Routed> {
     const { resolver } = this.#context;
     if (isUnplaced(given)) {
-      const { person } = await resolver.resolve(account, placeholderAliasOf(given) ?? "");
-      return { event: given, person, reference: undefined, isBack: false };
+      const alias = personAt(account, placeholderAliasOf(given) ?? "");
+      return { event: given, person: (await resolver.mainOf(alias)) ?? alias, reference: undefined };
     }
     if (!isAddress(account, given.address)) {
       const event = given.kind === "notice" ? { ...given, address: undefined } : forAccount(given);
-      return { event, person: `account:${account.name}`, reference: undefined, isBack: false };
+      return { event, person: `account:${account.name}`, reference: undefined };
     }
     const event = { ...given, aliases: given.aliases?.filter((alias) => isAddress(account, alias)) };
     const reference = referenceIn(event);
     const name = reference && (await this.#nameOf(reference.pseudonym, undefined));
-    if (name !== undefined) return { event, person: name, reference, isBack: false };
-    const others = event.kind === "moved" && isAddress(account, event.to) ? [event.to] : [];
-    const { person, movedTo } = await resolver.resolve(account, given.address, [...(event.aliases ?? []), ...others]);
-    return { event, person, reference, isBack: movedTo !== undefined && event.kind === "message" && !event.synced };
+    if (name !== undefined) return { event, person: name, reference };
+    return { event, person: await resolver.ownerOf(account, reportIn(account, event)), reference };
   }
 
   async #applyFor(account: ActiveAccount, name: string, routed: readonly Routed[], sends: Sends): Promise<void> {
@@ -253,18 +248,15 @@ export class Inbox {
       handled = routed.length;
       return { receipts: [], lane: "" };
     });
-    for (const { event, isBack } of routed.slice(0, handled)) {
+    for (const { event } of routed.slice(0, handled)) {
       if ((event.kind === "notice" || event.kind === "receipt") && event.problem !== undefined)
         accounts.upkeep.note(account.name, anonymous(event.problem, event));
       if (!isAddress(account, event.address) || early.includes(event) || isErased(event)) continue;
-      await resolver.link(account, name, [event.address, ...(event.aliases ?? [])]);
-      if (isBack) await resolver.move(account, name, event.address);
-      if (event.kind === "moved" && isAddress(account, event.to))
-        await resolver.move(account, name, event.address, event.to);
+      await resolver.learn(account, name, reportIn(account, event));
     }
     const placed = routed.slice(0, handled).filter(({ event }) => !isUnplaced(event) && !isErased(event));
     const aliases = placed.flatMap(({ event }) => placeholderAliasOf(event) ?? []);
-    if (aliases.length > 0) await mapInParallel(aliases, (alias) => resolver.link(account, name, [alias]));
+    if (aliases.length > 0) await mapInParallel(aliases, (alias) => resolver.point(personAt(account, alias), name));
     for (const { message, channelId } of receipts) {
       if (channelId !== undefined) queues.get(`send/${account.name}`).release(lane, channelId);
       const { status, error, traceparent } = message;
@@ -322,7 +314,7 @@ export class Inbox {
     if (account === undefined || backlog.isDropped(task)) return SKIPPED;
     if (task.isSetAside === true) return this.setAside.retry(account, task, event);
     const alias = personAt(account, placeholderAliasOf(event) ?? "");
-    const isLost = isUnplaced(event) && (await this.#context.resolver.alias(alias)) === undefined;
+    const isLost = isUnplaced(event) && (await this.#context.resolver.mainOf(alias)) === undefined;
     if (isLost && waitedMsOf(task) < PLACEHOLDER_WAIT_MS)
       return { result: "retry", cause: "conversation", detail: NO_PLACEHOLDER };
     // The notice has none of the content, because no erasure could tell whose it is.
@@ -338,6 +330,18 @@ export class Inbox {
  */
 const mayConcernOthers = (event: ChannelEvent): boolean =>
   event.kind === "message" || (event.kind === "receipt" && event.upToMs === undefined);
+
+/** Counts the first events that can be routed together, because none of them changes whose a later one is. */
+function independentIn(events: readonly ChannelEvent[]): number {
+  const seen = new Map<string | undefined, string>();
+  for (const [at, { kind, address, aliases = [] }] of events.entries()) {
+    const all = [address, ...aliases];
+    if (all.some((each) => (seen.get(each) ?? all.join()) !== all.join())) return at;
+    if (kind === "moved") return at + 1;
+    for (const each of all) seen.set(each, all.join());
+  }
+  return events.length;
+}
 
 const referenceIn = (event: ChannelEvent): Reference | undefined =>
   "reference" in event ? parseReference(event.reference) : undefined;

@@ -26,6 +26,7 @@ import { type Changed, type Task, taskFor } from "../queue/backlog.ts";
 import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { DELIVERY_LIMITS } from "../schema.ts";
 import { callChannel, failureOf, limitsOf, outgoingOf, persistently } from "./calls.ts";
+import { NUMBER_LOST, readdressed } from "./recipient.ts";
 import { checkQueue } from "./outbox.ts";
 
 /** A task in the queue of sends that brings a message on the channel up to date with the history. */
@@ -131,7 +132,9 @@ export class Changes {
       const error = status === "failed" ? NOT_SENT : cursor.kept === undefined ? TOO_LONG : undefined;
       return { result: "skipped", more: !(await finish(error)) };
     }
-    const part = { ...message, part: cursor.part, channelId: ids[cursor.part] ?? "" };
+    const addressed = await readdressed(context, account, await context.engine.keyOf(task.pseudonym), message);
+    if (addressed === undefined) return { result: "skipped", more: !(await finish(NUMBER_LOST)) };
+    const part = { ...addressed, part: cursor.part, channelId: ids[cursor.part] ?? "" };
     const response = await callChannel(context, account, task, part, cursor.kept === undefined ? "edit" : "delete");
     const limits = limitsOf(account, message);
     if (response.result === "retry")

@@ -1,6 +1,11 @@
 import { isLive, type Message, messageOf, newestRows, type Person, type Row } from "../../history/internal.ts";
+import type { ActiveAccount } from "../accounts/accounts.ts";
 
 const SEARCH_ROWS = 50;
+
+/** Returns whether an address is a phone number for a channel that needs to know its country code. */
+export const isNumber = ({ connector }: ActiveAccount, address: string): boolean =>
+  connector.isInternational?.(`+${address}`) === true;
 
 /** The last search that found nothing. The next one needs only the messages that have been added since. */
 const SEARCHED = new WeakMap<Person, { readonly address: string; upTo: number }>();

@@ -21,10 +21,10 @@ import {
 import { personSlice } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import type { Context } from "../context.ts";
-import { personAt } from "../accounts/address-resolver.ts";
+import { type Destination, personAt } from "../accounts/address-resolver.ts";
 import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
-import { noteAccepted, wasInternational } from "./international.ts";
+import { isNumber, noteAccepted, wasInternational } from "./international.ts";
 import { isInvalid, type Rejection, rejectionsIn, throwIfRejected } from "./rejections.ts";
 import { callTyping, lastReceived } from "./typing.ts";
 
@@ -90,7 +90,7 @@ export class Outbox {
     };
     this.#submit = runner.define("accept", accept);
     this.#submitUnlessAlias = runner.define("acceptUnlessAlias", async (pseudonym, submission) =>
-      (await context.resolver.mayBeAlias(pseudonym)) ? undefined : await accept(pseudonym, submission),
+      (await context.resolver.aliases.has(pseudonym)) ? undefined : await accept(pseudonym, submission),
     );
     this.#isKnown = runner.defineRead("isKnown", isKnown);
     this.#lastReceived = runner.defineRead("lastReceived", lastReceived);
@@ -168,15 +168,20 @@ export class Outbox {
     return { messages, added };
   }
 
-  /** Marks the conversation as read and shows typing. It is a hint, so a failure of the channel is not an error. */
-  async showTyping(given: unknown): Promise<void> {
+  /**
+   * Marks the conversation as read and shows typing. It is a hint, so a failure of the channel is not an error.
+   *
+   * @param pseudonym - the history whose person is meant, even if they have left the address
+   */
+  async showTyping(given: unknown, pseudonym?: string): Promise<void> {
     const context = this.#context;
     const { engine, resolver } = context;
     const { account, address } = recipientOf(context, "request", checked("request", TypingRequest, given));
     if (account.connector.typing === undefined || queueOf(context, account.name).isThrottled) return;
-    const { person, movedTo } = await resolver.resolve(account, address);
-    const last = await this.#lastReceived(engine.pseudonymOf(person), account.name);
-    await callTyping(context, account, movedTo ?? address, last);
+    const own = pseudonym ?? engine.pseudonymOf((await resolver.destinationOf(account, address)).person);
+    const key = await engine.keyOf(own);
+    const present = key === undefined ? address : await resolver.addressOf(account, key, address);
+    if (present !== undefined) await callTyping(context, account, present, await this.#lastReceived(own, account.name));
   }
 
   /**
@@ -188,21 +193,32 @@ export class Outbox {
     { account, address, input: { id }, isInternational }: Checked,
     index: number,
     { idempotencyKey }: SendOptions,
-  ): Promise<Pick<Checked, "address" | "isInternational"> & { readonly person: string }> {
+  ): Promise<Pick<Checked, "address" | "isInternational"> & Destination> {
     const { engine, resolver } = this.#context;
-    const { person, movedTo = address } = await resolver.resolve(account, address);
+    const { person, address: movedTo, isNew } = await resolver.destinationOf(account, address);
     const former = personAt(account, address);
     const isFormer =
       person !== former && (await this.#isKnown(engine.pseudonymOf(former), { id, idempotencyKey, index }));
     return {
       person: isFormer ? former : person,
       address: movedTo,
+      ...(isNew && !isFormer && { isNew }),
       isInternational: movedTo === address ? isInternational : isNumber(account, movedTo),
     };
   }
 
-  #appendFor(name: string, group: readonly Checked[], options: SendOptions, isDryRun: boolean): Promise<Appended> {
-    return this.#submit(this.#context.engine.pseudonymOf(name), submissionOf(name, group, options, isDryRun));
+  async #appendFor(
+    name: string,
+    group: readonly (Checked & Destination)[],
+    options: SendOptions,
+    isDryRun: boolean,
+  ): Promise<Appended> {
+    const { engine, resolver } = this.#context;
+    const appended = await this.#submit(engine.pseudonymOf(name), submissionOf(name, group, options, isDryRun));
+    const { account, address = "" } = group.find(({ isNew }) => isNew) ?? {};
+    // The messages are accepted even if this fails, and the next event of the address records its history.
+    if (account !== undefined && !isDryRun) await resolver.learn(account, name, { addresses: [address] }).catch(ignore);
+    return appended;
   }
 }
 
@@ -234,10 +250,6 @@ function submissionOf(name: string, group: readonly Checked[], options: SendOpti
   const { idempotencyKey, traceparent, caller } = options;
   return { idempotencyKey, traceparent, caller, name, requests, isDryRun };
 }
-
-/** Returns whether an address is a phone number for a channel that needs to know its country code. */
-const isNumber = ({ connector }: ActiveAccount, address: string): boolean =>
-  connector.isInternational?.(`+${address}`) === true;
 
 function recipientOf({ accounts }: Context, what: string, request: TypingRequest): Recipient {
   const account = accounts.require(request.account);

@@ -1,5 +1,4 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
-import { otherFormOf } from "../../../common/text/phone-numbers.ts";
 import { InFlight } from "../../../node/contract/in-flight.ts";
 import { movedError } from "../../cluster/ownership.ts";
 import type { Outgoing, Sent } from "../../connectors/connector.ts";
@@ -9,7 +8,6 @@ import {
   type Message,
   messageOf,
   type Person,
-  type Profile,
   readAhead,
   rowInMemory,
 } from "../../history/internal.ts";
@@ -28,6 +26,7 @@ import { callChannel, failureOf, isRefusal, limitsOf, outgoingOf, persistently }
 import { Cancels, dueMsOf, isCancellation, reportOf } from "./cancels.ts";
 import { Changes, isChange, noteLateId } from "./changes.ts";
 import { Hints } from "./hints.ts";
+import { isBlocked, isBlockedElsewhere, NUMBER_LOST, readdressed } from "./recipient.ts";
 import { isForShelf, Scheduler } from "./scheduler.ts";
 import { STREAM_HOLD, Streams } from "./streams.ts";
 
@@ -168,10 +167,12 @@ export class Sender {
   async #attempt(name: string, task: Task, run: Run): Promise<Outcome> {
     const due = await this.#context.engine.runner.read(task.pseudonym, (person) => dueFor(this.#context, person, task));
     if (due === undefined) return SKIPPED;
-    const { message, changedMs, person } = due;
+    const { changedMs, person } = due;
     const account = this.#context.accounts.find(name);
     if (account === undefined || this.#orphans.has(task))
       return this.#giveUp(name, task, { reason: "account_removed" });
+    const message = await readdressed(this.#context, account, person.key, due.message);
+    if (message === undefined) return this.#giveUp(name, task, NUMBER_LOST);
     if (message.status === "open")
       return this.#streams.show(account, task, message, Math.abs(Date.now() - changedMs), async () => {
         await run.backlog.noteAttempt(task);
@@ -253,8 +254,8 @@ export class Sender {
   async #learn(account: ActiveAccount, { person, address }: Outgoing, { aliases = [], movedTo }: Sent): Promise<void> {
     const { resolver } = this.#context;
     const valid = aliases.filter((alias) => isAddress(account, alias));
-    await resolver.learn(account, person, address, valid);
-    if (isAddress(account, movedTo)) await resolver.move(account, person, address, movedTo);
+    await resolver.learnFromSend(account, person, address, valid);
+    if (isAddress(account, movedTo)) await resolver.learn(account, person, { addresses: [address], to: movedTo });
   }
 
   #record(task: Task, progress: Progress): Promise<Message | undefined> {
@@ -345,38 +346,3 @@ function problemOfStream(account: ActiveAccount, message: Outgoing): Failure | u
 const problemOfUnknown = ({ code = "none", detail = "no description" }: Failure): string =>
   `The channel rejects the messages of many conversations with an unknown error (code ${code}: ${detail}). ` +
   "Check the account at the channel. The messages wait, and the first success ends the pause.";
-
-/**
- * Returns whether an opt-out stops a message. Bulk messages outside campaigns reached everyone in version 0.2.0, so
- * they are stopped only if the shop has asked for that.
- */
-function isBlocked(
-  { optedOut }: Profile,
-  { campaign, bulk }: Pick<Message, "campaign" | "bulk">,
-  { optOutWords }: Pick<ActiveAccount, "optOutWords">,
-): boolean {
-  if (optedOut === undefined) return false;
-  return campaign !== undefined || (bulk === true && (optedOut === "request" || optOutWords.size > 0));
-}
-
-/**
- * Like `isBlocked`, for the other histories of a number that has two forms. A customer list has the form that is
- * dialled, whereas the channel may have reported an opt-out under the other one.
- */
-async function isBlockedElsewhere(
-  { engine, resolver }: Context,
-  person: Person,
-  message: Outgoing,
-  account: ActiveAccount,
-): Promise<boolean> {
-  const other =
-    message.bulk === true && account.connector.isInternational !== undefined && otherFormOf(message.address);
-  for (const address of other ? [message.address, other] : []) {
-    const { person: name } = await resolver.resolve(account, address);
-    if (name === message.person) continue;
-    const key = await engine.keyOf(engine.pseudonymOf(name));
-    const profile = key?.profile ?? { optedOut: await person.partition.services.keys.optOuts.find(name) };
-    if (isBlocked(profile, message, account)) return true;
-  }
-  return false;
-}

@@ -41,7 +41,7 @@ export interface LeaseHooks {
   eventOf(task: Task): Promise<MessageEvent | undefined>;
   /** Stores the tasks of a turn for a manual retry. */
   setAside(tasks: readonly Task[], turn: number, fault: Fault): Promise<void>;
-  showTyping(account: string, to: string): Promise<void>;
+  showTyping(account: string, to: string, pseudonym: string): Promise<void>;
 }
 
 /**
@@ -221,7 +221,7 @@ export class Leases {
     const attempt = attempts.failures + 1;
     const lease: Lease = new Lease({ endpoint: this.#name, offer, attempt, terms, partition }, group, {
       expired: (problem) => this.fail(lease, { problem }),
-      typing: () => void this.#hooks.showTyping(account ?? "", address ?? "").catch(ignore),
+      typing: () => void this.#hooks.showTyping(account ?? "", address ?? "", task.pseudonym).catch(ignore),
     });
     const { conversation, account, address } = lease.source;
     this.#byId.set(lease.id, lease);

@@ -59,6 +59,21 @@ export interface StoredLink {
   readonly id: string;
   /** A request has removed the link, so no channel may make it again. */
   readonly isRemoved: boolean;
+  /** What vouches for the link: a request, or a stable id of the channel. Release 0.3.0 recorded neither. */
+  readonly by?: "request" | "id" | undefined;
+}
+
+/** A time for which a person had an address, by the channel's clock. It ends when the next of its kind begins. */
+export interface Period {
+  /** The forms of the address, without the channel's prefix. */
+  readonly addresses: readonly string[];
+  /** It is 0 if the time is unknown. */
+  readonly sinceMs: number;
+  readonly isStable: boolean;
+  /** When someone else was first seen at the address. */
+  readonly takenMs?: number;
+  /** Another history has had the address too. */
+  readonly isShared?: true;
 }
 
 /** The settings of a person. They are stored with the person's keys, so an erasure removes them. */
@@ -69,11 +84,15 @@ export interface Profile {
   readonly displayName?: string | undefined;
   /** The other names under which channels know the person. */
   readonly aliases?: readonly string[] | undefined;
+  /** Oldest first. It is absent while the person's only address is the one in their name. */
+  readonly periods?: readonly Period[] | undefined;
   readonly attributes?: Readonly<Record<string, unknown>> | undefined;
   readonly links?: readonly StoredLink[] | undefined;
   readonly optedOut?: OptOutSource | undefined;
   /** The time of the person's last opt-out, by the channel's clock. */
   readonly optedOutMs?: number | undefined;
+  /** The time of their last opt-in. It overrides the earlier opt-outs of other histories at their number. */
+  readonly optedInMs?: number | undefined;
 }
 
 /** The keys of one history. Deleting them makes every copy of its data unreadable. */

@@ -276,7 +276,12 @@ export const LinkRequest = Type.Object({ person: name("Another history of the sa
 export type LinkRequest = Static<typeof LinkRequest>;
 
 const scopeFields = {
-  linked: optional(Type.Boolean({ description: "False leaves the linked histories out. The default is true." })),
+  linked: optional(
+    Type.Boolean({
+      description:
+        "False leaves the linked histories out. True also follows the unconfirmed links that the hub has made.",
+    }),
+  ),
 };
 
 export const ExportOptions = Type.Object({ ...scopeFields, partial: optional(PARTIAL) }, CLOSED);

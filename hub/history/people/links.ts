@@ -44,6 +44,10 @@ interface HalfChange {
 const halfOf = ({ links }: Entry, { id }: Pick<Member, "id">): StoredLink | undefined =>
   links.find((half) => half.id === id);
 const holds = (half: StoredLink | undefined): boolean => half?.isRemoved === false;
+const channelOf = ({ name }: Member): string => name.slice(0, name.indexOf(":") + 1);
+/** The hub links only within a channel, so any other link without a mark was made by a request to release 0.3.0. */
+const isVouchedFor = (a: Entry, b: Entry): boolean =>
+  (halfOf(a, b)?.by ?? halfOf(b, a)?.by) !== undefined || channelOf(a) !== channelOf(b) || channelOf(a) === "";
 const memberOf = ({ name, pseudonym, id }: Entry): Member => ({ name, pseudonym, id });
 const entryOf = (pseudonym: string, key: PersonKey | undefined): Entry | undefined =>
   key && { name: key.name, pseudonym, id: key.id, links: key.profile.links ?? [] };
@@ -64,16 +68,21 @@ export class Links {
   }
 
   async link(name: string, other: string): Promise<void> {
-    await this.#join(...(await this.#pair(name, other)));
+    await this.#join(...(await this.#pair(name, other)), "request");
   }
 
-  /** Links two histories that a channel has called one person, unless a request has separated them or they cannot be. */
-  async linkForChannel(name: string, other: string): Promise<void> {
+  /**
+   * Links two histories that a channel has called one person, unless a request has separated them or they cannot be.
+   *
+   * @param isProven - they have a stable id in common, and not only a number
+   */
+  async linkForChannel(name: string, other: string, isProven: boolean): Promise<void> {
     try {
       const [first, second] = await this.#pair(name, other);
       const halves = [halfOf(first, second), halfOf(second, first)];
-      if (halves.every(holds) || halves.some((half) => half?.isRemoved === true)) return;
-      await this.#join(first, second);
+      const isMade = halves.every(holds) && (!isProven || isVouchedFor(first, second));
+      if (isMade || halves.some((half) => half?.isRemoved === true)) return;
+      await this.#join(first, second, isProven ? "id" : undefined);
     } catch (error) {
       // A message must be stored and sent even if its link cannot be. The channel's next event tries again.
       if (!ConcordError.is(error)) throw error;
@@ -88,8 +97,8 @@ export class Links {
       const message = "These histories are linked only through others. Remove the links that connect them";
       throw new ConcordError("CONCORD_CONDITION_FAILED", message);
     }
-    await this.#saveHalf(first, second, true);
-    await this.#saveHalf(second, first, true);
+    await this.#saveHalf(first, second, { isRemoved: true });
+    await this.#saveHalf(second, first, { isRemoved: true });
   }
 
   /** Returns the rest of a history's group, as far as the caller may read it. */
@@ -109,12 +118,14 @@ export class Links {
     return group.filter((entry, at) => at === 0 || may?.(entry.name) !== false).map(memberOf);
   }
 
-  /** Decides what an export or an erasure covers. */
+  /** Decides what an export or an erasure covers. A link that nothing vouches for is followed only on request. */
   async scopeOf(name: string, linked: boolean | undefined, { may, isByPerson = false }: Covering = {}): Promise<Scope> {
     const first = isByPerson ? undefined : await this.#find(this.#pseudonymOf(name));
     const group = (await this.#groupOf(first)).slice(1);
-    const covered = group.filter((entry) => linked !== false && (may?.(entry.name) ?? true));
-    const others = group.filter((entry) => !covered.includes(entry));
+    const reached =
+      linked === undefined && group.length > 0 ? (await this.#groupOf(first, undefined, isVouchedFor)).slice(1) : group;
+    const covered = reached.filter((entry) => linked !== false && (may?.(entry.name) ?? true));
+    const others = group.filter((entry) => !covered.some(({ id }) => id === entry.id));
     return { covered: covered.map(memberOf), others: others.map((entry) => entry.name), hasAttributes: !isByPerson };
   }
 
@@ -128,10 +139,10 @@ export class Links {
     await mapInParallel(links, ({ pseudonym }) => this.#write(pseudonym, { otherId: erasedId }));
   }
 
-  async #join(first: Entry, second: Entry): Promise<void> {
+  async #join(first: Entry, second: Entry, by: StoredLink["by"]): Promise<void> {
     await this.#checkSize([first, second]);
-    await this.#saveHalf(first, second, false);
-    await this.#saveHalf(second, first, false);
+    await this.#saveHalf(first, second, { isRemoved: false, by });
+    await this.#saveHalf(second, first, { isRemoved: false, by });
     try {
       // An erasure or another link may have run between the check and the writes.
       const now = await this.#pair(first.name, second.name);
@@ -139,8 +150,8 @@ export class Links {
         throw new ConcordError("CONCORD_NOT_FOUND", "One of the histories was erased while they were linked");
       await this.#checkSize(now);
     } catch (error) {
-      await this.#saveHalf(first, second, halfOf(first, second)?.isRemoved).catch(ignore);
-      await this.#saveHalf(second, first, halfOf(second, first)?.isRemoved).catch(ignore);
+      await this.#saveHalf(first, second, halfOf(first, second)).catch(ignore);
+      await this.#saveHalf(second, first, halfOf(second, first)).catch(ignore);
       throw error;
     }
   }
@@ -153,9 +164,9 @@ export class Links {
     throw new ConcordError("CONCORD_CONDITION_FAILED", message);
   }
 
-  /** Saves one side of a link. Deletes it if `isRemoved` is undefined. */
-  #saveHalf(own: Member, { pseudonym, id }: Member, isRemoved: boolean | undefined): Promise<void> {
-    const half = isRemoved === undefined ? undefined : { pseudonym, id, isRemoved };
+  /** Saves one side of a link. Deletes it if `state` is undefined. */
+  #saveHalf(own: Member, { pseudonym, id }: Member, state?: Pick<StoredLink, "isRemoved" | "by">): Promise<void> {
+    const half = state && { ...state, pseudonym, id };
     return this.#write(own.pseudonym, { id: own.id, otherId: id, half });
   }
 
@@ -171,13 +182,22 @@ export class Links {
   }
 
   /** Returns an entry and all that its links reach, nearest first. */
-  async #groupOf(first: Entry | undefined, damaged?: Map<string, unknown>): Promise<Entry[]> {
+  async #groupOf(
+    first: Entry | undefined,
+    damaged?: Map<string, unknown>,
+    follows?: (a: Entry, b: Entry) => boolean,
+  ): Promise<Entry[]> {
     if (first === undefined) return [];
     const group = new Map([[first.id, first]]);
     for (const entry of group.values()) {
       const halves = entry.links.filter((half) => holds(half) && !group.has(half.id));
       for (const other of await mapInParallel(halves, ({ pseudonym }) => this.#find(pseudonym, damaged)))
-        if (other !== undefined && holds(halfOf(entry, other)) && holds(halfOf(other, entry)))
+        if (
+          other !== undefined &&
+          holds(halfOf(entry, other)) &&
+          holds(halfOf(other, entry)) &&
+          follows?.(entry, other) !== false
+        )
           group.set(other.id, other);
     }
     return [...group.values()];
@@ -203,7 +223,8 @@ async function saveHalf(person: Person, { id, otherId, half }: HalfChange): Prom
   const { key } = person;
   if (key === undefined || key.id !== (id ?? key.id)) return;
   const old = key.profile.links ?? [];
-  if (old.find((each) => each.id === otherId)?.isRemoved === half?.isRemoved) return;
+  const same = old.find((each) => each.id === otherId);
+  if (same?.isRemoved === half?.isRemoved && same?.by === half?.by) return;
   const all = [...old.filter((each) => each.id !== otherId), ...(half === undefined ? [] : [half])];
   // The records of removed links would otherwise let an entry grow without bound.
   const dropped = all.filter((each) => !holds(each)).slice(0, -LIMITS.linkedHistories);

@@ -30,7 +30,15 @@ export async function optIn(person: Person, timeMs = Infinity, others: readonly 
   for (const address of others) await inheritOptOut(person, address);
   const { profile } = person.existingKey;
   // Channels retry their events for days, so an opt-in can arrive after the opt-out that followed it.
-  if (profile.optedOut === undefined || timeMs < (profile.optedOutMs ?? 0)) return;
-  await person.partition.services.keys.optOuts.remove([...addressesOf(person), ...others]);
-  await person.partition.fileStates.saveProfile(person, { ...profile, optedOut: undefined, optedOutMs: undefined });
+  if (timeMs < (profile.optedOutMs ?? 0)) return;
+  const optedInMs = Math.max(timeMs === Infinity ? Date.now() : timeMs, profile.optedInMs ?? 0);
+  if (profile.optedOut === undefined && optedInMs === profile.optedInMs) return;
+  if (profile.optedOut !== undefined)
+    await person.partition.services.keys.optOuts.remove([...addressesOf(person), ...others]);
+  await person.partition.fileStates.saveProfile(person, {
+    ...profile,
+    optedOut: undefined,
+    optedOutMs: undefined,
+    optedInMs,
+  });
 }

@@ -93,7 +93,12 @@ test("the hub links two histories that a channel calls one person, unless a requ
   expect(namesIn(await shop.root(`DELETE ${of("+15555550102")}?linked=false`))).toEqual([[], ["whatsapp:15555550101"]]);
   expect(await shop.texts("whatsapp:15555550101")).toContain("Hello");
   await move("15555550103", "15555550104");
-  expect(namesIn(await shop.root(`DELETE ${of("+15555550104")}`))).toEqual([["whatsapp:15555550103"], []]);
+  expect(namesIn(await shop.root(`DELETE ${of("+15555550104")}`))).toEqual([[], ["whatsapp:15555550103"]]);
+  await move("15555550105", "15555550106");
+  expect(namesIn(await shop.root(`DELETE ${of("+15555550106")}?linked=true`))).toEqual([["whatsapp:15555550105"], []]);
+  await move("15555550115", "15555550116");
+  await shop.root(`POST ${of("whatsapp:15555550116")}/links`, { person: "whatsapp:15555550115" });
+  expect(namesIn(await shop.root(`DELETE ${of("+15555550116")}`))).toEqual([["whatsapp:15555550115"], []]);
 
   expect(await move("15555550107", "15555550108")).toEqual(["whatsapp:15555550107", "whatsapp:15555550108"]);
   await shop.root(`DELETE ${of("+15555550108")}/links/whatsapp:15555550107`);

@@ -70,12 +70,15 @@ function partiesOf(item: unknown, side: keyof typeof SIDES, change: Change) {
  */
 function readSystem(item: unknown, change: Change): ChannelEvent[] | undefined {
   const inSentence = / from (\S+) to \S+$/.exec(textAt(item, "system", "body") ?? "")?.[1];
-  const address = textAt(item, "from") ?? textAt(item, "from_user_id") ?? inSentence;
-  const to =
-    textAt(item, "system", "wa_id") ?? textAt(item, "system", "new_wa_id") ?? textAt(item, "system", "user_id");
+  const [address = inSentence, ...aliases] = ["from", "from_user_id"].flatMap((name) => textAt(item, name) ?? []);
+  const number = textAt(item, "system", "wa_id") ?? textAt(item, "system", "new_wa_id");
+  const [to, id] = [number, textAt(item, "system", "user_id")].filter((each) => each !== undefined && each !== address);
   // A change in an earlier chat may have been followed by another.
-  if (address === undefined || to === undefined || to === address || change.synced) return undefined;
-  return [{ kind: "moved", accountId: change.accountId, address, to }];
+  if (address === undefined || to === undefined || change.synced) return undefined;
+  const common = { kind: "moved", accountId: change.accountId, timeMs: timeAt(item, "timestamp") } as const;
+  // A new number can come with a new user id, which would otherwise look like another person's.
+  const ofId = id === undefined ? [] : [{ ...common, address: to, aliases, to: id }];
+  return [{ ...common, address, aliases, to }, ...ofId];
 }
 
 function readMessage(item: unknown, change: Change, kind: "message" | "echo"): ChannelEvent[] | undefined {
@@ -147,7 +150,8 @@ const readStatus: Reader = (item, change) => {
 const readUserIdUpdate: Reader = (item, { accountId }) => {
   const [address, to] = ["previous", "current"].map((name) => textAt(item, "user_id", name));
   const number = textAt(item, "wa_id");
-  return address && to ? [{ kind: "moved", accountId, address, aliases: number ? [number] : [], to }] : undefined;
+  const [aliases, timeMs] = [number ? [number] : [], timeAt(item, "timestamp")];
+  return address && to ? [{ kind: "moved", accountId, address, aliases, to, timeMs }] : undefined;
 };
 
 const readPreference: Reader = (item, change) => {

@@ -13,7 +13,7 @@ import {
   readDelivery,
   renewSubscription,
 } from "../graph.ts";
-import { isGroup, isInternational, whatsappAddress } from "./address.ts";
+import { isGroup, isInternational, isUserId, whatsappAddress } from "./address.ts";
 import { readWhatsappEntry } from "./events.ts";
 import { locateMedia } from "./media.ts";
 import { whatsappParts } from "./parts.ts";
@@ -40,6 +40,7 @@ export const whatsapp: Connector<Settings> = {
   address: whatsappAddress,
   isInternational,
   isGroup,
+  isStable: (address) => isUserId(address) || isGroup(address),
   validate: (draft) => void whatsappParts(draft),
   receive: (hook) => readDelivery(hook, readWhatsappEntry),
   send: (message, { settings }) => send(message, settings),

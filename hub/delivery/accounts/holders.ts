@@ -1,0 +1,153 @@
+import type { Period } from "../../history/internal.ts";
+import { idsIn, numbersIn, untilOf, withPeriod, withShared } from "./periods.ts";
+
+// Decides whose an event is, and what it tells about who has had which address when (ADR 49). A "number" is any
+// address that is not stable.
+
+/** A history that began this long before its number changed hands is not the new holder's. It allows for wrong clocks. */
+const OLDER_MS = 86_400_000;
+
+/** A history, and what is known about its addresses. */
+export interface Holder {
+  readonly name: string;
+  readonly periods: readonly Period[];
+  /** The addresses whose messages go to this history if its person has several. */
+  readonly mainFor: readonly string[];
+  /** The time of its first message. It is needed only for a move, or if an address has several holders. */
+  readonly firstMs?: number;
+}
+
+/** What an event says about one person. */
+export interface Sighting {
+  readonly numbers: readonly string[];
+  readonly ids: readonly string[];
+  readonly move?: { readonly from: string; readonly to: string; readonly isStable: boolean } | undefined;
+  readonly timeMs: number;
+}
+
+/** The time for which a history has had an address. */
+export interface Tenure<Each extends Holder = Holder> {
+  readonly holder: Each;
+  readonly period: Period;
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
+/** Returns every tenure of an address, those of its main history first. */
+export function tenuresOf<Each extends Holder>(holders: readonly Each[], address: string): Tenure<Each>[] {
+  const all = holders.flatMap((holder) =>
+    holder.periods
+      .filter(({ addresses }) => addresses.includes(address))
+      .map((period) => ({ holder, period, untilMs: untilOf(holder.periods, period) })),
+  );
+  const takenBefore = (untilMs: number): number =>
+    Math.max(0, ...all.map(({ period: { takenMs = 0 } }) => (takenMs < untilMs ? takenMs : 0)));
+  const rankOf = ({ holder }: Tenure): number => (holder.mainFor.includes(address) ? 0 : 1);
+  return all
+    .map((each) => ({ ...each, sinceMs: each.period.sinceMs || takenBefore(each.untilMs) }))
+    .sort((a, b) => rankOf(a) - rankOf(b));
+}
+
+/** Returns the tenures of the person who had a number at the time of an event, or else of the next one to have it. */
+function presentAt(tenures: readonly Tenure[], address: string, { timeMs, move }: Sighting): Tenure[] {
+  const begun = tenures.filter(({ sinceMs }) => sinceMs <= timeMs);
+  const ending = move?.to === address ? [] : begun.filter(({ untilMs }) => untilMs === timeMs);
+  const running = begun.filter(({ untilMs }) => untilMs > timeMs);
+  // A move must not redirect someone who got the number after it.
+  if (move?.from === address) return [...ending, ...running];
+  const [next] = tenures.filter((each) => !begun.includes(each)).sort((a, b) => a.sinceMs - b.sinceMs);
+  const found = running[0] ?? ending[0] ?? next;
+  if (found === undefined) return [];
+  return tenures.filter((each) => each === found || (each.sinceMs < found.untilMs && found.sinceMs < each.untilMs));
+}
+
+const hasOneOf = ({ periods }: Holder, ids: readonly string[]): boolean =>
+  idsIn(periods).some((id) => ids.includes(id));
+
+const isOlder = ({ holder: { periods, firstMs = Infinity }, period }: Tenure, timeMs: number): boolean =>
+  Math.min(period.sinceMs || Infinity, period === numbersIn(periods)[0] ? firstMs : Infinity) < timeMs - OLDER_MS;
+
+/** Returns whether the history of a tenure is known to be another person's than the one who has these ids. */
+function isStranger(tenure: Tenure, ids: readonly string[], { move, timeMs }: Sighting): boolean {
+  const { holder, period } = tenure;
+  if (hasOneOf(holder, ids)) return false;
+  if (ids.length > 0 && idsIn(holder.periods).length > 0) return true;
+  return move !== undefined && period.addresses.includes(move.to) && isOlder(tenure, timeMs);
+}
+
+/** Returns the history that an event belongs to, or undefined if it is about a new person. */
+export function ownerOf(holders: readonly Holder[], sighting: Sighting): Holder | undefined {
+  const { numbers, ids, move } = sighting;
+  for (const id of move?.isStable === true ? [...ids, move.to] : ids) {
+    const [tenure] = tenuresOf(holders, id);
+    if (tenure !== undefined) return tenure.holder;
+  }
+  for (const number of move?.isStable === false ? [...numbers, move.to] : numbers) {
+    const present = presentAt(tenuresOf(holders, number), number, sighting);
+    if (present.length > 0 && !present.some((each) => isStranger(each, ids, sighting))) return present[0]?.holder;
+  }
+  return undefined;
+}
+
+export interface Consequences {
+  readonly periods: ReadonlyMap<Holder, readonly Period[]>;
+  /** The histories to link to the owner's. The value is true if an id proves that they are one person's. */
+  readonly links: ReadonlyMap<Holder, boolean>;
+}
+
+/** Returns the numbers that a history had at a time. */
+export const numbersAt = ({ periods }: Holder, timeMs: number): readonly string[] =>
+  numbersIn(periods).find((each) => each.sinceMs <= timeMs && timeMs < untilOf(periods, each))?.addresses ?? [];
+
+/**
+ * Applies an event to its owner's history. Other histories at the same numbers either lose them, or are taken for the
+ * same person's and follow their moves.
+ */
+export function consequencesOf(owner: Holder, others: readonly Holder[], sighting: Sighting): Consequences {
+  const { numbers, move, timeMs } = sighting;
+  let own = withPeriod(owner.periods, { addresses: numbers, sinceMs: timeMs, isStable: false });
+  own = withPeriod(own, { addresses: sighting.ids, sinceMs: timeMs, isStable: true });
+  if (move) own = withPeriod(own, { addresses: [move.to], sinceMs: timeMs, isStable: move.isStable }, move.from);
+
+  const ids = idsIn(own);
+  const links = new Map(others.filter((other) => hasOneOf(other, ids)).map((other) => [other, true]));
+  const periods = new Map(others.map((other) => [other, other.periods]));
+  const same = new Set(links.keys());
+  const arrived = move?.isStable === false ? [move.to] : [];
+  for (const number of new Set([...numbers, ...numbersAt(owner, timeMs), ...arrived])) {
+    const mine = own.findLast(({ addresses, sinceMs }) => addresses.includes(number) && sinceMs <= timeMs);
+    if (mine === undefined) continue;
+    const [at, untilMs, tenures] = [own.indexOf(mine), untilOf(own, mine), tenuresOf(others, number)];
+    const present = presentAt(tenures, number, sighting).filter(({ sinceMs }) => sinceMs < untilMs);
+    const isContested = present.some((each) => !same.has(each.holder) && isStranger(each, ids, sighting));
+    for (const tenure of isContested ? [] : present) {
+      same.add(tenure.holder);
+      if (!links.has(tenure.holder) && !isOlder(tenure, timeMs)) links.set(tenure.holder, false);
+    }
+    const isNew = tenuresOf([owner], number).length === 0;
+    for (const { holder, period, ...theirs } of tenures) {
+      const isLater = theirs.sinceMs > timeMs || theirs.sinceMs >= (mine.takenMs ?? Infinity);
+      // A late event does not show that its person has kept the number after it was given up.
+      const endMs = isLater ? theirs.sinceMs : isNew && theirs.untilMs > timeMs ? theirs.untilMs : Infinity;
+      const [lostMs, takenMs] = same.has(holder) ? [] : [endMs, isLater ? Infinity : timeMs];
+      own = withShared(own, at, lostMs);
+      periods.set(holder, withShared(periods.get(holder) ?? [], holder.periods.indexOf(period), takenMs));
+    }
+  }
+
+  periods.set(owner, own);
+  const all = [owner, ...same].map((holder) => ({ holder, before: periods.get(holder) ?? [] }));
+  for (const { holder } of all)
+    for (const { holder: source, before } of all.filter((each) => each.holder !== holder)) {
+      const isProven = [holder, source].every((each) => each === owner || links.get(each) === true);
+      const ahead = before.filter((each) => untilOf(before, each) > timeMs && (isProven || !each.isStable));
+      for (const each of ahead) periods.set(holder, followed(periods.get(holder) ?? [], each, timeMs));
+    }
+  return { periods, links };
+}
+
+/** Adds a period of another history of the same person, from `timeMs` on. It adds no further form of a number. */
+function followed(periods: readonly Period[], period: Period, timeMs: number): readonly Period[] {
+  const next = withPeriod(periods, { ...period, sinceMs: Math.max(period.sinceMs, timeMs), isShared: true });
+  return next.length > periods.length ? next : periods;
+}

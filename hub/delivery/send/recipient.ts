@@ -1,0 +1,100 @@
+import { otherFormOf } from "../../../common/text/phone-numbers.ts";
+import type { Outgoing } from "../../connectors/connector.ts";
+import type { Failure, Message, Person, PersonKey, Profile } from "../../history/internal.ts";
+import type { ActiveAccount } from "../accounts/accounts.ts";
+import { channelOf, personAt } from "../accounts/address-resolver.ts";
+import { hasShared, numbersIn } from "../accounts/periods.ts";
+import { isStable } from "../accounts/reports.ts";
+import type { Context } from "../context.ts";
+import { isNumber } from "./international.ts";
+
+// Decides just before a call where a message goes, and whether its recipient has refused it.
+
+export const NUMBER_LOST: Failure = {
+  reason: "unreachable",
+  detail: "The address belongs to someone else now, and the person has no other. Ask them for their new one",
+};
+
+/** Returns the message with the present address of its history's person, or undefined if they have none. */
+export async function readdressed(
+  { resolver }: Context,
+  account: ActiveAccount,
+  key: PersonKey | undefined,
+  message: Outgoing,
+): Promise<Outgoing | undefined> {
+  // The ids of what a channel has shown are valid only in their chat, and nobody else gets a stable address.
+  const isShown = message.previewId !== undefined || message.channelChange?.status === "accepted";
+  if (key === undefined || (isShown && isStable(account, message.address))) return message;
+  const address = await resolver.addressOf(account, key, message.address);
+  if (address === message.address) return message;
+  return address === undefined ? undefined : { ...message, address, international: isNumber(account, address) };
+}
+
+/**
+ * Returns whether an opt-out stops a message. Bulk messages outside campaigns reached everyone in version 0.2.0, so
+ * they are stopped only if the shop has asked for that.
+ */
+export function isBlocked(
+  { optedOut }: Profile,
+  { campaign, bulk }: Pick<Message, "campaign" | "bulk">,
+  { optOutWords }: Pick<ActiveAccount, "optOutWords">,
+): boolean {
+  if (optedOut === undefined) return false;
+  return campaign !== undefined || (bulk === true && (optedOut === "request" || optOutWords.size > 0));
+}
+
+/** Like `isBlocked`, for the other histories that may be the recipient's, and for those that were erased. */
+export async function isBlockedElsewhere(
+  context: Context,
+  { key, partition }: Person,
+  message: Outgoing,
+  account: ActiveAccount,
+): Promise<boolean> {
+  if (key === undefined || message.bulk !== true || message.part > 0) return false;
+  const { periods, links, optedInMs = 0 } = key.profile;
+  // A customer list has the form that is dialled, whereas the channel may have reported an opt-out under the other one.
+  const otherForm = account.connector.isInternational && otherFormOf(message.address);
+  const isAlone = key.name === personAt(account, message.address) && !hasShared(periods);
+  if (isAlone && (otherForm ?? links) === undefined) return false;
+
+  const addresses = new Set([message.address, ...(otherForm === undefined ? [] : [otherForm])]);
+  const others: Profile[] = (await connectedWith(context, account, key, addresses)).map(({ profile }) => profile);
+  for (const address of addresses) {
+    const kept = await partition.services.keys.optOuts.read(personAt(account, address));
+    if (kept !== undefined) others.push({ optedOut: kept.by, optedOutMs: kept.timeMs });
+  }
+  return others.some((other) => (other.optedOutMs ?? Infinity) > optedInMs && isBlocked(other, message, account));
+}
+
+/**
+ * Returns the histories that the channel has linked to this one, or has last seen at one of its numbers. Even another id
+ * at that number may be the same person's, whose notice is late.
+ *
+ * @param addresses - receives the numbers of all of them
+ */
+async function connectedWith(
+  { engine, resolver }: Context,
+  account: ActiveAccount,
+  own: PersonKey,
+  addresses: Set<string>,
+): Promise<PersonKey[]> {
+  const found = new Map([[own.id, own]]);
+  for (const key of found.values()) {
+    const [holder] = await resolver.holdersOf(account, [], [key]);
+    const numbers = numbersIn(holder?.periods ?? []).filter(({ takenMs }) => takenMs === undefined);
+    for (const address of numbers.flatMap((each) => each.addresses)) addresses.add(address);
+    for (const other of await resolver.holdersOf(account, addresses))
+      if (
+        numbersIn(other.periods)
+          .at(-1)
+          ?.addresses.some((each) => addresses.has(each)) ??
+        true
+      )
+        found.set(other.key.id, other.key);
+    for (const { pseudonym, id, isRemoved, by } of key.profile.links ?? []) {
+      const other = isRemoved || by === "request" ? undefined : await engine.keyOf(pseudonym);
+      if (other?.id === id && channelOf(other.name) === channelOf(own.name)) found.set(id, other);
+    }
+  }
+  return [...found.values()].slice(1);
+}
