@@ -56,7 +56,7 @@ export class SharedHistories {
     this.#context = context;
     this.#prefix = `${context.prefix}shared/`;
     this.#searchOne = context.engine.runner.defineUse("searchShared", (person, wanted) => this.#search(person, wanted));
-    this.#lastChange = context.engine.runner.defineRead("lastChange", (person) => person.nextChange - 1);
+    this.#lastChange = context.engine.runner.defineRead("lastNumber", (person) => person.nextChange - 1);
   }
 
   consume({ pseudonym, personId, change: { message } }: Changed): void {
