@@ -127,6 +127,7 @@ export class Delivery {
       shared,
       forgetCounted: (...args) => ledger.forget(...args),
       deferredIn: (task) => this.#inbox.deferredIn(task),
+      replaceSetAside: (...args) => this.#inbox.setAside.replace(...args),
     });
     this.#endpointQueues = context.engine.hubs.atEach("endpointHealth", (name) => this.#ownHealth(name));
   }

@@ -1,4 +1,5 @@
 import { LRUCache } from "lru-cache";
+import type { ChannelEvent, MessageReceived } from "../../connectors/connector.ts";
 import { type Engine, type Extent, isNotFound, type Message, type PersonKey } from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { channelOf } from "../accounts/address-resolver.ts";
@@ -91,6 +92,19 @@ export class Mentions {
     if (message.status === "accepted") return undefined;
     // An event that did not fit the fields of a message is kept as text, so its sender is unknown.
     return message.role === "system" || typeof native === "string" ? undefined : rest;
+  }
+
+  /** Like `removedFrom`, for someone else's event that waits for the history of a group chat or an account. */
+  async removedFromEvent(event: ChannelEvent): Promise<ChannelEvent | undefined> {
+    const { address, sender = address, quote, contacts, native } = event as MessageReceived;
+    if (address && sender === address && (quote?.sender ?? address) === address) return event;
+    const removed = {
+      ...(this.isAddress(quote?.sender) && { quote: undefined }),
+      ...((await this.#isIn(JSON.stringify(contacts ?? null))) && { contacts: undefined }),
+      ...((await this.#isIn(JSON.stringify(native ?? null))) && { native: undefined }),
+    };
+    if (Object.keys(removed).length === 0) return event;
+    return event.kind === "notice" ? undefined : { ...event, ...removed };
   }
 
   async #isInOverflow({ person, files }: Message): Promise<boolean> {

@@ -21,6 +21,8 @@ export interface TracesParts {
   readonly forgetCounted: (backlog: Backlog, pseudonym: string, personId: string) => Promise<void>;
   /** See `Inbox.deferredIn`. */
   readonly deferredIn: (task: Task) => Promise<ChannelEvent | undefined>;
+  /** See `SetAside.replace`. */
+  readonly replaceSetAside: (account: string, task: Task, event: ChannelEvent | undefined) => void;
 }
 
 /** Removes what the delivery has about a person outside their own history. */
@@ -160,6 +162,9 @@ export class Traces implements Dependents {
         if (task.pseudonym === own || (isOnChannel && addresses.some((each) => then.isAddress(each)))) {
           queues.drop(task);
           if (event !== undefined) digests.push(...engine.erasures.repeats.digestOfEvent(sightingOf(account, event)));
+        } else if (isOnChannel && event !== undefined && task.isSetAside === true) {
+          const rest = await mentions.removedFromEvent(event);
+          if (rest !== event) this.#parts.replaceSetAside(account, task, rest);
         }
       }
     }

@@ -75,7 +75,11 @@ export class SetAside {
       await engine.runner.write(task.pseudonym, async (person) => {
         if (person.key?.id !== task.personId || backlogs.of(task.pseudonym).isDropped(task)) return;
         const reference = "reference" in event ? parseReference(event.reference) : undefined;
-        await new Conversation(person, person.key.name, account).apply(event, reference, false);
+        // An opt-out by request has no time, and may be newer than an opt-in that has waited for days.
+        const isRequested = person.key.profile.optedOut === "request";
+        const rules = isRequested ? { ...account, optInWords: new Set<string>() } : account;
+        const applied = isRequested && event.kind === "notice" ? { ...event, optedOut: undefined } : event;
+        await new Conversation(person, person.key.name, rules).apply(applied, reference, false);
       });
       return SKIPPED;
     } catch (error) {
@@ -86,6 +90,15 @@ export class SetAside {
       const ms = Math.min(times.retryMs + waitedMsOf(task) / 10, LONGEST_PAUSE * times.retryMs);
       return { result: "skipped", more: true, hold: { id: HOLD, ms } };
     }
+  }
+
+  /** Gives a waiting task another event, or drops it. The change is durable after the next checkpoint. */
+  replace(account: string, task: Task, event: ChannelEvent | undefined): void {
+    if (!this.#queueOf(account).has(task)) return;
+    this.#context.queues.drop(task);
+    if (event === undefined) return;
+    const { payload, bytes } = this.#taskFor(account, task.pseudonym, event);
+    this.#context.queues.add({ ...task, payload, bytes });
   }
 
   /** Describes the events of an account that wait at this hub. */

@@ -12,7 +12,7 @@ import { MockService } from "../channels/webhook-mock.ts";
 import { MockEndpoint } from "./endpoint-mock.ts";
 
 const DAMAGED = { code: "CONCORD_STORAGE_DAMAGED" };
-const WORDS = { optOutWords: ["STOP"] };
+const WORDS = { optOutWords: ["STOP"], optInWords: ["START"] };
 
 /** Flushes a history, and returns functions that damage and repair the person's newest file. */
 async function fileOf(engine: Engine, directory: string, person: string) {
@@ -87,6 +87,34 @@ test("a hook is refused only if the events cannot be kept, and an erasure remove
   expect(await setAsideRows(rig)).toEqual([]);
   const offer = await rig.reached("failed", await rig.send("ann", "Offer", { campaign: "spring" }));
   expect([offer.error?.reason, await textsOf(rig, "shop:ann")]).toEqual(["opted_out", ["Offer"]]);
+});
+
+test("an erasure removes a person's words from the events that wait for a damaged group chat", async () => {
+  const rig = await TestDelivery.open();
+  const telegram = await rig.addAccount("bot", new MockTelegram());
+  telegram.say("-100", "Hello");
+  await expect.poll(() => textsOf(rig, "telegram:-100")).toEqual(["Hello"]);
+  const file = await fileOf(rig.engine, rig.storage.directory, "telegram:-100");
+  await rig.restart(file.damage);
+  const message = telegram.message("-100", { text: "A secret", from: { id: 7002, is_bot: false, first_name: "Bob" } });
+  telegram.emit({ message });
+  telegram.say("-100", { text: "Really?", reply_to_message: message });
+  await expect.poll(() => telegram.updates).toEqual([]);
+  await rig.engine.erase("telegram:7002");
+  await rig.crash();
+  file.repair();
+  await expect.poll(() => textsOf(rig, "telegram:-100")).toEqual(["Hello", "Really?"]);
+  expect(JSON.stringify(await rig.history("telegram:-100"))).not.toMatch(/secret|Bob/);
+});
+
+test("a START that has waited does not end an opt-out that the shop has set since", async () => {
+  const { rig, file } = await rigWithAnn();
+  await rig.restart(file.damage);
+  await write(rig, ["ann", "START"]);
+  await rig.engine.updatePerson("shop:ann", { optedOut: true });
+  file.repair();
+  await expect.poll(() => textsOf(rig, "shop:ann")).toEqual(["Hello", "START"]);
+  await rig.reached("failed", await rig.send("ann", "Offer", { campaign: "spring" }));
 });
 
 test("a campaign does not overtake the STOP of a person whose folder could not be listed", async () => {

@@ -120,9 +120,7 @@ export class Promises {
       else if (message !== undefined && note.outgoing !== undefined) outstanding ??= this.#checkOutgoing(note, message);
     }
 
-    const stuck = unpolled.find(
-      ({ human, note }) => !world.isTroubled(note ?? { human, channel: "telegram", isInGroup: false }),
-    );
+    const [stuck] = unpolled;
     if (stuck !== undefined && full !== "store")
       outstanding ??= new Violation("isolation", "a poll does not get past an update", `${stuck.human} is waiting`);
     this.#checkEvents();
