@@ -163,7 +163,7 @@ export class Traces implements Dependents {
           queues.drop(task);
           if (event !== undefined) digests.push(...engine.erasures.repeats.digestOfEvent(sightingOf(account, event)));
         } else if (isOnChannel && event !== undefined && task.isSetAside === true) {
-          const rest = await mentions.removedFromEvent(event);
+          const rest = await then.removedFromEvent(event);
           if (rest !== event) this.#parts.replaceSetAside(account, task, rest);
         }
       }
