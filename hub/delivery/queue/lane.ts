@@ -1,3 +1,4 @@
+import type { Limits } from "../../connectors/connector.ts";
 import { firstIndex } from "../../history/internal.ts";
 import type { Task } from "./backlog.ts";
 import type { Rejection } from "./unknown-errors.ts";
@@ -50,6 +51,36 @@ export class Lane {
   has(task: Task): boolean {
     const tasks = task.isBulk === true ? this.bulk : this.normal;
     return tasks[indexOf(tasks, task)] === task;
+  }
+
+  remove(task: Task): void {
+    // The backoff belongs to the task that failed, so it must not delay the next one.
+    if (task === this.first) this.failures = this.retryAtMs = 0;
+    const tasks = task.isBulk === true ? this.bulk : this.normal;
+    const at = indexOf(tasks, task);
+    if (at === 0) tasks.shift();
+    else tasks.splice(at, 1);
+  }
+
+  /** Counts a call against the conversation's send rate. */
+  pace({ perSecondInConversation, burstInConversation }: Limits, nowMs: number): void {
+    const pauseMs = 1000 / perSecondInConversation;
+    this.restedAtMs = Math.max(this.restedAtMs, nowMs) + pauseMs;
+    this.pacedUntilMs = this.restedAtMs - (burstInConversation - 1) * pauseMs;
+  }
+
+  /** Counts a temporary failure, after which the lane waits. */
+  fail(nowMs: number, pauseMs: number): void {
+    if (this.failures++ === 0) this.failingSinceMs = nowMs;
+    this.failedMs = nowMs;
+    this.retryAtMs = nowMs + pauseMs;
+    this.rejection = undefined;
+  }
+
+  /** Forgets all failures and pauses. */
+  reset(): void {
+    this.failures = this.retryAtMs = this.pacedUntilMs = this.restedAtMs = 0;
+    this.rejection = this.overtakers = undefined;
   }
 }
 

@@ -260,8 +260,7 @@ export class Queue {
     this.#unknown.clear();
     this.#options.sharedPace?.cancel();
     for (const lane of this.#lanes.values()) {
-      lane.failures = lane.retryAtMs = lane.pacedUntilMs = lane.restedAtMs = 0;
-      lane.rejection = undefined;
+      lane.reset();
       this.#schedule(lane, false);
     }
     this.#pump();
@@ -277,14 +276,9 @@ export class Queue {
   }
 
   #remove(lane: Lane, task: Task): void {
-    const tasks = task.isBulk === true ? lane.bulk : lane.normal;
-    const at = indexOf(tasks, task);
-    if (at === 0) tasks.shift();
-    else tasks.splice(at, 1);
+    lane.remove(task);
     this.size -= 1;
     this.bytes -= task.bytes;
-    // The backoff belongs to the task that failed, so it must not delay the next one.
-    if (at === 0 && (tasks === lane.normal || lane.normal.length === 0)) lane.failures = lane.retryAtMs = 0;
   }
 
   /** Puts a lane into its line, or sets its timer. An empty lane is kept for as long as its rate limit applies. */
@@ -379,13 +373,10 @@ export class Queue {
       lane.failures = 0;
       if (lane.rejection?.task === task || task === lane.first) lane.rejection = lane.overtakers = undefined;
       if (outcome.limits !== undefined) {
-        const { perSecond, perSecondInConversation, burstInConversation } = outcome.limits;
-        const pauseMs = 1000 / perSecondInConversation;
-        const extraMs = Math.max(0, 1000 / perSecond - intervalMs);
+        const extraMs = Math.max(0, 1000 / outcome.limits.perSecond - intervalMs);
         this.#nextStartMs += extraMs;
         this.#options.sharedPace?.delay(extraMs);
-        lane.restedAtMs = Math.max(lane.restedAtMs, nowMs) + pauseMs;
-        lane.pacedUntilMs = lane.restedAtMs - (burstInConversation - 1) * pauseMs;
+        lane.pace(outcome.limits, nowMs);
       }
     }
     lane.heldFor = outcome.hold?.id;
@@ -407,12 +398,7 @@ export class Queue {
       this.#throttledUntilMs = Math.max(this.#throttledUntilMs, nowMs + Math.max(pauseMs, afterMs ?? 0));
       this.#options.sharedPace?.delay(0, this.#throttledUntilMs - nowMs);
     } else {
-      if (lane.failures === 0) lane.failingSinceMs = nowMs;
-      lane.failedMs = nowMs;
-      lane.rejection = undefined;
-      lane.retryAtMs =
-        nowMs + Math.max(hasExactPause ? retryMs : backoffMs(lane.failures, retryMs, retryMaxMs), afterMs ?? 0);
-      lane.failures += 1;
+      lane.fail(nowMs, Math.max(hasExactPause ? retryMs : backoffMs(lane.failures, retryMs, retryMaxMs), afterMs ?? 0));
     }
     if (cause === "conversation") return;
     this.#lastFailure = failure;
