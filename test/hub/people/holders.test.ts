@@ -34,7 +34,7 @@ test("a stranger's old history under a new number gets nothing of its next holde
   await move(8, a, b);
   await write(7, b, "Ann after");
   expect(await shop.texts(named(a))).toEqual(["Ann before", "Ann after"]);
-  expect(await shop.texts(`+${b}`, await shop.hub.personToken(`+${b}`))).toEqual(["Ann before", "Ann after"]);
+  expect(await shop.texts(`+${b}`, await shop.hub.personToken(named(`+${b}`)))).toEqual(["Ann before", "Ann after"]);
   expect(await erase(`+${b}`)).toEqual(["false", [], [named(a), named(b)]]);
   expect(await erase(named(b))).toEqual(["true", [], [named(a)]]);
   expect(await erase(named(b))).toEqual(["false", [], [named(a)]]);
