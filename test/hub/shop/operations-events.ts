@@ -85,7 +85,7 @@ const restore: Event = async (shop, step) => {
       if (note.state !== "erased") Object.assign(note, { state: saved?.state ?? "optional", place: saved?.place });
       else note.place = saved?.place !== undefined && note.isInGroup ? saved.place : undefined;
       if (note.outgoing !== undefined)
-        Object.assign(note.outgoing, { mayRepeat: true, isCancelled: saved?.outgoing?.isCancelled });
+        Object.assign(note.outgoing, { mayRepeat: true, wasRestored: true, isCancelled: saved?.outgoing?.isCancelled });
     }
     allowExpiry(shop);
   });

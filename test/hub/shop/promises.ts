@@ -94,7 +94,7 @@ export class Promises {
       return objection("consent", "a campaign reaches someone who has opted out");
     const stops = inbound.webhooks.filter((each) => each.human === human && each.channel === channel && each.isRefusal);
     const isRefused = stops.some(({ state: stop, addresses }) => stop === "refused" && addresses.includes(address));
-    return full === "store" && isRefused
+    return full !== undefined && isRefused
       ? objection("consent", "a campaign is sent while a STOP is refused")
       : undefined;
   }
@@ -121,7 +121,7 @@ export class Promises {
     }
 
     const [stuck] = unpolled;
-    if (stuck !== undefined && full !== "store")
+    if (stuck !== undefined && full === undefined)
       outstanding ??= new Violation("isolation", "a poll does not get past an update", `${stuck.human} is waiting`);
     this.#checkEvents();
     return outstanding;
@@ -164,7 +164,7 @@ export class Promises {
     outgoing.status = status;
     if (status === "sent" && shown === 0)
       throw new Violation("delivery", "a message counts as sent, but no phone has it", describe(note));
-    if (error?.reason === "cancelled" && shown > 0 && outgoing.mayRepeat !== true)
+    if (error?.reason === "cancelled" && shown > 0 && outgoing.wasRestored !== true)
       throw new Violation("consent", "a message is both sent and cancelled", describe(note));
     if (status === "failed") {
       const hasLostNumber = Object.values(world.facts.numbers).some(({ holders }) =>

@@ -43,8 +43,10 @@ const THEMES = [
   ["backup", "restore", "write in a group", "erase"],
   ["backup", "restore", "write in a group", "retention"],
   ["damaged file", "repair"],
+  ["damaged file", "repair", "write in a group", "erase", "export all"],
   ["full disk", "free space", "bot's turn"],
   ["full store", "free space"],
+  ["full disk", "full store", "free space", "campaign", "opt out", "channel outage", "end of an outage"],
 ];
 const ALL_THEMES = [
   ...THEMES,

@@ -32,7 +32,12 @@ test("shrinking keeps only the steps that break the same rule", async () => {
   const [first, second, other] = [steps[3]!, steps[20]!, steps[30]!];
   const replay = (given: readonly Step[]): Promise<Result> => {
     const rule = given.includes(first) && given.includes(second) ? "wanted" : given.includes(other) ? "other" : "";
-    return Promise.resolve({ steps: [...given], story: [], counts: {}, ...(rule && { violation: { rule, message: rule } }) });
+    return Promise.resolve({
+      steps: [...given],
+      story: [],
+      counts: {},
+      ...(rule && { violation: { rule, message: rule } }),
+    });
   };
   expect((await shrink(await replay(steps), replay)).steps).toEqual([first, second]);
 });

@@ -55,6 +55,8 @@ export interface Outgoing {
   shown: number;
   /** A kill, a restore or a lost response excuses a repeat. */
   mayRepeat?: boolean;
+  /** A restore has taken back what the hub knew about its attempts. */
+  wasRestored?: boolean;
   status?: string | undefined;
 }
 
