@@ -6,7 +6,7 @@ import type { Engine, ForPerson, Period, Person, PersonKey } from "../../history
 import { isName } from "../storable.ts";
 import type { ActiveAccount } from "./accounts.ts";
 import { type Alias, Aliases, type Spans } from "./aliases.ts";
-import { consequencesOf, numbersAt, ownerOf, tenuresOf } from "./holders.ts";
+import { consequencesOf, numbersAt, OLDER_MS, ownerOf, tenuresOf } from "./holders.ts";
 import { currentAddress, hasShared, idsIn, lastWith, LONG_AGO, untilOf, withPeriod, withShared } from "./periods.ts";
 import { aliasOf, compatible, isStable, type Known, type Report, sightingOf, withStart } from "./reports.ts";
 
@@ -23,7 +23,7 @@ interface PeriodsChange {
   readonly periods: readonly Period[];
 }
 
-/** Ends the name of a history whose address is already the name of an earlier holder's. */
+/** The suffix in the name of a history whose address is already the name of an earlier holder's. */
 const LATER_HOLDER = /~holder\d+$/;
 
 /** Returns the name for a new person who first appears with this address. */
@@ -88,7 +88,8 @@ export class AddressResolver {
       if (another === undefined) return name;
       if (idsIn((await this.#keyOf(name))?.profile.periods ?? []).includes(another)) return name;
     }
-    const holders = await this.#dated(await this.holdersOf(account, allIn(report)), report.to !== undefined);
+    const found = await this.holdersOf(account, allIn(report));
+    const holders = report.to === undefined ? found : await this.#dated(found);
     const owner =
       ownerOf(holders, sightingOf(account, report, holders)) ?? (report.isReceipt === true ? holders[0] : undefined);
     return owner?.name ?? this.#newName(account, report.addresses, holders);
@@ -154,9 +155,14 @@ export class AddressResolver {
     const key = await this.#keyOf(person);
     const holders = await this.holdersOf(account, report.addresses, key && [key]);
     const [sender] = holders;
-    if (key === undefined || sender === undefined) return;
+    // A response that a move has overtaken must not move the person back.
+    if (key === undefined || sender === undefined || currentAddress(sender.periods, address) !== address) return;
     const sighting = sightingOf(account, report, holders);
     const owner = ownerOf(holders, sighting);
+    // The channel has named the recipient, so it has proven whose a history is that has just begun with this address.
+    const isBegun = person === personAt(account, address) && key.createdMs > sighting.timeMs - OLDER_MS;
+    if (owner !== undefined && owner !== sender && isBegun && idsIn(sender.periods).length === 0)
+      await this.#engine.links.linkForChannel(person, owner.name, true);
     const at = sender.periods.findLastIndex((each) => !each.isStable && each.addresses.includes(address));
     if (owner !== undefined || sighting.ids.length === 0 || at < 0)
       return this.learn(account, owner?.name ?? person, report);
@@ -172,7 +178,8 @@ export class AddressResolver {
   }
 
   /**
-   * Returns when each address was an erased person's. One whose row lacks them was theirs only while no other holder had it.
+   * Returns when each address belonged to an erased person. If its row does not list them, that is whenever no other
+   * holder had it.
    *
    * @param own - the result of `Aliases.of`
    */
@@ -223,7 +230,7 @@ export class AddressResolver {
     const report = compatible(account, stored.periods, given);
     const addresses = new Set([...allIn(report), ...numbersAt(stored, report.timeMs ?? Number.MAX_VALUE)]);
     const found = await this.holdersOf(account, addresses, [key]);
-    const [first, ...others] = await this.#dated(found, found.length > 1);
+    const [first, ...others] = found.length > 1 ? await this.#dated(found) : found;
     if (first === undefined) return true;
     const sighting = sightingOf(account, report, found);
     const owner = { ...first, periods: withStart(first.periods, report) };
@@ -233,13 +240,9 @@ export class AddressResolver {
     const holders = [...others, owner].map((holder) => ({ ...holder, periods: periods.get(holder) ?? [] }));
     const touched = new Set(addresses);
     // Most events tell nothing new.
-    const isSettled = others.length === 0 && report.to === undefined && isSame(key.profile.periods, periods.get(owner));
-    if (
-      isSettled &&
-      !hasShared(first.periods) &&
-      [...addresses].every((each) => first.mainFor.includes(each) || personAt(account, each) === person)
-    )
-      return true;
+    const isAlone = others.length === 0 && !hasShared(first.periods) && report.to === undefined;
+    const isIndexed = (address: string) => first.mainFor.includes(address) || personAt(account, address) === person;
+    if (isAlone && isSame(key.profile.periods, periods.get(owner)) && [...addresses].every(isIndexed)) return true;
     for (const [at, holder] of holders.entries()) {
       const before = others[at] ?? first;
       if (!(await this.#save(before, holder.periods))) return false;
@@ -261,15 +264,10 @@ export class AddressResolver {
     const old = await this.aliases.find(name);
     const isListed = (key: PersonKey): boolean => old?.holders.some((each) => each.key.id === key.id) === true;
     const isComplete = (old?.holders ?? []).every(({ key }) => changed.some((each) => each.key.id === key.id));
-    const rest = isComplete
-      ? []
-      : await this.holdersOf(
-          account,
-          [address],
-          changed.map(({ key }) => key),
-        );
+    const keys = changed.map(({ key }) => key);
+    const rest = isComplete ? [] : await this.holdersOf(account, [address], keys);
     const holders = [...changed, ...rest.slice(changed.length)];
-    const alias = aliasOf(holders, address, [main, old?.holders[0]?.key.name]);
+    const alias = aliasOf(holders, address, [main, old?.holders[0]?.key.name, name]);
     const [{ key, ...span } = {}, another] = alias.holders;
     if (old === undefined && another === undefined && (key?.name ?? name) === name && isSame(span, {})) return;
     for (const { key: each } of alias.holders)
@@ -322,8 +320,8 @@ export class AddressResolver {
     return periods;
   }
 
-  async #dated(holders: Known[], isNeeded: boolean): Promise<Known[]> {
-    if (!isNeeded) return holders;
+  /** Adds the time at which each history began. */
+  #dated(holders: Known[]): Promise<Known[]> {
     return mapInParallel(holders, async (holder) => {
       const firstMs = await this.#firstMsOf(this.#engine.pseudonymOf(holder.name), undefined).catch(() => undefined);
       return { ...holder, firstMs: Math.min(firstMs ?? Infinity, holder.key.createdMs) };

@@ -5,7 +5,7 @@ import { idsIn, numbersIn, untilOf, withPeriod, withShared } from "./periods.ts"
 // address that is not stable.
 
 /** A history that began this long before its number changed hands is not the new holder's. It allows for wrong clocks. */
-const OLDER_MS = 86_400_000;
+export const OLDER_MS = 86_400_000;
 
 /** A history, and what is known about its addresses. */
 export interface Holder {
@@ -119,7 +119,11 @@ export function consequencesOf(owner: Holder, others: readonly Holder[], sightin
     if (mine === undefined) continue;
     const [at, untilMs, tenures] = [own.indexOf(mine), untilOf(own, mine), tenuresOf(others, number)];
     const present = presentAt(tenures, number, sighting).filter(({ sinceMs }) => sinceMs < untilMs);
-    const isContested = present.some((each) => !same.has(each.holder) && isStranger(each, ids, sighting));
+    // An id can reveal a move that no notice has reported.
+    const isEarlier = (tenure: Tenure): boolean => mine !== numbersIn(own)[0] && isOlder(tenure, mine.sinceMs);
+    const isContested = present.some(
+      (each) => !same.has(each.holder) && (isStranger(each, ids, sighting) || isEarlier(each)),
+    );
     for (const tenure of isContested ? [] : present) {
       same.add(tenure.holder);
       if (!links.has(tenure.holder) && !isOlder(tenure, timeMs)) links.set(tenure.holder, false);

@@ -57,17 +57,16 @@ export function compatible(account: ActiveAccount, periods: readonly Period[], r
 /** Gives a history's only number the time of its first report, so that an earlier report of another one is no move. */
 export function withStart(periods: readonly Period[], { addresses, timeMs }: Report): readonly Period[] {
   const [only, another] = numbersIn(periods);
-  if (
-    timeMs === undefined ||
-    only?.sinceMs !== 0 ||
-    another !== undefined ||
-    !only.addresses.some((each) => addresses.includes(each))
-  )
-    return periods;
+  if (timeMs === undefined || only?.sinceMs !== 0 || another !== undefined) return periods;
+  if (!only.addresses.some((each) => addresses.includes(each))) return periods;
   return [...periods.filter((each) => each !== only), { ...only, sinceMs: Math.min(timeMs, only.takenMs ?? Infinity) }];
 }
 
-/** @param preferred - the histories that should be the main one, if their person still has the address */
+/**
+ * Returns the row of an address.
+ *
+ * @param preferred - the histories that should be the main one, if their person still has the address
+ */
 export function aliasOf(all: readonly Known[], address: string, preferred: readonly (string | undefined)[]): Alias {
   const tenures = tenuresOf(all, address);
   const rankOf = (name: string): number => (preferred.includes(name) ? preferred.indexOf(name) : preferred.length);

@@ -65,6 +65,11 @@ export class Traces implements Dependents {
     return this.#parts.shared.extentFor(name);
   }
 
+  channels(): string[] {
+    const { accounts } = this.#context;
+    return [...accounts.all().map((each) => personAt(each, "")), ...accounts.connectors.map(({ name }) => `${name}:`)];
+  }
+
   async forget(removed: Removed): Promise<Forgotten | undefined> {
     const { engine, resolver } = this.#context;
     const { name = this.#channelBehind(removed.channel), personId, isExpired, mentionedIn = [] } = removed;
@@ -96,12 +101,7 @@ export class Traces implements Dependents {
 
   /** Returns the prefix of names that has this pseudonym, or an empty string if no channel has it. */
   #channelBehind(pseudonym: string | undefined): string {
-    const { engine, accounts } = this.#context;
-    const prefixes = [
-      ...accounts.all().map((each) => personAt(each, "")),
-      ...accounts.connectors.map(({ name }) => `${name}:`),
-    ];
-    return prefixes.find((prefix) => engine.pseudonymOf(prefix) === pseudonym) ?? "";
+    return this.channels().find((prefix) => this.#context.engine.pseudonymOf(prefix) === pseudonym) ?? "";
   }
 
   /** Removes a name from the events of groups and their members. The history has done so for their messages. */

@@ -83,14 +83,10 @@ async function connectedWith(
     const [holder] = await resolver.holdersOf(account, [], [key]);
     const numbers = numbersIn(holder?.periods ?? []).filter(({ takenMs }) => takenMs === undefined);
     for (const address of numbers.flatMap((each) => each.addresses)) addresses.add(address);
-    for (const other of await resolver.holdersOf(account, addresses))
-      if (
-        numbersIn(other.periods)
-          .at(-1)
-          ?.addresses.some((each) => addresses.has(each)) ??
-        true
-      )
-        found.set(other.key.id, other.key);
+    for (const other of await resolver.holdersOf(account, addresses)) {
+      const last = numbersIn(other.periods).at(-1);
+      if (last?.addresses.some((each) => addresses.has(each)) !== false) found.set(other.key.id, other.key);
+    }
     for (const { pseudonym, id, isRemoved, by } of key.profile.links ?? []) {
       const other = isRemoved || by === "request" ? undefined : await engine.keyOf(pseudonym);
       if (other?.id === id && channelOf(other.name) === channelOf(own.name)) found.set(id, other);

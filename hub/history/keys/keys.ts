@@ -59,7 +59,7 @@ export interface StoredLink {
   readonly id: string;
   /** A request has removed the link, so no channel may make it again. */
   readonly isRemoved: boolean;
-  /** What vouches for the link: a request, or a stable id of the channel. Release 0.3.0 recorded neither. */
+  /** What vouches for the link: a request, or the channel's ids. Release 0.3.0 recorded neither. */
   readonly by?: "request" | "id" | undefined;
 }
 

@@ -94,4 +94,6 @@ export interface Dependents {
   forget(removed: Removed): Promise<Forgotten | undefined>;
   /** Measures the histories in which `forget` will search for a name. It works in a full store. */
   extentFor(name: string): Promise<Extent>;
+  /** Returns the prefixes with which connectors and accounts name their people, such as `whatsapp:`. */
+  channels(): string[];
 }

@@ -8,6 +8,7 @@ import { leaveOut, type MissingPerson } from "../model/partial.ts";
 import { ignoreDamage } from "../parquet/files.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
+import { feedPositionOf } from "../partition/positions.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 
 // A link has a half in the key entry of each of its histories, and holds only while both halves exist (ADR 41).
@@ -45,9 +46,7 @@ const halfOf = ({ links }: Entry, { id }: Pick<Member, "id">): StoredLink | unde
   links.find((half) => half.id === id);
 const holds = (half: StoredLink | undefined): boolean => half?.isRemoved === false;
 const channelOf = ({ name }: Member): string => name.slice(0, name.indexOf(":") + 1);
-/** The hub links only within a channel, so any other link without a mark was made by a request to release 0.3.0. */
-const isVouchedFor = (a: Entry, b: Entry): boolean =>
-  (halfOf(a, b)?.by ?? halfOf(b, a)?.by) !== undefined || channelOf(a) !== channelOf(b) || channelOf(a) === "";
+const isMarked = (a: Entry, b: Entry): boolean => (halfOf(a, b)?.by ?? halfOf(b, a)?.by) !== undefined;
 const memberOf = ({ name, pseudonym, id }: Entry): Member => ({ name, pseudonym, id });
 const entryOf = (pseudonym: string, key: PersonKey | undefined): Entry | undefined =>
   key && { name: key.name, pseudonym, id: key.id, links: key.profile.links ?? [] };
@@ -74,13 +73,13 @@ export class Links {
   /**
    * Links two histories that a channel has called one person, unless a request has separated them or they cannot be.
    *
-   * @param isProven - they have a stable id in common, and not only a number
+   * @param isProven - the channel's ids prove one human, and not only a number that both have had
    */
   async linkForChannel(name: string, other: string, isProven: boolean): Promise<void> {
     try {
       const [first, second] = await this.#pair(name, other);
       const halves = [halfOf(first, second), halfOf(second, first)];
-      const isMade = halves.every(holds) && (!isProven || isVouchedFor(first, second));
+      const isMade = halves.every(holds) && (!isProven || isMarked(first, second));
       if (isMade || halves.some((half) => half?.isRemoved === true)) return;
       await this.#join(first, second, isProven ? "id" : undefined);
     } catch (error) {
@@ -123,7 +122,7 @@ export class Links {
     const first = isByPerson ? undefined : await this.#find(this.#pseudonymOf(name));
     const group = (await this.#groupOf(first)).slice(1);
     const reached =
-      linked === undefined && group.length > 0 ? (await this.#groupOf(first, undefined, isVouchedFor)).slice(1) : group;
+      linked === undefined && group.length > 0 ? (await this.#groupOf(first, undefined, true)).slice(1) : group;
     const covered = reached.filter((entry) => linked !== false && (may?.(entry.name) ?? true));
     const others = group.filter((entry) => !covered.some(({ id }) => id === entry.id));
     return { covered: covered.map(memberOf), others: others.map((entry) => entry.name), hasAttributes: !isByPerson };
@@ -182,25 +181,26 @@ export class Links {
   }
 
   /** Returns an entry and all that its links reach, nearest first. */
-  async #groupOf(
-    first: Entry | undefined,
-    damaged?: Map<string, unknown>,
-    follows?: (a: Entry, b: Entry) => boolean,
-  ): Promise<Entry[]> {
+  async #groupOf(first: Entry | undefined, damaged?: Map<string, unknown>, confirmedOnly = false): Promise<Entry[]> {
     if (first === undefined) return [];
     const group = new Map([[first.id, first]]);
     for (const entry of group.values()) {
       const halves = entry.links.filter((half) => holds(half) && !group.has(half.id));
-      for (const other of await mapInParallel(halves, ({ pseudonym }) => this.#find(pseudonym, damaged)))
-        if (
-          other !== undefined &&
-          holds(halfOf(entry, other)) &&
-          holds(halfOf(other, entry)) &&
-          follows?.(entry, other) !== false
-        )
-          group.set(other.id, other);
+      for (const other of await mapInParallel(halves, ({ pseudonym }) => this.#find(pseudonym, damaged))) {
+        if (other === undefined || !holds(halfOf(entry, other)) || !holds(halfOf(other, entry))) continue;
+        if (!confirmedOnly || (await this.#isConfirmed(entry, other))) group.set(other.id, other);
+      }
     }
     return [...group.values()];
+  }
+
+  /** The hub links only within a channel, so any other link without a mark was made by a request to release 0.3.0. */
+  async #isConfirmed(a: Entry, b: Entry): Promise<boolean> {
+    const { services } = this.#people;
+    if (isMarked(a, b) || channelOf(a) !== channelOf(b) || channelOf(a) === "") return true;
+    if (services.dependents !== undefined) return !services.dependents.channels().includes(channelOf(a));
+    // The library knows no channels, so in the data of a hub, any prefix may be one.
+    return (await feedPositionOf(services, services.hubs.partitionOf(a.pseudonym))) === undefined;
   }
 
   /** A history that cannot be loaded must not block the others, so its stored key tells its links. */

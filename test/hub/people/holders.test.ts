@@ -41,6 +41,46 @@ test("a stranger's old history under a new number gets nothing of its next holde
   expect(await shop.send("wa", b, { text: "reply" })).toMatchObject({ person: named(a), address: b });
 });
 
+test("a stranger's old history loses its number to an id that arrives without a notice", async () => {
+  const [a, b] = numbers();
+  await write(300, b, "stranger");
+  await write(9, a, "Ann before", { from_user_id: "US.5" });
+  await write(7, b, "Ann after", { from_user_id: "US.5" });
+  expect(await shop.texts(`+${b}`)).toEqual(["Ann before", "Ann after"]);
+  expect(await erase(`+${b}`)).toEqual(["false", [], [named(a), named(b)]]);
+});
+
+test("messages from a new number stay in the history that it has already", async () => {
+  // The ids of histories are random, and must not decide.
+  for (let count = 0; count < 5; count++) {
+    const [a, b] = numbers();
+    for (const from of [a, b]) await write(0, from, "before");
+    await move(0, a, b);
+    await write(0, b, "after");
+    expect(await shop.texts(named(b))).toEqual(["before", "after"]);
+  }
+});
+
+test("the response to a send proves two forms of a number to be one person", async () => {
+  shop.meta.waIds.set("525512345678", "5215512345678");
+  await write(9, "5215512345678", "Hola");
+  await shop.send("wa", "+525512345678", { text: "Hello" });
+  expect(await erase(named("5215512345678"))).toEqual(["true", [named("525512345678")], []]);
+});
+
+test("a response that a move has overtaken does not move the person back", async () => {
+  const [a, b] = numbers();
+  await write(9, a, "hello", { from_user_id: "US.6" });
+  shop.meta.userIdOf = (number) => (number === a ? "US.6" : undefined);
+  const respond = shop.meta.hold();
+  const sent = shop.send("wa", a, { text: "first" });
+  await expect.poll(() => shop.meta.texts(a)).toEqual(["first"]);
+  await move(0, a, b);
+  respond();
+  await sent;
+  expect(await shop.send("wa", b, { text: "second" })).toMatchObject({ address: b });
+});
+
 test.each([0, 1])("the erasure of holder %i of a number spares the other's words in a group", async (at) => {
   const [a, b] = numbers();
   const words = [`first at ${a}`, `second at ${a}`];
@@ -70,7 +110,8 @@ test("an erasure follows the link between two histories once a notice has connec
   await write(9, a, "one", { from_user_id: "US.3" });
   await write(7, a, "two", { from_user_id: "US.4" });
   expect(await shop.texts(named("US.4"))).toEqual(["two"]);
-  await shop.fromWhatsApp(a, { type: "system", system: { user_id: "US.4" }, from_user_id: "US.3", ...ago(8) });
+  const system = { body: "User Ann changed from US.3 to US.4", user_id: "US.4" };
+  await shop.fromWhatsApp(a, { type: "system", system, ...ago(8) });
   expect(await erase(named(a))).toEqual(["true", [named("US.4")], []]);
 });
 
@@ -79,7 +120,8 @@ test("the redirects and links of release 0.3.0 keep their meaning", async () => 
   const meta = await rig.addAccount("wa", new MockWhatsApp());
   const [a, b, c] = numbers();
   for (const from of [a, c]) await rig.receive(meta.hook(meta.message(from, "hello")), "wa");
-  await rig.engine.append("web:1", [{ role: "user", text: "hello" }], {});
+  for (const name of ["web:1", "web:2"]) await rig.engine.append(name, [{ role: "user", text: "hello" }], {});
+  await rig.engine.links.linkForChannel("web:1", "web:2", false);
   for (const other of [named(c), "web:1"]) await rig.engine.links.linkForChannel(named(a), other, false);
   await rig.engine.directory.saveAlias(named(a), { alias: named(b) });
   const [pseudonym, next] = [a, b].map((each) => rig.engine.pseudonymOf(named(each)));
@@ -94,5 +136,5 @@ test("the redirects and links of release 0.3.0 keep their meaning", async () => 
   await rig.receive(meta.hook(meta.message(a, "next holder")), "wa");
   expect(await send(a)).toMatchObject({ person: named(`${a}~holder2`), address: a });
   expect(await send(b)).toMatchObject({ person: named(a), address: b });
-  expect(await rig.engine.erase(named(a))).toMatchObject({ linked: ["web:1"], others: [named(c)] });
+  expect(await rig.engine.erase(named(a))).toMatchObject({ linked: ["web:1", "web:2"], others: [named(c)] });
 });

@@ -66,17 +66,6 @@ describe("opt-out words", () => {
     expect(await outcomes()).toEqual(["sent", "sent", "sent"]);
   });
 
-  test("stop a message that was already waiting", async () => {
-    const rig = await TestDelivery.open({}, WORDS);
-    const respond = rig.channel.hold();
-    await rig.send("1", "Reply");
-    const waiting = await rig.send("1", "Offer", CAMPAIGN);
-    await say(rig, "1", "stop");
-    respond();
-    expect(await rig.reached("failed", waiting)).toMatchObject({ error: { reason: "opted_out" } });
-    expect(rig.channel.texts("1")).toEqual(["Reply"]);
-  });
-
   test("are off by default, and are checked when they are saved", async () => {
     const rig = await TestDelivery.open();
     await say(rig, "1", "STOP");

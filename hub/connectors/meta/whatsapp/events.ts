@@ -2,6 +2,7 @@ import type { ChannelEvent, Notice, Receipt } from "../../connector.ts";
 import { fieldsOf, present } from "../../content.ts";
 import { failureOf, problemInReceipt, WHATSAPP_ERRORS } from "../errors.ts";
 import { hasOnly, listAt, someOf, textAt, timeAt, valueAt } from "../fields.ts";
+import { isUserId } from "./address.ts";
 import { contentOf, isPlaceholder, ownNumberIn } from "./content.ts";
 import { digitsOf, isByBusiness, progressOf, statusOf, threadsIn } from "./history.ts";
 
@@ -70,7 +71,8 @@ function partiesOf(item: unknown, side: keyof typeof SIDES, change: Change) {
  */
 function readSystem(item: unknown, change: Change): ChannelEvent[] | undefined {
   const inSentence = / from (\S+) to \S+$/.exec(textAt(item, "system", "body") ?? "")?.[1];
-  const [address = inSentence, ...aliases] = ["from", "from_user_id"].flatMap((name) => textAt(item, name) ?? []);
+  const oldId = textAt(item, "from_user_id") ?? (isUserId(inSentence ?? "") ? inSentence : undefined);
+  const [address = inSentence, ...aliases] = [textAt(item, "from"), oldId].filter((each) => each !== undefined);
   const number = textAt(item, "system", "wa_id") ?? textAt(item, "system", "new_wa_id");
   const [to, id] = [number, textAt(item, "system", "user_id")].filter((each) => each !== undefined && each !== address);
   // A change in an earlier chat may have been followed by another.
