@@ -20,6 +20,8 @@ export class MockWhatsApp extends MockGraph {
   readonly media = new Map<string, MockFile>();
   /** The `wa_id` of each number for which it differs from the number. */
   readonly waIds = new Map<string, string>();
+  /** Returns the user id that the response to a send reveals for a number. */
+  userIdOf: (number: string) => string | undefined = () => undefined;
   /** Meta puts the country code of the business in front of a number without a plus sign. */
   countryCode = "";
   /** How many of the next download links have already expired. */
@@ -126,7 +128,9 @@ export class MockWhatsApp extends MockGraph {
     const channelId = this.newId("wamid.out");
     this.show(address, { channelId, text: whatsappTextOf(request.fields), request });
     const contact =
-      to === undefined ? { input: recipient, user_id: recipient } : { input: to, ...(!isGroup && { wa_id: address }) };
+      to === undefined
+        ? { input: recipient, user_id: recipient }
+        : { input: to, ...(!isGroup && { wa_id: address, user_id: this.userIdOf(address) }) };
     return { json: { messaging_product, contacts: [contact], messages: [{ id: channelId }] } };
   }
 }

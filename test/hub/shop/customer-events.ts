@@ -45,9 +45,30 @@ const changeNumber: Event = async ({ world, inbound }, { human, choice }) => {
   phone.number = to;
   // A user id identifies the human even without a notice.
   if (phone.userId !== undefined && choice % 3 === 2) return `${human} changes from ${from} to ${to} without a notice`;
-  const notice = inbound.changeOfNumber(human, from, to);
+  const { userId } = phone;
+  const ids = userId !== undefined && choice % 2 === 0 ? ([userId, world.newUserId()] as const) : undefined;
+  phone.userId = ids?.[1] ?? userId;
+  const notice = inbound.changeOfNumber(human, from, to, ids);
   if (choice % 3 !== 1) await inbound.deliver(notice);
-  return `${human} changes from ${from} to ${to}${choice % 3 === 1 ? ", and the notice is late" : ""}`;
+  const withId = ids === undefined ? "" : ` with the user id ${ids[1]}`;
+  return `${human} changes from ${from} to ${to}${withId}${choice % 3 === 1 ? ", and the notice is late" : ""}`;
+};
+
+const returnToNumber: Event = async ({ world, inbound }, step) => {
+  const { human } = step;
+  const phone = world.facts.phones[human];
+  const former = Object.entries(world.facts.numbers).filter(
+    ([number, { holders }]) => holders.at(-1) === human && number !== phone.number,
+  );
+  const [to, number] = chosen(former, step) ?? [];
+  // The late notice of an earlier move would count as evidence that the number is free.
+  const isPending = inbound.webhooks.some(({ left, state }) => left === to && ["late", "refused"].includes(state));
+  if (to === undefined || number === undefined || isPending) return undefined;
+  const from = phone.number;
+  phone.number = to;
+  number.evidence = "nothing";
+  await inbound.deliver(inbound.changeOfNumber(human, from, to));
+  return `${human} returns from ${from} to ${to}`;
 };
 
 /** A human gets a number that another has given up, if the hub has been told enough to tell the two apart. */
@@ -125,6 +146,7 @@ export const CUSTOMER_EVENTS: Events = {
   "opt out": [3, consent("STOP")],
   "opt in": [2, consent("START")],
   "change the number": [3, changeNumber],
+  "change back to a number": [1, returnToNumber],
   "recycle a number": [4, recycleNumber],
   "change the user id": [1, changeUserId],
   "late webhook": [3, redeliver("late", "refused")],

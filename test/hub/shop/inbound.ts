@@ -57,10 +57,12 @@ export class Inbound {
     return this.#add({ channel: "whatsapp", human, isRefusal }, json, [number, userId]);
   }
 
-  changeOfNumber(human: Human, from: string, to: string): Webhook {
-    const system = { body: `User changed from ${from} to ${to}`, wa_id: to, type: "user_changed_number" };
+  /** @param ids - the old and the new user id, if that changes too */
+  changeOfNumber(human: Human, from: string, to: string, ids?: readonly [string, string]): Webhook {
+    const [body, type] = [`User changed from ${(ids ?? [from, to]).join(" to ")}`, ids ? "user_id" : "number"];
+    const system = { body, wa_id: to, user_id: ids?.[1], type: `user_changed_${type}` };
     const json = this.#shop.channels.whatsapp.delivery({ messages: [this.#item({ from, type: "system", system })] });
-    return this.#add({ channel: "whatsapp", human, left: from }, json, [from, to]);
+    return this.#add({ channel: "whatsapp", human, left: from }, json, [from, to, ...(ids ?? [])]);
   }
 
   changeOfUserId(human: Human, previous: string, current: string): Webhook {

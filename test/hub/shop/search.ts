@@ -28,7 +28,7 @@ export interface Result {
 
 /** The events that need each other. Every other event is a theme of its own. */
 const THEMES = [
-  ["change the number", "recycle a number", "late webhook"],
+  ["change the number", "change back to a number", "recycle a number", "late webhook"],
   ["write with a delay", "late webhook"],
   ["campaign", "opt out", "opt in"],
   ["campaign", "pause a campaign", "resume a campaign", "cancel a campaign", "channel outage", "end of an outage"],

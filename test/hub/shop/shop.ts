@@ -36,6 +36,9 @@ export class Shop implements AsyncDisposable {
   private constructor(machine: Machine, channels: Channels, site: Site, waitMs: number, parts: AsyncDisposableStack) {
     [this.machine, this.channels, this.site, this.waitMs, this.#parts] = [machine, channels, site, waitMs, parts];
     site.cutChannels = () => channels.cut();
+    // A response has no time, so a hub whose clock is wrong could not put it in order with the channel's events.
+    channels.whatsapp.userIdOf = (number) =>
+      Object.values(this.world.facts.phones).find((each) => each.number === number && machine.skewMs === 0)?.userId;
     channels.onShown = (...shown) => this.promises.onShown(...shown);
   }
 
