@@ -294,6 +294,8 @@ export class Delivery {
         await this.#logged("cleanup of campaigns", () => this.campaigns.prune(this.#stopping.signal));
       }),
     ]);
+    // A restore has brought back what erased people wrote in group chats. The background job repeats what fails here.
+    await within(OTHER_HUBS_MS, engine.finishErasures().catch(ignore));
     this.#keepers.use(this.accounts.start());
   }
 

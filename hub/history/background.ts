@@ -89,6 +89,9 @@ export async function runBackgroundJobs(
     repeat("update of the directory", TICK_MS, () => directory.maintain(signal)),
     repeat("cleanup", UNFINISHED_MS, cleanUp),
     repeat("expiry of revocations", HOUR_MS, () => erasures.revocations.dropExpired()),
+    repeat("expiry of digests", HOUR_MS, () => erasures.records.dropOldDigests()),
+    // A hub can miss the announcement of another hub's erasure.
+    repeat("check for recent erasures", CLEANUP_MS, () => erasures.learnRepeats()),
     keepHistoryMs < Infinity && repeatExpiry(),
   ]);
 }

@@ -102,7 +102,7 @@ export async function openEngine(options: OpenOptions, isShared = false): Promis
     await Erasures.open({ store, prefix, keys, folder, cleanup, mentions, restores, logger }, { ownsStore, isNew }),
   );
   // A full store must still open. The background job tries again, and reports the error.
-  await erasures.replay().catch(ignore);
+  await Promise.all([erasures.replay().catch(ignore), erasures.learnRepeats().catch(ignore)]);
   if (isNew) await mentions.setComplete(true);
   const broadcast = new Broadcast();
   const people = await LoadedPeople.open({

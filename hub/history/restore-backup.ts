@@ -94,13 +94,12 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   const copied = await copyFiles(backup.history, history, wanted);
   // All markers stay, so that the restored folder can serve as the current one for an older backup.
   await mapInParallel([...erasedIds], (id = "") => writeErasureMarker(history, id));
+  // The current folder has the newer version of a record that both have.
   const later = new Set(current === undefined ? [] : await Array.fromAsync(filesIn(current, REMOVALS)));
-  const saved = paths.filter((path) => path.startsWith(REMOVALS) && !unreadable.has(HISTORY + path));
-  await copyFiles(
-    backup.history,
-    history,
-    saved.filter((path) => !later.has(path)),
+  const saved = paths.filter(
+    (path) => path.startsWith(REMOVALS) && !later.has(path) && !unreadable.has(HISTORY + path),
   );
+  await copyFiles(backup.history, history, saved);
   if (current !== undefined) await copyFiles(current, history, later);
   const erased = [...people.values()].filter(({ id }) => erasedIds.has(id));
   await eraseAgain(backup, history, erased, options);

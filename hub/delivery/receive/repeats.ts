@@ -31,7 +31,9 @@ export function isErasedRepeat(
   if (repeats.isEmpty || (event.kind === "delete" && person.key !== undefined)) return false;
   const seen = sightingOf(account.name, event);
   if (repeats.has(seen)) return true;
-  if (event.kind !== "message" || !repeats.mayHave(person.pseudonym, event.timeMs ?? Infinity)) return false;
-  // An opt-out is obeyed even if it may be a repeat.
-  return !account.optOutWords.has(plainWords(seen.text ?? ""));
+  // Without a digest, a late message cannot be told from a repeat. Both were written before the erasure, which would
+  // have removed them, so both are dropped. Only notices and opt-outs are kept, because they may withdraw consent.
+  if (event.kind === "notice" || seen.text === undefined) return false;
+  if (!repeats.mayHave(person.pseudonym, event.timeMs ?? Infinity)) return false;
+  return !account.optOutWords.has(plainWords(seen.text));
 }

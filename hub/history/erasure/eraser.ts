@@ -13,7 +13,7 @@ import type { Forgotten, Removed } from "../partition/services.ts";
 import type { Links } from "../people/links.ts";
 import type { Erasure, Erasures, Request } from "./erasures.ts";
 import type { Flusher } from "../files/flusher.ts";
-import type { Removal } from "./records.ts";
+import { type Removal, withoutDigests } from "./records.ts";
 import { Redaction, unreadableFor } from "./redaction.ts";
 import { EVENTS_MAX } from "./repeats.ts";
 
@@ -134,9 +134,10 @@ export class Eraser {
       const damage = new Map<string, Promise<string[]>>();
       for (const erasure of await this.erasures.unfinished()) {
         const { id, pseudonym } = erasure.removal;
-        if (this.#finishing.has(pseudonym) || this.#awaitingDelivery.has(id) || !hubs.owns(hubs.partitionOf(pseudonym)))
-          continue;
-        if (await this.#isStillDamaged(erasure, damage)) this.erasures.hasUnfinished = true;
+        if (this.#finishing.has(pseudonym) || this.#awaitingDelivery.has(id)) continue;
+        // A hub that has just started has no partitions yet, so it looks again soon.
+        if (!hubs.owns(hubs.partitionOf(pseudonym))) this.erasures.hasUnfinished ||= erasure.damaged === undefined;
+        else if (await this.#isStillDamaged(erasure, damage)) this.erasures.hasUnfinished = true;
         else own.push(erasure);
       }
       while (own.length > 0) await this.#finish(own.splice(0, BATCH_ERASURES));
@@ -212,7 +213,10 @@ export class Eraser {
       const name = erasure.name ?? (isSought ? await this.#redaction.nameOf(pseudonym) : undefined);
       if (name !== undefined) names.set(erasure, name);
     }
-    const mentionedIn = await this.#redaction.run([...names].map(([{ timeMs }, name]) => ({ name, timeMs })));
+    const mentionedIn = await this.#redaction.run(
+      // A member has a copy of each message of a group, so `lastMs` covers them whatever the hub's clock says.
+      [...names].map(([{ timeMs, removal }, name]) => ({ name, timeMs: Math.max(timeMs, removal.lastMs ?? 0) })),
+    );
     const holders = await mentions.holdersOf(batch.flatMap((each) => (each.isExpired ? [] : each.removal.pseudonym)));
     let changed = 0;
     const done = [];
@@ -251,7 +255,8 @@ export class Eraser {
       detail: Object.values(damaged).flat().join(", "),
     });
     const { timeMs, floor, addresses } = erasure;
-    await this.erasures.finish(erasure, removal, { isExpired: false, timeMs, floor, addresses, removal, damaged });
+    const rest = { isExpired: false, skipsRecord: true, timeMs, floor, addresses, damaged };
+    await this.erasures.finish(erasure, removal, { ...rest, removal: withoutDigests(removal) });
     this.erasures.hasUnfinished = true;
   }
 

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { deserialize, serialize } from "node:v8";
 import { ignore } from "../../../common/concurrency.ts";
-import { op, when } from "../../../node/client/store/operations.ts";
+import { op } from "../../../node/client/store/operations.ts";
 import type { Operation } from "../../../node/contract/operations.ts";
 import { Concord } from "../../../node/index.ts";
 import { targetOfPartial } from "../../../common/objects/file-location.ts";
@@ -9,12 +9,12 @@ import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { isMissing } from "../../../common/objects/location.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
-import type { PersonKey } from "../keys/keys.ts";
+import type { Activity, PersonKey } from "../keys/keys.ts";
 import type { KeyEraser, Services } from "../partition/services.ts";
 import { holdersAmong } from "./holders.ts";
 import { Purge } from "./purge.ts";
-import { needsReplay, Records, type Removal } from "./records.ts";
-import { REPEATED_MS, Repeats } from "./repeats.ts";
+import { Records, type Removal } from "./records.ts";
+import { Repeats } from "./repeats.ts";
 import { Revocations } from "./revocations.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { addressesOf } from "../partition/activity.ts";
@@ -22,8 +22,8 @@ import type { Person } from "../partition/person.ts";
 
 /** While the store is full, this folder has the writes of each erasure that the store could not take. */
 const DEFERRED = "erasures/";
-/** The prefixes of the tasks in the store. Release 0.3.0 reads the first, and needs a name in each of its rows. */
-const [NAMED, NAMELESS] = ["erasures/", "removing/"];
+/** The prefixes of the tasks in the store. Release 0.3.0 reads the first, and can finish only the tasks of histories. */
+const [OF_HISTORY, OTHER] = ["erasures/", "removing/"];
 
 type Parts = Pick<Services, "store" | "prefix" | "keys" | "folder" | "cleanup" | "mentions" | "restores" | "logger">;
 
@@ -37,8 +37,8 @@ export interface Erasure {
   /** The links that the history had. The other histories still have their halves. */
   readonly links?: PersonKey["profile"]["links"];
   readonly removal: Removal;
-  /** An older release has begun the task, so the removal has only its marker. */
-  readonly isUnrecorded?: boolean | undefined;
+  /** The task writes no record, because an older release has begun it, or because it only waits for a repair. */
+  readonly skipsRecord?: boolean | undefined;
   /** In a replay, the messages above this number were written after the restore. */
   readonly floor?: number | undefined;
   /** In a replay, the addresses that no other restored history has. */
@@ -58,19 +58,16 @@ interface Deferred {
   readonly removal?: Removal;
 }
 
-/**
- * Deletes people's keys, and keeps an encrypted task for each removal until all of its steps are done. The store also has
- * a row for each record that it has applied, so the records without one are those that a restore has undone.
- */
+/** Deletes people's keys, and keeps an encrypted task for each removal until all of its steps are done. */
 export class Erasures implements KeyEraser {
   readonly revocations: Revocations;
   readonly repeats: Repeats;
+  readonly records: Records;
   /** Undefined if the store belongs to somebody else, who decides when it is compacted. */
   readonly purge: Purge | undefined;
   /** Whether this process knows of an erasure that it has not finished. */
   hasUnfinished = true;
   readonly #parts: Parts;
-  readonly #records: Records;
   /** The names of the deferred files whose keys are being deleted. */
   readonly #deleting = new Set<string>();
   /** The ids of the unfinished removals whose records this process has written. */
@@ -78,12 +75,12 @@ export class Erasures implements KeyEraser {
   /** The pseudonyms whose removals have been deferred. */
   readonly #held = new Set<string>();
   #mayHaveDeferred = true;
-  /** The restore after which the records were last replayed. */
+  /** The floor of the restore after which the records were last replayed. */
   #replayed: number | undefined;
 
   constructor(parts: Parts, purge?: Purge) {
     this.#parts = parts;
-    this.#records = new Records(parts);
+    this.records = new Records(parts);
     this.purge = purge;
     this.repeats = new Repeats(parts.keys.derive("repeats"));
     this.revocations = new Revocations(parts.store, `${parts.prefix}revoked/`, parts.keys);
@@ -111,28 +108,23 @@ export class Erasures implements KeyEraser {
   }
 
   /**
-   * Applies the records that the store has missed, once after each restore, and remembers the recent ones.
-   * Returns whether it has stored tasks.
+   * Applies the records that the store has missed, once after each restore. Returns whether it has stored tasks.
    *
    * @param marked - keys that must go too, because their folders have the marker
    */
   async replay(marked: readonly PersonKey[] = []): Promise<boolean> {
-    const { store, prefix, keys, folder, mentions, restores } = this.#parts;
+    const { store, keys, folder, mentions, restores } = this.#parts;
     const { floor } = restores;
     if (this.#replayed === floor) return false;
-    // A removal that is running in another hub has its deferred file or its row before it has a record.
-    const ids = await this.#records.ids();
+    const withoutRow = await this.records.missed();
+    for (const removal of withoutRow) this.repeats.add(removal);
+    // The row of a deferred removal is among its writes.
     const deferred = new Set(await folder.list(DEFERRED));
-    const applied = await this.#applied();
-    const recent = await this.#records.read(
-      ids.filter((id) => (applied.get(id) ?? Infinity) > Date.now() - REPEATED_MS),
-    );
-    for (const removal of recent) this.repeats.add(removal);
-    const missed = recent.filter(({ id, personId = id }) => !applied.has(id) && !deferred.has(personId));
+    const missed = withoutRow.filter(({ id, personId = id }) => !deferred.has(personId));
     const gone = new Set(missed.map(({ personId }) => personId));
     for (const key of marked) if (!gone.has(key.id)) missed.unshift(await this.#recordOf(key));
 
-    const holders = await holdersAmong(keys, this.#records, missed);
+    const holders = await holdersAmong(keys, this.records, missed);
     for (const removal of missed) {
       const { pseudonym } = removal;
       const key = holders.keys.get(removal.personId);
@@ -141,18 +133,23 @@ export class Erasures implements KeyEraser {
       const erasure = { ...taskOf(removal, key), addresses, floor: this.#floor };
       const deletions = key === undefined ? [] : [keys.deletion(pseudonym), mentions.deletion(pseudonym)];
       await this.#deletingData([...deletions, ...this.#writesOf(erasure)], (then) =>
-        store.txn({ if: [when.missing(`${prefix}removed/${removal.id}`)], then }),
+        store.txn({ if: [this.records.isMissed(removal)], then }),
       );
     }
     this.#replayed = floor;
     return missed.length > 0;
   }
 
+  /** Reads the digests of the erasures that this process has not heard of. */
+  async learnRepeats(): Promise<void> {
+    for (const removal of await this.records.recent()) this.repeats.add(removal);
+  }
+
   /** Returns the unfinished removals of one pseudonym, or of all. */
   async unfinished(pseudonym = ""): Promise<Erasure[]> {
     const { store, prefix, keys } = this.#parts;
     const found: Erasure[] = [];
-    for (const below of [prefix + NAMED, prefix + NAMELESS])
+    for (const below of [prefix + OF_HISTORY, prefix + OTHER])
       for (const { key, value } of await store.list({ prefix: below + pseudonym })) {
         const json = this.#decrypt(key.slice(below.length), value);
         if (json === undefined) continue;
@@ -167,7 +164,7 @@ export class Erasures implements KeyEraser {
           addresses: [own],
           channel: this.#channelOf(name),
         };
-        found.push({ isUnrecorded: task.removal === undefined, removal: older, ...task });
+        found.push({ skipsRecord: task.removal === undefined, removal: older, ...task });
       }
     return found;
   }
@@ -179,10 +176,13 @@ export class Erasures implements KeyEraser {
    */
   async finish(erasure: Erasure, removal: Removal, rest?: Erasure): Promise<void> {
     const isRecorded = this.#recorded.has(removal.id) && removal === erasure.removal;
-    if (!isRecorded && erasure.isUnrecorded !== true) await this.#records.save(removal);
-    const row = this.#rowOf(erasure).join("");
     const writes = rest === undefined ? [] : [this.#put(rest)];
-    if (rest === undefined || erasure.name !== undefined) writes.push(op.delete(row));
+    if (rest === undefined || erasure.personId !== undefined) writes.push(op.delete(this.#rowOf(erasure).join("")));
+    if (!isRecorded && erasure.skipsRecord !== true) {
+      await this.records.save(removal);
+      // The rows are written again, so that other hubs notice the new digests.
+      writes.push(...this.records.rowsOf(removal));
+    }
     await this.#deletingData(writes, (then) => this.#parts.store.txn({ then }));
     this.#recorded.delete(removal.id);
   }
@@ -220,21 +220,10 @@ export class Erasures implements KeyEraser {
     return this.#parts.restores.floor === 0 ? undefined : this.#parts.restores.floor;
   }
 
-  /** Returns the time of each record that the store has applied, by its id. */
-  async #applied(): Promise<Map<string, number>> {
-    const below = `${this.#parts.prefix}removed/`;
-    const applied = new Map<string, number>();
-    for (let after = ""; ;) {
-      const { rows } = await this.#parts.store.page({ from: `${below}${after}\0`, to: `${below}~` }, { limit: 1000 });
-      if (rows.length === 0) return applied;
-      for (const row of rows) applied.set((after = row.key.slice(below.length)), Number(row.text()));
-    }
-  }
-
   /** A marker without a record is that of an older release, and stands for an erasure. */
   async #recordOf(key: PersonKey): Promise<Removal> {
     const pseudonym = this.#parts.keys.pseudonymOf(key.name);
-    return (await this.#records.find(key.id)) ?? this.#describe(pseudonym, key, key.name, { reason: "erased" });
+    return (await this.records.find(key.id)) ?? this.#describe(pseudonym, key, key.name, { reason: "erased" });
   }
 
   async #describe(
@@ -242,7 +231,7 @@ export class Erasures implements KeyEraser {
     key: PersonKey | undefined,
     name: string | undefined,
     { endsOptOut = false, ...request }: Request,
-    activity = key?.fileState?.activity ?? { messages: 0 },
+    activity: Activity = key?.fileState?.activity ?? { messages: 0 },
   ): Promise<Removal> {
     const { keys } = this.#parts;
     const names = key === undefined ? [name ?? []].flat() : addressesOf({ key, activity });
@@ -253,12 +242,13 @@ export class Erasures implements KeyEraser {
       for (const each of names) timeMs = Math.max(timeMs, ((await keys.optOuts.read(each))?.removedMs ?? 0) + 1);
     return {
       ...request,
-      id: this.#records.idOf(key?.id ?? randomUUID()),
+      id: this.records.idOf(key?.id ?? randomUUID()),
       timeMs,
       pseudonym,
       addresses: names.map((each) => keys.pseudonymOf(each)),
       channel: this.#channelOf(names[0] ?? ""),
       personId: key?.id,
+      lastMs: activity.lastMs,
       optOut: endsOptOut
         ? await keys.optOuts.ending(names)
         : by && keys.optOuts.keeping(names, { by, timeMs: optedOutMs }),
@@ -300,20 +290,20 @@ export class Erasures implements KeyEraser {
     }
     this.repeats.add(removal);
     // A full disk must not fail the erasure. The task has the record, and does not finish without writing it.
-    await this.#records.save(removal).then(() => this.#recorded.add(removal.id), ignore);
+    await this.records.save(removal).then(() => this.#recorded.add(removal.id), ignore);
     return erasure;
   }
 
   /** Returns the writes that belong in the transaction which deletes a key. */
   #writesOf(erasure: Erasure): Operation[] {
-    const { prefix, keys, cleanup } = this.#parts;
+    const { keys, cleanup } = this.#parts;
     const { removal, personId, isExpired, addresses = [] } = erasure;
-    const { id, pseudonym, timeMs, optOut } = removal;
+    const { pseudonym, timeMs, optOut } = removal;
     const revoked = new Map((isExpired ? [] : [pseudonym, ...addresses]).map((each) => [each.slice(0, 8), each]));
     return [
       ...(isExpired && personId === undefined ? [] : [this.#put(erasure)]),
       ...(personId === undefined ? [] : [cleanup.erasure(personId)]),
-      ...(needsReplay(removal) ? [op.put(`${prefix}removed/${id}`, String(timeMs))] : []),
+      ...this.records.rowsOf(removal),
       ...[...revoked.values()].map((each) => this.revocations.put(each, timeMs)),
       ...(optOut === undefined ? [] : keys.optOuts.writesOf(optOut, timeMs)),
     ];
@@ -370,11 +360,8 @@ export class Erasures implements KeyEraser {
     return op.put(below + row, this.#encrypt(row, JSON.stringify(erasure)));
   }
 
-  #rowOf({ name, personId = "", removal: { id, pseudonym } }: Erasure): [below: string, row: string] {
-    const { prefix } = this.#parts;
-    return name === undefined
-      ? [prefix + NAMELESS, `${pseudonym}/${id}`]
-      : [prefix + NAMED, `${pseudonym}/${personId}`];
+  #rowOf({ personId, removal: { id, pseudonym } }: Erasure): [below: string, row: string] {
+    return [this.#parts.prefix + (personId === undefined ? OTHER : OF_HISTORY), `${pseudonym}/${personId ?? id}`];
   }
 
   #encrypt(purpose: string, text: string): Buffer {

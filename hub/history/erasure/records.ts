@@ -3,6 +3,8 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 import { targetOfPartial } from "../../../common/objects/file-location.ts";
 import { readBytes, writeBytes } from "../../../common/objects/folder-bytes.ts";
 import { isMissing } from "../../../common/objects/location.ts";
+import { op, when } from "../../../node/client/store/operations.ts";
+import type { Compare, Operation } from "../../../node/contract/operations.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
 import type { OptOutChange } from "../keys/opt-outs.ts";
 import { REMOVALS } from "../parquet/layout.ts";
@@ -22,26 +24,42 @@ export interface Removal {
   readonly personId?: string | undefined;
   readonly optOut?: OptOutChange | undefined;
   readonly extent?: Extent | undefined;
-  /** The digests of the newest messages from channels. See `Repeats`. */
+  /** The latest time of a message in the history, which can be ahead of the hub's clock. */
+  readonly lastMs?: number | undefined;
+  /** The digests of the newest messages from channels, until `REPEATED_MS` have passed. See `Repeats`. */
   readonly events?: readonly string[] | undefined;
-  /** The times of the first and the last message, if a damaged file has hidden some of the digests. */
+  /** The period of the messages that have no digest, because there are too many or their file is damaged. */
   readonly unread?: readonly [fromMs: number, toMs: number] | undefined;
 }
 
-/** Marks the records that only explain a marker, so that a start need not read them. */
-const PASSIVE = ".expired";
+/** Meta repeats a delivery for a week, which is the longest of all channels. */
+export const REPEATED_MS = 8 * 86_400_000;
+
+/** The records that only explain a marker have a folder of their own, so that a start need not list them. */
+const [ACTIVE, EXPIRED] = [`${REMOVALS}active/`, `${REMOVALS}expired/`];
 
 /** Returns whether a store that has missed this removal lacks more than the marker tells. */
-export const needsReplay = ({ reason, optOut }: Removal): boolean => reason === "erased" || optOut !== undefined;
+const needsReplay = ({ reason, optOut }: Removal): boolean => reason === "erased" || optOut !== undefined;
 
-/** The encrypted records of removals. They are in the history's folder, so they survive a restore of the store. */
+export const withoutDigests = (removal: Removal): Removal => ({ ...removal, events: undefined, unread: undefined });
+
+/**
+ * The encrypted records of removals. They are in the history's folder, so they survive a restore of the store. The store
+ * has a row for each record that it has applied, and another while the record has digests.
+ */
 export class Records {
-  readonly #parts: Pick<Services, "folder" | "logger">;
+  readonly #parts: Pick<Services, "store" | "folder" | "logger">;
+  readonly #applied: string;
+  readonly #recent: string;
   readonly #key: KeyObject;
   readonly #naming: KeyObject;
+  /** The revisions of the rows whose records `recent` has returned, by their id. */
+  #returned = new Map<string, number>();
 
-  constructor(parts: Pick<Services, "folder" | "keys" | "logger">) {
+  constructor(parts: Pick<Services, "store" | "prefix" | "folder" | "keys" | "logger">) {
     this.#parts = parts;
+    this.#applied = `${parts.prefix}removed/`;
+    this.#recent = `${parts.prefix}recently-removed/`;
     this.#key = parts.keys.derive("removals");
     this.#naming = parts.keys.derive("removal ids");
   }
@@ -51,34 +69,72 @@ export class Records {
   }
 
   save(removal: Removal): Promise<void> {
-    const name = removal.id + (needsReplay(removal) ? "" : PASSIVE);
-    return writeBytes(this.#parts.folder, REMOVALS + name, encrypt(this.#key, name, JSON.stringify(removal)));
+    const path = (needsReplay(removal) ? ACTIVE : EXPIRED) + removal.id;
+    return writeBytes(this.#parts.folder, path, encrypt(this.#key, path, JSON.stringify(removal)));
+  }
+
+  /** Returns the writes with which the store notes that it has applied a record. */
+  rowsOf(removal: Removal): Operation[] {
+    return [
+      ...(needsReplay(removal) ? [op.put(this.#applied + removal.id, "")] : []),
+      ...(removal.reason === "erased" ? [op.put(this.#recent + removal.id, String(removal.timeMs))] : []),
+    ];
+  }
+
+  isMissed({ id }: Removal): Compare {
+    return when.missing(this.#applied + id);
   }
 
   /** Returns the record of a history. The markers of releases 0.2.0 and 0.3.0 have none. */
   async find(personId: string): Promise<Removal | undefined> {
     const id = this.idOf(personId);
-    return (await this.read([id, id + PASSIVE]))[0];
+    return (await this.#read([ACTIVE + id, EXPIRED + id]))[0];
   }
 
-  /** Returns the ids of the records that need a replay. */
-  async ids(): Promise<string[]> {
-    const names = await this.#parts.folder.list(REMOVALS);
-    return names.filter((name) => !name.endsWith(PASSIVE) && targetOfPartial(name) === undefined);
+  /** Returns the records that need a replay, because the store has no row for them. */
+  async missed(): Promise<Removal[]> {
+    const { store, folder } = this.#parts;
+    const ids = new Set((await folder.list(ACTIVE)).filter((name) => targetOfPartial(name) === undefined));
+    for (const { key } of await store.list({ prefix: this.#applied }, { keysOnly: true }))
+      ids.delete(key.slice(this.#applied.length));
+    return this.#read([...ids].map((id) => ACTIVE + id));
+  }
+
+  /** Returns the records that may have digests, and that are new or have changed since the last call. */
+  async recent(): Promise<Removal[]> {
+    const rows = await this.#parts.store.list({ prefix: this.#recent }, { keysOnly: true });
+    const revisions = new Map(rows.map(({ key, modRevision }) => [key.slice(this.#recent.length), modRevision]));
+    const changed = new Set([...revisions.keys()].filter((id) => revisions.get(id) !== this.#returned.get(id)));
+    const found = await this.#read([...changed].map((id) => ACTIVE + id));
+    // A row is written before its record, so the next call looks for the missing records again.
+    for (const { id } of found) changed.delete(id);
+    this.#returned = new Map([...revisions].filter(([id]) => !changed.has(id)));
+    return found;
+  }
+
+  /** Removes the digests that no channel can repeat any more, because the key file could test a guess against them. */
+  async dropOldDigests(): Promise<void> {
+    const { store } = this.#parts;
+    for (const row of await store.list({ prefix: this.#recent })) {
+      if (Number(row.text()) > Date.now() - REPEATED_MS) continue;
+      const [removal] = await this.#read([ACTIVE + row.key.slice(this.#recent.length)]);
+      if (removal?.events !== undefined) await this.save(withoutDigests(removal));
+      await store.txn({ if: [when.modRevision(row.key, row.modRevision)], then: [op.delete(row.key)] });
+    }
   }
 
   /** Returns those of these records that exist and are intact, oldest first. */
-  async read(names: readonly string[]): Promise<Removal[]> {
+  async #read(paths: readonly string[]): Promise<Removal[]> {
     const { folder, logger } = this.#parts;
-    const found = await mapInParallel(names, async (name) => {
-      const bytes = await readBytes(folder, REMOVALS + name).catch((error: unknown) => {
+    const found = await mapInParallel(paths, async (path) => {
+      const bytes = await readBytes(folder, path).catch((error: unknown) => {
         if (!isMissing(error)) throw error;
       });
-      const json = bytes && decrypt(this.#key, name, bytes);
+      const json = bytes && decrypt(this.#key, path, bytes);
       if (bytes !== undefined && json === undefined)
         logger?.error("The record of a removal is damaged, so only its marker applies. Copy it from a backup", {
           event: "erasure.record_damaged",
-          path: folder.name + REMOVALS + name,
+          path: folder.name + path,
         });
       return json === undefined ? [] : [JSON.parse(json) as Removal];
     });

@@ -6,12 +6,12 @@ import { ignoreDamage } from "../parquet/files.ts";
 import { addressesOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt } from "../partition/reads.ts";
-import type { Removal } from "./records.ts";
+import { type Removal, REPEATED_MS } from "./records.ts";
 
-/** Meta repeats a delivery for a week, which is the longest of all channels. */
-export const REPEATED_MS = 8 * 86_400_000;
 /** A record has the digests of this many messages of the history, and of as many in group chats. */
 export const EVENTS_MAX = 500;
+/** A message whose time is further ahead of the hub's clock says nothing about when it was written. */
+const CLOCK_SKEW_MS = 86_400_000;
 const REMEMBERED_MAX = 200_000;
 /** A long text is not stored whole. */
 const TEXT_CHARACTERS = 200;
@@ -53,7 +53,7 @@ export class Repeats {
     return this.#removalsAt(id ?? "").some(({ events }) => events?.some((digest) => matches(digest.split(" "))));
   }
 
-  /** Returns whether a message of this time may have been in a damaged file of an erased person. */
+  /** Returns whether a message of this time may have been one of an erased person's that have no digest. */
   mayHave(pseudonym: string, timeMs: number): boolean {
     return this.#removalsAt(pseudonym).some(({ unread }) => unread && unread[0] <= timeMs && timeMs <= unread[1]);
   }
@@ -79,22 +79,26 @@ export class Repeats {
 
   /** Describes the newest messages of a history. Whatever cannot be read must not prevent its erasure. */
   async describe(person: Person): Promise<Pick<Removal, "events" | "unread">> {
-    const { firstMs, lastMs } = person.activity;
+    const { firstMs = 0, lastMs = Infinity } = person.activity;
     const events: string[] = [];
     // A deleted message has lost its address.
     const addresses = addressesOf(person).map((name) => name.slice(name.indexOf(":") + 1));
     const digestsOf = (message: Message): string[] =>
       isLive(message) ? this.digestOf(message) : addresses.flatMap((address) => this.digestOf(message, address));
-    let isDamaged = false;
-    for (let last = person.tail.changed, count = 0; last > 0 && count < EVENTS_MAX;) {
+    let [isDamaged, unreadMs] = [false, -Infinity];
+    for (let last = person.tail.changed, count = 0; last > 0 && unreadMs === -Infinity;) {
       const block = await blockAt(person, last).catch(ignoreDamage);
       isDamaged ||= block === undefined;
       const { first, rows } = block ?? (await blockAt(person, last, () => true));
-      events.push(...rows.slice(count - EVENTS_MAX).flatMap((row) => digestsOf(messageOf(row))));
+      const left = Math.max(0, rows.length - (EVENTS_MAX - count));
+      events.push(...rows.slice(left).flatMap((row) => digestsOf(messageOf(row))));
+      for (const row of rows.slice(0, left)) unreadMs = Math.max(unreadMs, Date.parse(messageOf(row).time));
       count += rows.length;
       last = first - 1;
     }
-    return { events, ...(isDamaged && firstMs !== undefined && { unread: [firstMs, lastMs ?? firstMs] }) };
+    if (isDamaged) unreadMs = lastMs;
+    if (unreadMs > Date.now() + CLOCK_SKEW_MS) unreadMs = Date.now();
+    return { events, ...(unreadMs >= firstMs && { unread: [firstMs, unreadMs] }) };
   }
 
   #removalsAt(entry: string): Removal[] {

@@ -4,7 +4,6 @@ import { decodeTask } from "../../../hub/delivery/queue/backlog.ts";
 import { changeIn } from "../../../hub/history/internal.ts";
 import { MockInstagram } from "../channels/messenger-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
-import { HubCluster } from "../../support/hub/cluster.ts";
 import { ALWAYS, TestDelivery } from "../../support/hub/delivery.ts";
 import { SLOWLY } from "../../support/hub/clock.ts";
 
@@ -156,16 +155,6 @@ describe("an erasure", () => {
     expect(await stored(rig)).not.toContain("annabel");
     repair();
     await expect.poll(() => app.events("bob")[0]).toMatchObject({ type: "message.stored", data: { text: "Hello" } });
-  });
-
-  test("reaches a group chat at another hub", async () => {
-    const cluster = await HubCluster.open();
-    const [a, b] = [await cluster.join(), await cluster.join()];
-    const [group, member] = [b.own("group-", (name) => `sandbox:${name}`), a.own("ann-", (name) => `sandbox:${name}`)];
-    const messages = [{ from: member, text: "Private" }, ...[member, "bob"].map((sender) => ({ from: group, sender }))];
-    await a.receive("sandbox", { headers: {}, body: JSON.stringify({ messages }) });
-    await a.engine.erase(`sandbox:${member}`);
-    expect((await a.engine.list(`sandbox:${group}`)).items).toMatchObject([{ sender: "bob" }]);
   });
 });
 

@@ -28,6 +28,35 @@ test("only a true repeat is dropped after an erasure, also after a restart", asy
   expect(await textsIn(rig, "shop:ann")).toEqual(["Same id", "Erased", "Late"]);
 });
 
+test("the repeats of a long history are dropped too, and the digests leave the record after eight days", async () => {
+  const rig = await TestDelivery.open();
+  const messages = Array.from({ length: 502 }, (_, at) => ({
+    from: "ann",
+    channelId: `${at}`,
+    time: ago(9 - at / 99),
+  }));
+  await post(rig, ...messages.map((each) => ({ ...each, text: "Erased" })));
+  const { id } = (await rig.engine.keyOf(rig.engine.pseudonymOf("shop:ann")))!;
+  await rig.engine.erase("shop:ann");
+  await post(rig, ...messages.slice(0, 4).map((each) => ({ ...each, text: "Erased" })));
+  await post(rig, { from: "ann", channelId: "late", text: "Late", time: ago(8) });
+  expect(await textsIn(rig, "shop:ann")).toEqual(["Late"]);
+  const { records } = rig.engine.erasures;
+  await records.dropOldDigests();
+  expect((await records.find(id))?.events).toHaveLength(500);
+  skipTime(9 * 24 * HOUR_MS);
+  await records.dropOldDigests();
+  expect(await records.find(id)).not.toHaveProperty("events");
+  expect(await records.missed()).toEqual([]);
+});
+
+test("an erasure removes a member's name from a group's message whose time is ahead of the hub's clock", async () => {
+  const rig = await TestDelivery.open();
+  await rig.engine.append("team", [{ text: "Note", copyTo: ["ann", "eve"], time: ago(-1) }]);
+  await rig.engine.erase("ann");
+  expect(await rig.history("team")).toMatchObject([{ copyTo: ["eve"] }]);
+});
+
 test("a store that is restored under the current folder repeats an erasure, but not on later messages", async () => {
   const rig = await TestDelivery.open();
   await post(rig, inClub("ann", "Before"), inClub("bob", "Hello"));
@@ -39,8 +68,7 @@ test("a store that is restored under the current folder repeats an erasure, but 
   await post(rig, inClub("ann", "After"));
   await rig.engine.flush();
   await restore();
-  await rig.engine.finishErasures();
-  expect(await rig.engine.erasures.unfinished()).toEqual([]);
+  await expect.poll(() => rig.engine.erasures.unfinished()).toEqual([]);
   await post(rig, inClub("ann", "Before"));
   expect(await textsIn(rig, "shop:club")).toEqual(["Hello", "After"]);
   expect(JSON.stringify(await rig.history("team"))).not.toContain("ann");

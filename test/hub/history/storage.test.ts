@@ -50,7 +50,7 @@ async function open(options: OpenOptions = {}) {
 async function filesIn() {
   const found = await readdir(join(dataDir, "history"), { recursive: true, withFileTypes: true });
   const files = found.filter(
-    (each) => each.isFile() && each.name !== "_history-id" && !each.parentPath.endsWith("removals"),
+    (each) => each.isFile() && each.name !== "_history-id" && !each.parentPath.includes("/removals/"),
   );
   return new Map(files.map(({ name, parentPath }) => [name, join(parentPath, name)]));
 }

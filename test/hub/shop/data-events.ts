@@ -44,11 +44,11 @@ function markErased(shop: Shop, human: Human, people: readonly string[], keepsOp
     if (webhook?.state === "polled" && !wasStored) note.state = "optional";
   }
 
-  // A damaged file hides which events the hub has seen, so it cannot tell a late one from a repeat.
-  if (people.some((person) => facts.damaged.has(person)))
-    for (const webhook of inbound.webhooks)
-      if (webhook.human === human && ["late", "refused"].includes(webhook.state) && webhook.note !== undefined)
-        webhook.state = "void";
+  // A damaged file hides which events the hub has seen, so it may drop what the human wrote before the erasure.
+  const hidden = people.filter((person) => facts.damaged.has(person)).map(channelOf);
+  for (const webhook of inbound.webhooks)
+    if (webhook.human === human && hidden.includes(webhook.channel) && webhook.note?.isInGroup === false)
+      webhook.mayBeDropped = true;
 
   for (const each of [facts, ...backups.map((backup) => backup.facts)]) {
     each.links = each.links.filter((pair) => !pair.some((person) => reachable.includes(person)));

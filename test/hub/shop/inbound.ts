@@ -13,6 +13,8 @@ export interface Webhook {
   readonly isRefusal?: boolean | undefined;
   /** The number that the human has given up. */
   readonly left?: string;
+  /** The hub may take it for the repeat of an erased message. */
+  mayBeDropped?: boolean;
   /** `late` waits for a step that delivers it, and `void` is never delivered. */
   state: "late" | "refused" | "polled" | "confirmed" | "void";
 }
@@ -118,8 +120,8 @@ export class Inbound {
     webhook.state = "confirmed";
     // The hub may skip a repeat that it has seen before an erasure, so only the first delivery counts.
     if (!isFirst) return;
-    if (note !== undefined && !isRemoved(note)) note.state = "stored";
-    if (note?.isInGroup === true) return;
+    if (note !== undefined && !isRemoved(note)) note.state = webhook.mayBeDropped ? "optional" : "stored";
+    if (note?.isInGroup === true || webhook.mayBeDropped) return;
 
     const [number, hasId] = [world.facts.numbers[addresses[0]!], addresses.some((each) => each.startsWith("US."))];
     if (number?.holders.at(-1) === human && number.evidence !== "moved")

@@ -140,8 +140,14 @@ export class Cutter implements AsyncDisposable {
       parts.defer(() => engine.close());
       demand(image === undefined || engine.restoredAt === 0, "The hub takes the power cut for a restore");
       const people = await ledger.check(engine);
-      for (const { person, id, traces: own } of erasures)
-        if ((await engine.keyOf(engine.pseudonymOf(person)))?.id !== id) traces.push(...own);
+      for (const { person, id, traces: own } of erasures) {
+        const pseudonym = engine.pseudonymOf(person);
+        if ((await engine.keyOf(pseudonym))?.id === id) continue;
+        traces.push(...own);
+        // An erasure's task writes the record before it ends.
+        const isRunning = (await engine.erasures.unfinished(pseudonym)).length > 0;
+        demand(isRunning || (await engine.erasures.records.find(id)) !== undefined, "An erasure has lost its record");
+      }
       if ([...people.keys()].some((person) => person.startsWith("shop:"))) {
         await this.#checkDelivery(engine, store, people, parts);
         await ledger.check(engine);
