@@ -43,8 +43,8 @@ const PART_PEOPLE = 5000;
 const HELD_CHARACTERS = 32 * 2 ** 20;
 
 /**
- * Brings a folder up to date with the people and messages of a hub. Once it has listed the people, the folder loses all
- * that the hub has removed, even if the run fails.
+ * Brings a folder up to date with the people and messages of a hub. A person who cannot be read delays nobody else, and
+ * the folder is marked as incomplete until a run has read everybody.
  *
  * @param onProgress - gets the report so far, and the number of people whom the run must update
  */
@@ -57,14 +57,14 @@ export async function exportAll(
   try {
     using _lock = await prepare(folder);
     const missing: Missing = new Map();
-    const listed = await exportPeople(hub, folder, missing);
     const sign = fileLocation(join(folder, INCOMPLETE));
     const markIncomplete = () =>
       sign.write(Readable.from([Buffer.from(JSON.stringify({ missing: [...missing.values()] }))]));
     await markIncomplete();
+    const listed = await exportPeople(hub, folder, missing);
     const report = { people: listed.size, updatedPeople: 0, removedPeople: 0, messages: 0 };
     const added = new Map(listed);
-    /** The people of each part whose rows may have something that the hub has removed. */
+    /** The people of each part who must be read again. */
     const outdated: Map<string, Version>[] = [];
     // Erasures come first, so that they do not wait for any download.
     while (existsSync(Part.statePath(folder, outdated.length))) {
@@ -73,34 +73,22 @@ export async function exportAll(
       for (const [name, old] of part.people) {
         const now = listed.get(name);
         if (now === undefined || areOtherHistories(old, now)) gone.set(name, undefined);
-        else if (added.delete(name) && (now.changed !== old.changed || missing.has(name))) changed.set(name, now);
+        else if (added.delete(name) && (!isSame(old, now) || missing.has(name))) changed.set(name, now);
       }
       await part.replace(gone, []);
-      await part.identify(listed);
       report.removedPeople += gone.size;
       outdated.push(changed);
     }
     const total = outdated.reduce((sum, { size }) => sum + size, added.size);
-    let number = 0;
-    try {
-      for (; number < outdated.length || added.size > 0; number += 1) {
-        const part = new Part(folder, number, heldCharacters);
-        const versions = new Map(outdated[number]);
-        const room = number < outdated.length - 1 ? 0 : Math.max(0, partPeople - part.people.size);
-        for (const [name, version] of [...added].slice(0, room)) if (added.delete(name)) versions.set(name, version);
-        await part.replace(
-          versions,
-          download(hub, versions, missing, report, () => onProgress(report, total)),
-        );
-      }
-    } catch (error) {
-      // Nobody can tell what these people have deleted, so all their rows go until the next run.
-      rmSync(join(folder, SPOOL), { recursive: true, force: true });
-      for (; number < outdated.length; number += 1) {
-        const versions = [...(outdated[number] ?? [])].map(([name, version]) => [name, unread(version)] as const);
-        await new Part(folder, number, heldCharacters).replace(new Map(versions), []);
-      }
-      throw error;
+    for (let number = 0; number < outdated.length || added.size > 0; number += 1) {
+      const part = new Part(folder, number, heldCharacters);
+      const versions = new Map(outdated[number]);
+      const room = number < outdated.length - 1 ? 0 : Math.max(0, partPeople - part.people.size);
+      for (const [name, version] of [...added].slice(0, room)) if (added.delete(name)) versions.set(name, version);
+      await part.replace(
+        versions,
+        download(hub, versions, missing, report, () => onProgress(report, total)),
+      );
     }
     await (missing.size > 0 ? markIncomplete() : sign.remove());
     if (!partial && missing.size > 0) throw incomplete(folder, [...missing.values()]);
@@ -114,7 +102,7 @@ export async function exportAll(
 
 /** Without both ids, an erased history looks like a changed one, whose rows are replaced too. */
 const areOtherHistories = ({ historyId: a }: Version, { historyId: b }: Version): boolean => (a ?? b) !== (b ?? a);
-const unread = (version: Version): Version => ({ ...version, changed: UNKNOWN });
+const isSame = (a: Version, b: Version): boolean => a.changed === b.changed && a.historyId === b.historyId;
 
 function incomplete(folder: string, missing: MissingPerson[]): ConcordError {
   const message =
@@ -181,5 +169,5 @@ async function* download(
     else if (people.length > 1) batches.push(people.splice(people.length >> 1), people);
     else for (const { name } of people) missing.set(name, missingPerson(name, page));
   }
-  for (const [name, version] of versions) if (missing.has(name)) versions.set(name, unread(version));
+  for (const [name, version] of versions) if (missing.has(name)) versions.set(name, { ...version, changed: UNKNOWN });
 }

@@ -87,16 +87,6 @@ export class Part {
     rmSync(spool.folder, { recursive: true, force: true });
   }
 
-  /** Adds the ids that an export of 0.3.0 has not recorded, for the people who are still the same. */
-  async identify(listed: ReadonlyMap<string, Version>): Promise<void> {
-    const unidentified = [...this.people].filter(([name, { changed, historyId }]) => {
-      const now = listed.get(name);
-      return historyId === undefined && now?.historyId !== undefined && now.changed === changed;
-    });
-    for (const [name, entry] of unidentified) this.people.set(name, { ...entry, ...listed.get(name) });
-    if (unidentified.length > 0) await this.#save();
-  }
-
   async #rewrite(day: string, replaced: ReadonlySet<string>, spool: Spool): Promise<void> {
     const path = this.#pathOf(day);
     async function* batches(): AsyncGenerator<readonly string[]> {
