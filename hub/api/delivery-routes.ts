@@ -1,7 +1,7 @@
 import * as schema from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import { checkedName } from "../history/model/input.ts";
-import { Diagnosis, Message, pageOf, PageOptions } from "../history/model/schema.ts";
+import { Diagnosis, Message, pageOf, PageOptions, partialPageOf } from "../history/model/schema.ts";
 import { accountKey, callerKey, personKey } from "./access/caller.ts";
 import { addMessages, addsMessages, namesIn } from "./messages/batches.ts";
 import { coveringOf } from "./people/link-routes.ts";
@@ -108,7 +108,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     summary:
       "Lists an account's failed messages, newest first. A message's content requires permission to read its person",
     query: schema.FailedOptions,
-    response: json(schema.failedPageOf(Message)),
+    response: json(partialPageOf(Message)),
     async handle({ delivery, access, admission, names, query }) {
       const page = await delivery.failed(names.name, query);
       return { ...page, items: page.items.map((message) => access.visible(admission, message)) };
@@ -162,7 +162,7 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     ...READS,
     summary: "Lists an endpoint's failed events. An event's content requires permission to read its person",
     query: schema.FailedOptions,
-    response: json(schema.failedPageOf(schema.FailedEvent)),
+    response: json(partialPageOf(schema.FailedEvent)),
     async handle({ delivery, access, admission, names, query }) {
       const mayRead = (person: string): boolean => admission.caller.may("read", personKey(person));
       const page = await delivery.webhooks.failed(names.name, query, mayRead);

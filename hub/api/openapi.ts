@@ -80,8 +80,8 @@ const NAMED_SCHEMAS = Object.entries({
   TemplatePage: pageOf(history.TemplateInfo),
   AccountPage: pageOf(delivery.AccountInfo),
   EndpointPage: pageOf(delivery.EndpointInfo),
-  FailedMessagePage: pageOf(Message),
-  FailedEventPage: pageOf(delivery.FailedEvent),
+  FailedMessagePage: history.partialPageOf(Message),
+  FailedEventPage: history.partialPageOf(delivery.FailedEvent),
 }).filter(([name]) => /^[A-Z][a-z]/.test(name)) as [string, TSchema][];
 
 export function openApiDocument(routes: readonly Route[]): object {

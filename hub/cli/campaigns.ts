@@ -4,8 +4,8 @@ import { examples, print } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
 import type { Hub } from "../client/hub.ts";
 import type { CampaignInfo } from "../delivery/campaign-schema.ts";
-import type { FailedPage } from "../delivery/schema.ts";
 import { missingField, type MissingPerson } from "../history/model/partial.ts";
+import type { Page } from "../history/model/schema.ts";
 import { clientCommand, type ClientFlags, withHub } from "./client.ts";
 import { formatTable, oneLine, warnOfMissing } from "./format.ts";
 import { repeatable, TEXT } from "./options.ts";
@@ -61,10 +61,7 @@ function checked(name: string): string {
   return name;
 }
 
-function all<Item>(
-  flags: ClientFlags,
-  read: (hub: Hub, cursor?: string) => Promise<FailedPage<Item>>,
-): Promise<FailedPage<Item>> {
+function all<Item>(flags: ClientFlags, read: (hub: Hub, cursor?: string) => Promise<Page<Item>>): Promise<Page<Item>> {
   return withHub(flags, async (hub) => {
     const items: Item[] = [];
     const missing: MissingPerson[] = [];

@@ -10,7 +10,6 @@ export type {
   EndpointRequest,
   FailedEvent,
   FailedOptions,
-  FailedPage,
   RetryReport,
   SendRequest,
   TypingRequest,

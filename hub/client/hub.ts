@@ -125,7 +125,7 @@ export class Hub extends HistoryMethods {
   }
 
   /** Returns a page of a campaign's failed messages. */
-  listCampaignFailures(name: string, options?: delivery.FailedOptions): Promise<delivery.FailedPage<schema.Message>> {
+  listCampaignFailures(name: string, options?: delivery.FailedOptions): Promise<schema.Page<schema.Message>> {
     return this.#get(`${CAMPAIGN}/failed`, { name }, options);
   }
 
@@ -211,7 +211,7 @@ export class Hub extends HistoryMethods {
   }
 
   /** Returns a page of an account's failed messages, newest first. */
-  listFailedMessages(account: string, options?: delivery.FailedOptions): Promise<delivery.FailedPage<schema.Message>> {
+  listFailedMessages(account: string, options?: delivery.FailedOptions): Promise<schema.Page<schema.Message>> {
     return this.#get(`${ACCOUNT}/failed`, { name: account }, options);
   }
 
@@ -243,7 +243,7 @@ export class Hub extends HistoryMethods {
   }
 
   /** Returns a page of an endpoint's failed events. */
-  listFailed(endpoint: string, options?: delivery.FailedOptions): Promise<delivery.FailedPage<delivery.FailedEvent>> {
+  listFailed(endpoint: string, options?: delivery.FailedOptions): Promise<schema.Page<delivery.FailedEvent>> {
     return this.#get(`${ENDPOINT}/failed`, { name: endpoint }, options);
   }
 

@@ -1,6 +1,5 @@
 import { ignore } from "../../common/concurrency.ts";
 import { ConcordError, invalidArgument } from "../../common/errors.ts";
-import { warnOnce } from "../../node/client/store/warnings.ts";
 import type { ContextRequest, LeasedTurn, ReplyRequest } from "../delivery/turn-schema.ts";
 import { pumpChunks } from "../history/client/stream.ts";
 import type { Message } from "../history/model/schema.ts";
@@ -101,10 +100,7 @@ export class Attempt {
     const { lease, signal } = this.turn;
     if (typeof (options ?? {}) !== "object")
       throw invalidArgument("modelMessages takes options, such as { limit: 20 }");
-    const { items, missing } = await this.#checked(
-      this.#hub.context(this.#endpoint, { ...options, lease }, { signal }),
-    );
-    if (missing !== undefined) warnOnce(`The context lacks a linked history. ${missing[0]?.message}`);
+    const { items } = await this.#checked(this.#hub.context(this.#endpoint, { ...options, lease }, { signal }));
     return items.flatMap(({ role, text, pictures }): ModelMessage[] => {
       // The AI SDK takes instructions only from the program, and rejects a system message in the conversation.
       if (role === "system") return [];

@@ -6,7 +6,14 @@ import type { Logger } from "../../common/observability/log.ts";
 import { gathered } from "../cluster/hubs.ts";
 import { within } from "../../common/timers.ts";
 import type { Connector, Hook } from "../connectors/connector.ts";
-import { type Appended, type Engine, type FeedItem, isStoreFull, type Message } from "../history/internal.ts";
+import {
+  type Appended,
+  type Engine,
+  type FeedItem,
+  isStoreFull,
+  type Message,
+  type Page,
+} from "../history/internal.ts";
 import { ignore } from "../../common/concurrency.ts";
 import { Outbox, type SendOptions } from "./send/outbox.ts";
 import { Accounts } from "./accounts/accounts.ts";
@@ -31,7 +38,7 @@ import type { Health } from "./queue/queue.ts";
 import { Queues } from "./queue/queues.ts";
 import { Capacity, type Space } from "./queue/capacity.ts";
 import type { Scope } from "./registry/registry.ts";
-import { DELIVERY_LIMITS, type FailedOptions, type FailedPage } from "./schema.ts";
+import { DELIVERY_LIMITS, type FailedOptions } from "./schema.ts";
 import type { Cancels } from "./send/cancels.ts";
 import type { Changes } from "./send/changes.ts";
 import { Sender } from "./send/sender.ts";
@@ -118,7 +125,11 @@ export class Delivery {
     const { ledger } = this.campaigns;
     const survey = (this.#survey = new Survey(
       context,
-      (item) => this.#found(item),
+      async (item, isFromBeforeRestore) => {
+        if (isFromBeforeRestore && item.change.type === "accepted")
+          await this.campaigns.pauseForStranded(item.change.message);
+        this.#found(item);
+      },
       (person) => ledger.findDeleted(person),
       this.#stopping.signal,
     ));
@@ -241,7 +252,7 @@ export class Delivery {
   }
 
   /** Lists an account's failed messages of the last week, newest first. */
-  async failed(name: string, options: FailedOptions = {}): Promise<FailedPage<Message>> {
+  async failed(name: string, options: FailedOptions = {}): Promise<Page<Message>> {
     return listFailed(this.#context, this.accounts.require(name).name, options);
   }
 

@@ -1,4 +1,4 @@
-import { type Static, type TSchema, Type } from "typebox";
+import { type Static, Type } from "typebox";
 import {
   callerFields,
   channelFields,
@@ -7,12 +7,9 @@ import {
   MESSAGE_EVENT_TYPES,
   MessageEvent,
   MISSING,
-  type MissingPerson,
   name,
   NewChoice,
-  type Page,
   optional,
-  pageOf,
   PageOptions,
   PARTIAL,
   text,
@@ -177,6 +174,3 @@ export type RetryReport = Static<typeof RetryReport>;
 
 export const FailedOptions = Type.Object({ ...PageOptions.properties, partial: optional(PARTIAL) }, CLOSED);
 export type FailedOptions = PageOptions & { partial?: boolean | undefined };
-export const failedPageOf = (item: TSchema): TSchema =>
-  Type.Object({ ...pageOf(item).properties, missing: optional(MISSING) });
-export type FailedPage<Item> = Page<Item> & { missing?: MissingPerson[] };

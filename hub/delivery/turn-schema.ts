@@ -3,8 +3,6 @@ import {
   CLOSED,
   count,
   LINKED,
-  MISSING,
-  PARTIAL,
   Message,
   MESSAGE_EVENT_TYPES,
   MessagePatch,
@@ -96,7 +94,6 @@ export const ContextRequest = Type.Object(
       Type.Integer({ minimum: 1, maximum: 1000, description: "About how many messages. The default is 50." }),
     ),
     linked: optional(LINKED),
-    partial: optional(PARTIAL),
   },
   CLOSED,
 );
@@ -111,6 +108,5 @@ export const TurnContext = Type.Object({
     }),
     { description: "The conversation as a model should see it, oldest first. It ends with the turn's messages." },
   ),
-  missing: optional(MISSING),
 });
 export type TurnContext = Static<typeof TurnContext>;

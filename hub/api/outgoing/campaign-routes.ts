@@ -1,7 +1,7 @@
 import { CampaignInfo, CampaignRetry } from "../../delivery/campaign-schema.ts";
-import { FailedOptions, failedPageOf, RetryReport } from "../../delivery/schema.ts";
+import { FailedOptions, RetryReport } from "../../delivery/schema.ts";
 import { checkedName } from "../../history/model/input.ts";
-import { Message, pageOf, PageOptions } from "../../history/model/schema.ts";
+import { Message, pageOf, PageOptions, partialPageOf } from "../../history/model/schema.ts";
 import type { Admission } from "../access/access.ts";
 import { accountKey, ADMIN_KEY } from "../access/caller.ts";
 import { namesIn } from "../messages/batches.ts";
@@ -77,7 +77,7 @@ export const CAMPAIGN_ROUTES: readonly Route[] = [
     ...READS,
     summary: "Lists a campaign's failed messages. A message's content requires permission to read its person",
     query: FailedOptions,
-    response: json(failedPageOf(Message)),
+    response: json(partialPageOf(Message)),
     async handle(call) {
       const page = await call.delivery.campaigns.failed(await permitted(call, call.names.name), call.query);
       return { ...page, items: page.items.map((message) => call.access.visible(call.admission, message)) };

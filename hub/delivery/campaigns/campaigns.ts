@@ -22,7 +22,7 @@ import { type CampaignInfo, CampaignRetry } from "../campaign-schema.ts";
 import { type Context, rowFor } from "../context.ts";
 import { commitStep } from "../progress.ts";
 import { pagesBelow } from "../queue/rows.ts";
-import { DELIVERY_LIMITS, type FailedOptions, type FailedPage, type RetryReport } from "../schema.ts";
+import { DELIVERY_LIMITS, type FailedOptions, type RetryReport } from "../schema.ts";
 import { isCancellation } from "../send/cancels.ts";
 import { failedMessagesBelow, leavingOut } from "../send/failed-messages.ts";
 import { checkShelves } from "../send/outbox.ts";
@@ -41,7 +41,7 @@ const HELD_BACK_MS = 86_400_000;
 const RETRYABLE: readonly string[] = FAILURE_REASONS.filter((reason) => reason !== "cancelled");
 
 interface Retried extends Failed {
-  /** A later time before which the message must not be sent. */
+  /** A later time before which the message must not be sent. An owner of 0.3.0 ignores it. */
   readonly notBeforeMs?: number | undefined;
 }
 
@@ -56,7 +56,7 @@ export class Campaigns {
   readonly ledger: Ledger;
   readonly #context: Context;
   readonly #syncAtOwner: AtOwner<Sync, void>;
-  readonly #retry: ForPerson<Retried, boolean>;
+  readonly #retry: ForPerson<Retried, boolean | "delayed">;
 
   /** @param settled - applies the new state of a campaign to the queues, and waits for its running calls */
   constructor(context: Context, settled: (id: string) => Promise<unknown>) {
@@ -131,24 +131,39 @@ export class Campaigns {
 
   /** Pauses the campaigns that a restore holds if messages wait in them, and releases the others. One hub does this. */
   async reviewHeld(): Promise<void> {
-    const { campaigns, engine, logger } = this.#context;
+    const { campaigns, engine } = this.#context;
     const held = campaigns.all().filter(([id, { isRemoved }]) => isRemoved !== true && campaigns.isHeld(id));
     if (held.length === 0 || !engine.hubs.owns(engine.hubs.partitionOfName("campaigns"))) return;
     await this.#sync();
     let paused = 0;
     for (const [id] of held) {
       const state = ((await this.ledger.total(id)).counts.accepted ?? 0) > 0 ? "paused" : "active";
-      const { restoredAt } = engine;
-      await campaigns.change(id, (old) => (old && campaigns.isHeld(id) ? { ...old, state, restoredAt } : old));
+      const review = { state, restoredAt: engine.restoredAt, ...(state === "active" && { resumedMs: 0 }) } as const;
+      await campaigns.change(id, (old) => (old && campaigns.isHeld(id) ? { ...old, ...review } : old));
       paused += Number(state === "paused");
     }
+    this.#warnOfPauses(paused);
+  }
+
+  /** Pauses a campaign that `reviewHeld` has released before this waiting message was found. */
+  async pauseForStranded({ campaign: name }: Message): Promise<void> {
+    const { campaigns } = this.#context;
+    if (name === undefined) return;
+    const id = campaigns.idOf(name);
+    const isReleased = (): boolean => campaigns.stateOf(id) === "active" && campaigns.resumedMsOf(id) === 0;
+    if (!isReleased()) return;
+    await campaigns.change(id, (old) => (old && isReleased() ? { ...old, state: "paused" } : old));
+    this.#warnOfPauses(1);
+  }
+
+  #warnOfPauses(count: number): void {
     const message =
       'The restore has paused campaigns. Find them with "concord hub campaign list", and resume or cancel them';
-    if (paused > 0) logger.warn(message, { event: "campaign.paused_by_restore", count: paused });
+    if (count > 0) this.#context.logger.warn(message, { event: "campaign.paused_by_restore", count });
   }
 
   /** Returns a page of the failed messages, in no particular order. */
-  async failed(name: string, options: FailedOptions = {}): Promise<FailedPage<Message>> {
+  async failed(name: string, options: FailedOptions = {}): Promise<Page<Message>> {
     const context = this.#context;
     await this.#require(name);
     await this.#sync();
@@ -171,9 +186,9 @@ export class Campaigns {
       const allowedMs = failed.reason === "held_back" ? (await this.ledger.failedMsOf(failed)) + HELD_BACK_MS : 0;
       const notBeforeMs = allowedMs > Date.now() ? allowedMs : undefined;
       const done = this.#retry(failed.pseudonym, { ...failed, notBeforeMs });
-      if (!(await done.catch(leavingOut(this.#context, missing, failed.pseudonym)))) return;
-      retried += 1;
-      if (notBeforeMs !== undefined) delayed += 1;
+      const result = await done.catch(leavingOut(this.#context, missing, failed.pseudonym));
+      if (result) retried += 1;
+      if (result === "delayed") delayed += 1;
     };
     for await (const rows of pagesBelow(store, this.ledger.failedPrefix(campaigns.idOf(name)), { limit: RETRIES })) {
       const due = rows.map((row) => row.json() as Failed).filter(({ reason }) => wanted.has(reason));
@@ -230,7 +245,7 @@ export class Campaigns {
 }
 
 /** Returns whether the message waits again. The caller holds the person's lock. */
-async function retry(context: Context, person: Person, failed: Retried): Promise<boolean> {
+async function retry(context: Context, person: Person, failed: Retried): Promise<boolean | "delayed"> {
   const row = await rowFor(person, failed);
   if (row?.status !== "failed") return false;
   const { error, channelId: _, sent: __, ...message } = messageOf(row);
@@ -247,5 +262,5 @@ async function retry(context: Context, person: Person, failed: Retried): Promise
   const startMs = Math.max(Date.now(), Date.parse(message.sendAt ?? message.time));
   const expires = isoTime(startMs + 1000 * DELIVERY_LIMITS.ttlSeconds);
   commitStep(person, row, { type: "accepted", message: { ...message, status: "accepted", expires } });
-  return true;
+  return failed.notBeforeMs === undefined || "delayed";
 }

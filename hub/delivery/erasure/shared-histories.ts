@@ -6,8 +6,8 @@ import {
   type Extent,
   type Forgotten,
   type ForPerson,
-  isDamaged,
   isLive,
+  isUnreadable,
   type Message,
   messageOf,
   type Person,
@@ -20,6 +20,7 @@ import type { Backlog, Changed } from "../queue/backlog.ts";
 import { editFailed, editWaiting } from "./events.ts";
 import { extentKeyOf, lastErasedIn, Mentions, type Wanted } from "./mentions.ts";
 import { readableBlocks } from "../restore/rows.ts";
+import { unsurveyed } from "../restore/survey.ts";
 
 const ACCOUNT = "account:";
 /** Only a message with one of these fields can name someone other than the owner of its history. */
@@ -99,6 +100,13 @@ export class SharedHistories {
     const mentions = new Mentions(engine, wanted);
     const [events, damaged, extent]: [string[], string[], Record<string, number>] = [[], [], {}];
     let total = 0;
+    // Each of these may be a group chat that is not listed yet, so the search must be repeated after its repair.
+    for (const pseudonym of await unsurveyed(this.#context)) {
+      const key = await engine.keyOf(pseudonym).catch(ignore);
+      if (key === undefined || !this.#mayName(key.name, wanted) || lastErasedIn(key, wanted) === 0) continue;
+      damaged.push(pseudonym);
+      extent[extentKeyOf(key)] = wanted.otherwise ?? 0;
+    }
     await mapInParallel(await store.list({ prefix: this.#prefix }), async (row) => {
       const pseudonym = row.text();
       try {
@@ -123,7 +131,7 @@ export class SharedHistories {
         if (isInJournal) partitions.add(engine.hubs.partitionOf(pseudonym));
       } catch (error) {
         // One damaged history must not keep everyone from being erased.
-        if (!isDamaged(error)) throw error;
+        if (!isUnreadable(error)) throw error;
         damaged.push(pseudonym);
         extent[extentKeyOf({ id: row.key.slice(this.#prefix.length) })] = wanted.otherwise ?? 0;
       }

@@ -1,7 +1,6 @@
 import { BlockList, isIP } from "node:net";
 import { invalidArgument } from "../../../common/errors.ts";
-import { LOOKUPS } from "./lookups.ts";
-import { UnreachableError } from "./unreachable-error.ts";
+import { LOOKUPS, UnreachableError } from "./lookups.ts";
 
 export interface AddressOptions {
   /** Private addresses, CIDR ranges and host names that the hub may call. `*.example.com` is any subdomain. */

@@ -1,8 +1,8 @@
 import { maxHeaderSize } from "node:http";
 import type { Agent } from "undici";
 import { codeOf, type Connections } from "./connections.ts";
+import { UnreachableError } from "./lookups.ts";
 import { normalizeResponses, ProtocolError } from "./response-normalizer.ts";
-import { UnreachableError } from "./unreachable-error.ts";
 
 /** The size limit for the head of a response. */
 export const HEAD_BYTES = 4 * maxHeaderSize;

@@ -5,9 +5,8 @@ import { connect as connectTls } from "node:tls";
 import { LRUCache } from "lru-cache";
 import { ignore } from "../../../common/concurrency.ts";
 import { type AddressGuard, hostOf } from "./addresses.ts";
-import { LOOKUPS } from "./lookups.ts";
+import { LOOKUPS, UnreachableError } from "./lookups.ts";
 import { type Proxy, usesProxy } from "./proxy.ts";
-import { UnreachableError } from "./unreachable-error.ts";
 
 /** The time for opening a connection or a tunnel. TLS has the same time again. */
 const CONNECT_MS = 10_000;

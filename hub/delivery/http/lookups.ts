@@ -1,11 +1,13 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { LRUCache } from "lru-cache";
-import { UnreachableError } from "./unreachable-error.ts";
 
 /** How long a caller waits for a lookup. The lookup itself cannot be canceled. */
 const WAIT_MS = 10_000;
 const REMEMBERED_NAMES = 10_000;
+
+/** A host was not called. The message continues a sentence that starts with the host, and holds no secret. */
+export class UnreachableError extends Error {}
 
 /**
  * Resolves names with the system's resolver, so that `/etc/hosts` and search domains apply. It has only a few threads,

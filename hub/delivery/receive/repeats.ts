@@ -1,5 +1,5 @@
 import type { ChannelEvent } from "../../connectors/connector.ts";
-import type { Engine, Person, Sighting } from "../../history/internal.ts";
+import type { Engine, PersonKey, Sighting } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { plainWords } from "../accounts/words.ts";
 import { timeOf } from "../storable.ts";
@@ -23,7 +23,7 @@ export function sightingOf(account: string, event: ChannelEvent): Sighting {
 export function isErasedRepeat(
   { erasures }: Engine,
   account: ActiveAccount,
-  person: Person,
+  person: { readonly pseudonym: string; readonly key: Pick<PersonKey, "id"> | undefined },
   event: ChannelEvent,
 ): boolean {
   const { repeats } = erasures;

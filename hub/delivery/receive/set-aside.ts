@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { ChannelEvent } from "../../connectors/connector.ts";
-import { isUnreadable, type Person } from "../../history/internal.ts";
+import { isUnreadable, type Person, type PersonKey } from "../../history/internal.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import type { Context } from "../context.ts";
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
@@ -8,6 +8,7 @@ import { bytesOf } from "../queue/capacity.ts";
 import { type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { parseReference } from "../reference.ts";
 import { Conversation } from "./conversation.ts";
+import { isErasedRepeat } from "./repeats.ts";
 
 /** An event must fit into a row of the store. */
 const EVENT_BYTES = 512 * 1024;
@@ -17,6 +18,11 @@ const ACCOUNT_BYTES = 64 * 1024 ** 2;
 const LONGEST_PAUSE = 30;
 const HOLD = "set aside";
 const BEHIND = new ConcordError("CONCORD_STORAGE_DAMAGED", "Earlier events of the person wait for a repair");
+/** Stands for the id of a history whose key cannot be decrypted. */
+const ANY_HISTORY = "";
+
+const isFor = ({ personId }: Pick<Task, "personId">, key: PersonKey | undefined): key is PersonKey =>
+  key !== undefined && (personId === key.id || personId === ANY_HISTORY);
 
 /**
  * Keeps the events of a person whose history cannot be read, so that their poll or hook can be confirmed (adr/0052).
@@ -36,7 +42,7 @@ export class SetAside {
   /** Throws an error for `add` if earlier events of the person are waiting, so that no new one overtakes them. */
   checkNoneWaits(account: string, { pseudonym, key }: Person): void {
     const newest = this.#queueOf(account).newestOf(pseudonym);
-    if (newest?.isSetAside === true && newest.personId === key?.id) throw BEHIND;
+    if (newest?.isSetAside === true && isFor(newest, key)) throw BEHIND;
   }
 
   /**
@@ -44,10 +50,15 @@ export class SetAside {
    *
    * @param cause - is thrown again unless it concerns the person's files and the events fit
    */
-  async add(account: ActiveAccount, pseudonym: string, events: readonly ChannelEvent[], cause: unknown): Promise<void> {
+  async add(account: ActiveAccount, pseudonym: string, given: readonly ChannelEvent[], cause: unknown): Promise<void> {
     const { engine, queues, backlogs, capacity } = this.#context;
-    const key = isUnreadable(cause) ? await engine.keyOf(pseudonym) : undefined;
+    if (!isUnreadable(cause)) throw cause;
+    const key = await engine.keyOf(pseudonym).catch((error: unknown) => {
+      if (!isUnreadable(error)) throw error;
+      return { id: ANY_HISTORY };
+    });
     if (key === undefined) throw cause;
+    const events = given.filter((event) => !isErasedRepeat(engine, account, { pseudonym, key }, event));
     const holdsBulk = !(await this.#applyRefusals(account, pseudonym, key.id, events));
     const fields = { personId: key.id, isSetAside: true, holdsBulk };
     const tasks = events.map((event) => ({ ...this.#taskFor(account.name, pseudonym, event), ...fields }));
@@ -73,7 +84,7 @@ export class SetAside {
     const { engine, backlogs, logger, times } = this.#context;
     try {
       await engine.runner.write(task.pseudonym, async (person) => {
-        if (person.key?.id !== task.personId || backlogs.of(task.pseudonym).isDropped(task)) return;
+        if (!isFor(task, person.key) || backlogs.of(task.pseudonym).isDropped(task)) return;
         const reference = "reference" in event ? parseReference(event.reference) : undefined;
         // An opt-out by request has no time, and may be newer than an opt-in that has waited for days.
         const isRequested = person.key.profile.optedOut === "request";
@@ -118,7 +129,7 @@ export class SetAside {
   ): Promise<boolean> {
     try {
       await this.#context.engine.runner.write(pseudonym, async (person) => {
-        if (person.key?.id !== personId) return;
+        if (!isFor({ personId }, person.key)) return;
         const conversation = new Conversation(person, person.key.name, account);
         for (const event of events) await conversation.applyRefusal(event);
       });

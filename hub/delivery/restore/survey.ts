@@ -2,24 +2,33 @@ import { op } from "../../../node/client/store/operations.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { isMoved, writeAsOwner } from "../../cluster/ownership.ts";
-import { commitPatch, isDamaged, messageOf, type Person, type Row, rowAt } from "../../history/internal.ts";
+import { commitPatch, isUnreadable, messageOf, type Person, type Row, rowAt } from "../../history/internal.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { channelOf } from "../accounts/address-resolver.ts";
 import type { Context } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
-import { pagesBelow } from "../queue/rows.ts";
 import { readableBlocks } from "./rows.ts";
+
+type Found = (item: Changed, isFromBeforeRestore: boolean) => Promise<void>;
+
+const unreadPrefix = ({ prefix }: Context): string => `${prefix}unsurveyed/`;
+
+/** Returns the pseudonyms of the histories that the survey could not read completely. */
+export async function unsurveyed(context: Context): Promise<string[]> {
+  const prefix = unreadPrefix(context);
+  return (await context.store.list({ prefix })).map(({ key }) => key.slice(prefix.length));
+}
 
 /**
  * Reads every history once after a restore, and once after an upgrade from 0.2.0. The files can then have messages of
  * which the store knows nothing: they wait in no queue, stay open, or belong to a group chat that is not listed.
  *
- * A row for each partition records the restore after which it was read. A history with a damaged file gets a row of its
- * own, and is read again until the file has been repaired.
+ * A row for each partition records the restore after which it was read. A history that cannot be read gets a row of its
+ * own, and is read again until it has been repaired.
  */
 export class Survey {
   readonly #context: Context;
-  readonly #found: (item: Changed) => void;
+  readonly #found: Found;
   readonly #restored: (person: Person) => Promise<void>;
   readonly #stopping: AbortSignal;
   readonly #probe: (_: undefined) => Promise<void>[];
@@ -33,12 +42,7 @@ export class Survey {
    * @param found - gets each message as if it had just reached its present state
    * @param restored - gets each person whose messages have been read after a restore
    */
-  constructor(
-    context: Context,
-    found: (item: Changed) => void,
-    restored: (person: Person) => Promise<void>,
-    stopping: AbortSignal,
-  ) {
+  constructor(context: Context, found: Found, restored: (person: Person) => Promise<void>, stopping: AbortSignal) {
     this.#restored = restored;
     this.#context = context;
     this.#found = found;
@@ -51,17 +55,15 @@ export class Survey {
     return this.#running.run(() => this.#run());
   }
 
-  /** Reads the histories of this hub again that had a damaged file. */
+  /** Reads the histories of this hub again that could not be read. */
   async readRepaired(): Promise<void> {
     const { store, backlogs } = this.#context;
-    for await (const rows of pagesBelow(store, this.#damagedKey("")))
-      for (const { key } of rows) {
-        const pseudonym = key.slice(this.#damagedKey("").length);
-        const backlog = this.#stopping.aborted ? undefined : backlogs.find(pseudonym);
-        if (backlog === undefined || !(await this.#read(pseudonym).catch(() => false))) continue;
-        await backlog.checkpoint();
-        await writeAsOwner(store, backlog.claim, [op.delete(key)]);
-      }
+    for (const pseudonym of await unsurveyed(this.#context)) {
+      const backlog = this.#stopping.aborted ? undefined : backlogs.find(pseudonym);
+      if (backlog === undefined || !(await this.#read(pseudonym).catch(() => false))) continue;
+      await backlog.checkpoint();
+      await writeAsOwner(store, backlog.claim, [op.delete(unreadPrefix(this.#context) + pseudonym)]);
+    }
   }
 
   /** Resolves when a partition has been read. */
@@ -96,10 +98,6 @@ export class Survey {
     return `${this.#context.prefix}surveyed/${this.#context.engine.hubs.ownership.partitions}/${claim.number}`;
   }
 
-  #damagedKey(pseudonym: string): string {
-    return `${this.#context.prefix}unsurveyed/${pseudonym}`;
-  }
-
   async #run(): Promise<void> {
     const { engine, backlogs, store } = this.#context;
     const { restoredAt } = engine;
@@ -109,39 +107,35 @@ export class Survey {
     if (due.size === 0) return;
     // A hub of 0.2.0 could take a partition afterwards, and would not list new group chats.
     if ((await Promise.allSettled(this.#probe(undefined))).some(({ status }) => status === "rejected")) return;
-    const unfinished = new Set<Backlog | undefined>();
-    let failure: Error | undefined;
     try {
       await engine.forEachPseudonym(async (pseudonym) => {
         this.#stopping.throwIfAborted();
         const backlog = backlogs.find(pseudonym);
         if (!due.has(backlog)) return;
         try {
-          if (!(await this.#read(pseudonym))) await store.put(this.#damagedKey(pseudonym), "");
+          if (!(await this.#read(pseudonym))) await store.put(unreadPrefix(this.#context) + pseudonym, "");
         } catch (error) {
-          // The other histories are still read, but an erasure must not rely on this partition yet.
-          unfinished.add(backlog);
-          if (!isMoved(error)) failure ??= error as Error;
+          if (!isMoved(error)) throw error;
+          due.delete(backlog);
         }
       });
-      for (const backlog of backlogs.all().filter((each) => due.has(each) && !unfinished.has(each))) {
+      for (const backlog of backlogs.all().filter((each) => due.has(each))) {
         await backlog.checkpoint();
         await writeAsOwner(store, backlog.claim, [op.put(this.#keyOf(backlog), String(restoredAt))]);
         this.#done.set(backlog, restoredAt);
         this.#early.delete(backlog);
       }
-      if (failure !== undefined) throw failure;
     } catch (error) {
       if (!this.#stopping.aborted && !isMoved(error)) throw error;
     }
   }
 
-  /** Returns false if damage has kept a part of the history from being read. */
+  /** Returns false if a part of the history cannot be read. */
   async #read(pseudonym: string): Promise<boolean> {
     let isComplete = true;
     const skipped = (): void => void (isComplete = false);
     await this.#readIntact(pseudonym, skipped).catch((error: unknown) => {
-      if (!isDamaged(error)) throw error;
+      if (!isUnreadable(error)) throw error;
       skipped();
     });
     return isComplete;
@@ -158,7 +152,7 @@ export class Survey {
           if (row.status === "open" && !person.tail.open.has(row.position)) await this.#interrupt(person, row);
           // A deleted message has an account only while it waits to be deleted on its channel.
           else if (person.key?.id === personId && row.json.includes('"account":'))
-            this.#found({ pseudonym, personId, change: changeFor(row) });
+            await this.#found({ pseudonym, personId, change: changeFor(row) }, row.changed <= engine.restoredAt);
           await personSlice("survey");
         }
       if (engine.restoredAt !== 0) await this.#restored(person);

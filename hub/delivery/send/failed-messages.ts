@@ -7,11 +7,12 @@ import {
   messageOf,
   missingField,
   type MissingPerson,
+  type Page,
 } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
 import { decodeTask, encodeTask, type Task, taskFor } from "../queue/backlog.ts";
 import { type Context, newestFirst, pointerTo } from "../context.ts";
-import { FailedOptions, type FailedPage } from "../schema.ts";
+import { FailedOptions } from "../schema.ts";
 
 // Each account has a list of its failed messages. The rows point to the messages, so they reveal nothing.
 
@@ -34,15 +35,11 @@ export function noteFailure(context: Context, item: FeedItem): void {
  * Returns a page of an account's failed messages. Those that have been delivered or deleted since are left out, so a
  * page can be shorter than its limit.
  */
-export const listFailed = (context: Context, account: string, options: FailedOptions): Promise<FailedPage<Message>> =>
+export const listFailed = (context: Context, account: string, options: FailedOptions): Promise<Page<Message>> =>
   failedMessagesBelow(context, prefixOf(context, account), options);
 
 /** Returns a page of the messages that the rows below a prefix point to, if they are still failed. */
-export const failedMessagesBelow = (
-  context: Context,
-  prefix: string,
-  options: FailedOptions,
-): Promise<FailedPage<Message>> =>
+export const failedMessagesBelow = (context: Context, prefix: string, options: FailedOptions): Promise<Page<Message>> =>
   pageOfFailures(context, prefix, options, async (task) => {
     const row = await context.findRow(task.pseudonym, pointerTo(task));
     return row?.status === "failed" ? [messageOf(row)] : [];
@@ -68,7 +65,7 @@ export async function pageOfFailures<Item>(
   prefix: string,
   options: FailedOptions,
   itemsOf: (task: Task) => Promise<Item[]>,
-): Promise<FailedPage<Item>> {
+): Promise<Page<Item>> {
   const { limit = PAGE_ITEMS, cursor = "", partial = false } = checked("options", FailedOptions, options);
   // With a full store, the rows that have been saved are better than an error.
   await context.checkpointAll().catch((error: unknown) => {

@@ -13,7 +13,6 @@ import {
   idOfKey,
   isLive,
   isNotFound,
-  isUnreadable,
   type Message,
   type MessageInput,
   type Person,
@@ -146,12 +145,9 @@ export class Outbox {
     };
     const checks = groups.length > 1 || rejections.length > 0 ? await appendAll(true) : [];
     for (const [number, check] of checks.entries()) {
-      const entries = groups[number]?.[1] ?? [];
-      const [entry, another] = entries;
-      if (check.status === "rejected" && isUnreadable(check.reason))
-        rejections.push(...entries.flatMap(({ at }) => rejectionsIn(check.reason, at)));
+      const [entry, another] = groups[number]?.[1] ?? [];
       // An invalid entry is reported even if another one would have to wait.
-      else if (check.status === "rejected" && (rejections.length === 0 || isInvalid(check.reason)))
+      if (check.status === "rejected" && (rejections.length === 0 || isInvalid(check.reason)))
         rejections.push(...rejectionsIn(check.reason, another === undefined ? entry?.at : undefined));
     }
     throwIfRejected(rejections);

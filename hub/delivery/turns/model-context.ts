@@ -6,7 +6,6 @@ import {
   isPersonsOwn,
   type Message,
   messageOf,
-  type MissingPerson,
   newestRows,
   type Person,
 } from "../../history/internal.ts";
@@ -85,23 +84,18 @@ export async function selectMessages(
   return selected;
 }
 
-/**
- * Merges the newest messages of linked histories into a selection by time, without their pictures.
- *
- * @param missing - collects the histories that cannot be read. Without it, they fail the call
- */
+/** Merges the newest messages of linked histories into a selection by time, without their pictures. */
 export async function withLinked(
   context: Context,
   own: readonly Selected[],
   limit: number,
   mayRead: ((person: string) => boolean) | undefined,
-  missing: MissingPerson[] | undefined,
 ): Promise<readonly Selected[]> {
   const { links, linkedPages } = context.engine;
   const [newest] = own;
   // An answer in a group chat must not draw on what a member has said elsewhere.
   if (newest?.turn !== "direct") return own;
-  const members = (await links.groupOf(newest.message.person, mayRead, missing)).slice(1);
+  const members = await links.readable(newest.message.person, mayRead);
   if (members.length === 0) return own;
   const merged = own.filter(({ turn }) => turn !== undefined);
   const earlier = own.slice(merged.length).reverse();
@@ -113,7 +107,7 @@ export async function withLinked(
   const addOwnSince = (time: string): void => {
     while (!isFull() && (earlier.at(-1)?.message.time ?? "") > time) merged.push(...earlier.splice(-1));
   };
-  for await (const row of linkedPages.newest(members, "messages", { limit, missing })) {
+  for await (const row of linkedPages.newest(members, "messages", { limit })) {
     const stored = messageOf(row);
     addOwnSince(stored.time);
     if (isFull() || (searched += 1) > SEARCHED_ROWS || characters > CONTEXT_CHARACTERS) break;

@@ -8,7 +8,6 @@ import {
   checkedFields,
   type FeedItem,
   type Message,
-  missingField,
   withoutContent,
   withRole,
 } from "../../history/internal.ts";
@@ -126,11 +125,12 @@ export class Turns implements PulledStep {
 
   /** @param mayRead - tells which linked histories the worker may read. A lease grants only its own conversation */
   async context(name: string, given: unknown, mayRead?: (person: string) => boolean): Promise<schema.TurnContext> {
-    const { linked, partial, lease, limit = DEFAULT_CONTEXT } = checked("request", schema.ContextRequest, given);
+    const { linked, lease, limit = DEFAULT_CONTEXT } = checked("request", schema.ContextRequest, given);
     const own = await this.#select(this.#partitionOf(lease), { name, lease, limit });
-    const missing = partial === true ? [] : undefined;
-    const selected = linked === true ? await withLinked(this.#context, own, limit, mayRead, missing) : own;
-    return { ...(await contextOf(this.#context.engine, selected)), ...missingField(missing) };
+    return contextOf(
+      this.#context.engine,
+      linked === true ? await withLinked(this.#context, own, limit, mayRead) : own,
+    );
   }
 
   wants({ name, types }: Endpoint, { personId, change }: FeedItem): boolean {

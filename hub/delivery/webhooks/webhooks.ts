@@ -13,6 +13,7 @@ import {
   encrypt,
   type FeedItem,
   type MessageEvent,
+  type Page,
   withRole,
 } from "../../history/internal.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
@@ -25,7 +26,7 @@ import { type Endpoint, type Endpoints, GONE } from "./endpoints.ts";
 import { pageOfFailures } from "../send/failed-messages.ts";
 import { type Attempt, DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { bytesOf } from "../queue/capacity.ts";
-import { type FailedEvent, type FailedOptions, type FailedPage, RetryRequest, type RetryReport } from "../schema.ts";
+import { type FailedEvent, type FailedOptions, RetryRequest, type RetryReport } from "../schema.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
@@ -183,7 +184,7 @@ export class Webhooks {
     name: string,
     options: FailedOptions = {},
     mayRead?: (person: string) => boolean,
-  ): Promise<FailedPage<FailedEvent>> {
+  ): Promise<Page<FailedEvent>> {
     this.#endpoints.require(name);
     return pageOfFailures(this.#context, this.#failedPrefix(name), options, async (task: FailedTask) => {
       const event = await this.eventOf(task);

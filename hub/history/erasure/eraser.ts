@@ -1,6 +1,7 @@
 import { ignore, mapInParallel, Mutex } from "../../../common/concurrency.ts";
 import { within } from "../../../common/timers.ts";
 import { gathered } from "../../cluster/hubs.ts";
+import { isUnreadable } from "../model/partial.ts";
 import { isLive } from "../model/row.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Groups } from "../partition/groups.ts";
@@ -13,6 +14,7 @@ import type { Forgotten, Removed } from "../partition/services.ts";
 import type { Links } from "../people/links.ts";
 import type { Erasure, Erasures, Request } from "./erasures.ts";
 import type { Flusher } from "../files/flusher.ts";
+import { noteSkippedFiles } from "../files/removal.ts";
 import { type Removal, withoutDigests } from "./records.ts";
 import { Redaction, unreadableFor } from "./redaction.ts";
 import { EVENTS_MAX } from "./repeats.ts";
@@ -66,6 +68,7 @@ export class Eraser {
     this.#redaction = new Redaction(people, runner, flusher, groups);
     this.#damageIn = runner.defineUse("damageIn", async (person, names) => {
       for (const file of person.files) if (names.includes(file.name)) await unreadableFor(person)(file);
+      await noteSkippedFiles(person);
       return damagedFilesOf(person).map(({ name }) => name);
     });
     this.#announce = people.services.hubs.atEach("removal", (removal) => {
@@ -163,7 +166,7 @@ export class Eraser {
   #damageOf(pseudonym: string, names: readonly string[] = []): Promise<string[]> {
     if (this.#people.services.hubs.ownership.olderHubs("0.4.0").length > 0) return Promise.resolve([...names]);
     return this.#damageIn(pseudonym, names).catch((error: unknown) => {
-      if (!isDamaged(error)) throw error;
+      if (!isUnreadable(error)) throw error;
       return [""];
     });
   }

@@ -1,7 +1,7 @@
 import type { Flusher } from "./flusher.ts";
 import { isDamaged } from "../parquet/files.ts";
 import type { Person } from "../partition/person.ts";
-import { blockAt, type FileFilter, summaryOf } from "../partition/reads.ts";
+import { blockAt, damagedFilesOf, type FileFilter, summaryOf } from "../partition/reads.ts";
 import { messageOf, type Row } from "../model/row.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { commitDeletion } from "../partition/writes.ts";
@@ -62,5 +62,23 @@ export async function expire(person: Person, flusher: Flusher): Promise<number> 
     );
   });
   if (expired > 0) await flusher.flush(person);
+  await noteSkippedFiles(person);
   return expired;
+}
+
+/**
+ * Records the damaged files that a removal has skipped. The history then counts as incomplete, so that exports and the
+ * tables of SQL drop their copies of those files, although no message has changed.
+ */
+export function noteSkippedFiles(person: Person): Promise<void> {
+  return person.writing.run(async () => {
+    const { activity, partition } = person;
+    const unread = new Set([...(activity.unread ?? []), ...damagedFilesOf(person).map(({ name }) => name)]);
+    if (unread.size === (activity.unread?.length ?? 0)) return;
+    activity.unread = [...unread];
+    partition.outdated.add(person.pseudonym);
+    await person.keepActivity();
+    partition.fileStates.note(person);
+    await partition.fileStates.saveUnlessFull();
+  });
 }

@@ -35,7 +35,7 @@ export interface Activity {
   /** The fields that must be read from the messages again: all, or those that depend on the newest messages. */
   stale?: "all" | "recent" | undefined;
   messages: number;
-  /** The names of the damaged files without which the activity was built. */
+  /** The names of the damaged files without which the activity was built, or which a removal has skipped. */
   unread?: readonly string[];
   /** The earliest and the latest time of any message. */
   firstMs?: number;

@@ -121,10 +121,6 @@ export class ParquetFiles {
     return this.damaged.has(pathOf(key, name));
   }
 
-  hasKnownDamage({ id }: PersonKey): boolean {
-    return [...this.damaged].some((path) => path.startsWith(messagesFolder(id)));
-  }
-
   write(key: PersonKey, { name }: StoredFile, bytes: Uint8Array): Promise<void> {
     return writeBytes(this.#folder, pathOf(key, name), bytes);
   }

@@ -37,23 +37,16 @@ export async function repairActivity(person: Person): Promise<void> {
     });
 }
 
-/**
- * Like `repairActivity`, but fails while a file is damaged without which the activity was built. Once those files are
- * back, it builds the activity again.
- *
- * @param coversKnown - also fails for the other files in which a read has found damage
- */
-export async function completeActivity(person: Person, coversKnown = false): Promise<void> {
+/** Like `repairActivity`, but fails while a file in `unread` is damaged. Once all are back, it builds the activity again. */
+export async function completeActivity(person: Person): Promise<void> {
   const { files } = person.partition.services;
   await repairActivity(person);
   const { key, activity } = person;
-  if (key === undefined) return;
+  if (key === undefined || activity.unread === undefined) return;
   await consistently(person, async () => {
-    for (const file of person.files.filter(({ isLost }) => !isLost))
-      if (activity.unread?.includes(file.name) === true || (coversKnown && files.isKnownDamaged(key, file)))
-        await files.verified(key, file);
+    for (const file of person.files)
+      if (!file.isLost && activity.unread?.includes(file.name) === true) await files.verified(key, file);
   });
-  if (activity.unread === undefined) return;
   activity.stale = "all";
   person.partition.outdated.add(person.pseudonym);
   return completeActivity(person);

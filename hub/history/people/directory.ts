@@ -204,13 +204,13 @@ export class PeopleDirectory {
 
   /** Describes a person from their key entry alone, if that is known to be current. */
   async #saved(pseudonym: string): Promise<PersonInfo[] | undefined> {
-    const { hubs, keys, files } = this.#people.services;
+    const { hubs, keys } = this.#people.services;
     const partition = this.#people.ifRunning(hubs.partitionOf(pseudonym));
     if (partition?.hasCurrentActivities !== true || partition.peek(pseudonym) !== undefined) return undefined;
     if (partition.outdated.has(pseudonym)) return undefined;
     const key = await keys.find(pseudonym);
     const activity = key?.fileState?.activity;
-    if (key === undefined || activity === undefined || activity.unread || files.hasKnownDamage(key)) return undefined;
+    if (key === undefined || activity === undefined || activity.unread !== undefined) return undefined;
     return [marked(infoFrom(key, activity, activity.changed), key.profile)];
   }
 
@@ -236,7 +236,7 @@ const marked = (info: PersonInfo, { links }: Profile): PersonInfo => (links ? { 
 async function describe(person: Person, wanted?: Wanted): Promise<Described[]> {
   const missing: MissingPerson[] = [];
   const leave = (error: unknown): undefined => leaveOut(missing, person.key?.name, error);
-  await completeActivity(person, wanted?.isForList).catch(leave);
+  await completeActivity(person).catch(leave);
   const info = await infoOf(person);
   const { key, activity } = person;
   if (info === undefined || key === undefined) return [];

@@ -8,7 +8,6 @@ import { locationError } from "../../../common/objects/location.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { SqlResult } from "../../../hub/history/model/schema.ts";
 import { temporaryFolder } from "../../support/folder.ts";
-import { TestDelivery } from "../../support/hub/delivery.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 import { of, openShop } from "../../support/hub/shop.ts";
 
@@ -69,21 +68,6 @@ test("a damaged file fails lists and exports, unless the caller accepts a result
       { missing: BOB },
     ]);
   }
-});
-
-test("a bot's context goes on without a damaged linked history only on request", async () => {
-  const rig = await TestDelivery.open();
-  await fill(rig.engine);
-  await rig.delivery.endpoints.put("bot", { pull: true });
-  await damage(rig.engine, rig.storage.directory);
-  await rig.crash();
-  await rig.receive(rig.channel.hook({ messages: [{ from: "ann", text: "Hello" }] }));
-  await rig.engine.link("shop:ann", "ann");
-  const { turns } = rig.delivery;
-  const request = { lease: (await turns.next("bot", { quietMs: 0, waitMs: 20_000 })).items[0]!.lease, linked: true };
-  await expect(turns.context("bot", request)).rejects.toMatchObject(DAMAGED);
-  const context = await turns.context("bot", { ...request, partial: true });
-  expect(context).toMatchObject({ items: [{ text: "ann" }, { text: "Hello" }], missing: BOB });
 });
 
 test("an entry that was built without a damaged file is named by every list, and completed after the repair", async () => {
@@ -156,6 +140,7 @@ test("every API and command says that a result is incomplete", async () => {
   const [folder, zip] = [temporaryFolder(), join(temporaryFolder(), "bob.zip")];
   const failed = await shop.command("export", "--all", folder);
   expect([failed.status, failed.err]).toEqual([74, expect.stringMatching(/--allow-partial\s+"bob": The file/)]);
+  await engine.delete("bob", "new");
   for (const argv of [
     ["people"],
     ["export", "--all", folder, "--allow-partial"],
@@ -170,6 +155,6 @@ test("every API and command says that a result is incomplete", async () => {
 
   repair();
   const { out } = await shop.command("export", "--all", folder, "--output=json");
-  expect([JSON.parse(out), existsSync(sign)]).toMatchObject([{ updatedPeople: 1, messages: 2 }, false]);
-  expect((await shop.root("POST /v1/sql", TEXTS)).json["rows"]).toHaveLength(3);
+  expect([JSON.parse(out), existsSync(sign)]).toMatchObject([{ updatedPeople: 1, messages: 1 }, false]);
+  expect((await shop.root("POST /v1/sql", TEXTS)).json["rows"]).toHaveLength(2);
 });

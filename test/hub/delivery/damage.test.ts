@@ -37,31 +37,44 @@ const setAsideRows = (rig: TestDelivery) =>
 async function rigWithAnn(limits = {}) {
   const rig = await TestDelivery.open({}, WORDS, {}, limits);
   await write(rig, ["ann", "Hello"]);
-  return { rig, file: await fileOf(rig.engine, rig.storage.directory, "shop:ann") };
+  const file = await fileOf(rig.engine, rig.storage.directory, "shop:ann");
+  return { rig, file: { ...file, ...accessTo(rig, file.id) } };
 }
 
-test("a poll passes a damaged history, whose events survive a crash and arrive in order after the repair", async () => {
+/** Returns functions that make every operation on a history's folder fail, and that end this. */
+const accessTo = ({ storage }: TestDelivery, id: string) => ({
+  deny: (): void => {
+    storage.intercept = (name, perform) =>
+      name.includes(id) ? Promise.reject(new ConcordError("CONCORD_FILE_FAILED")) : perform();
+  },
+  allow: (): void => {
+    storage.intercept = (_, perform) => perform();
+  },
+});
+
+test("a poll passes a key that cannot be decrypted, and the events arrive in order after the repair", async () => {
   const rig = await TestDelivery.open();
   const telegram = await rig.addAccount("bot", new MockTelegram(), WORDS);
   telegram.say("1", "Hello");
   await expect.poll(() => textsOf(rig, "telegram:1")).toEqual(["Hello"]);
-  const file = await fileOf(rig.engine, rig.storage.directory, "telegram:1");
-  await rig.restart(file.damage);
+  const [{ store }, row] = [rig.storage, `hub/data/people/${rig.engine.pseudonymOf("telegram:1")}`];
+  await rig.engine.flush();
+  await rig.restart();
+  const { value } = (await store.read(row))!;
+  await store.put(row, "damaged");
   for (const text of ["A secret", "STOP"]) telegram.say("1", text);
   telegram.say("2", "Hi");
   await expect.poll(() => telegram.updates).toEqual([]);
   await rig.crash();
 
   expect(await textsOf(rig, "telegram:2")).toEqual(["Hi"]);
-  const problem = expect.stringMatching(`^Events from 1 person wait .*${file.id}`) as string;
+  const problem = expect.stringMatching("^Events from 1 person wait .* cannot be decrypted") as string;
   await expect.poll(() => rig.delivery.accounts.get("bot")).toMatchObject({ state: "attention", problem });
   expect(rig.errors).toContain("The events of a person wait for a repair");
-  const offer = await rig.reached("failed", await rig.send("1", "Offer", { account: "bot", campaign: "spring" }));
-  expect(offer.error).toEqual({ reason: "opted_out" });
 
-  file.repair();
+  await rig.storage.store.put(row, value);
   telegram.say("1", "Bye");
-  await expect.poll(() => textsOf(rig, "telegram:1")).toEqual(["Hello", "Offer", "A secret", "STOP", "Bye"]);
+  await expect.poll(() => textsOf(rig, "telegram:1")).toEqual(["Hello", "A secret", "STOP", "Bye"]);
   await expect.poll(async () => (await rig.delivery.accounts.get("bot")).state).toBe("active");
 });
 
@@ -101,7 +114,10 @@ test("an erasure removes a person's words from the events that wait for a damage
   telegram.say("-100", { text: "Really?", reply_to_message: message });
   await expect.poll(() => telegram.updates).toEqual([]);
   await rig.engine.erase("telegram:7002");
+  const group = await rig.engine.keyOf(rig.engine.pseudonymOf("telegram:-100"));
+  expect(group?.fileState?.activity?.unread, "the skipped file is recorded").toHaveLength(1);
   await rig.crash();
+  expect((await rig.engine.people()).missing).toMatchObject([{ person: "telegram:-100" }]);
   file.repair();
   await expect.poll(() => textsOf(rig, "telegram:-100")).toEqual(["Hello", "Really?"]);
   expect(JSON.stringify(await rig.history("telegram:-100"))).not.toMatch(/secret|Bob/);
@@ -122,33 +138,52 @@ test("a campaign does not overtake the STOP of a person whose folder could not b
   await rig.reached("sent", await rig.send("bob", "Offer", { campaign: "spring" }));
   await rig.delivery.campaigns.setState("spring", "paused");
   const offer = await rig.send("ann", "Offer", { campaign: "spring" });
-  let isBroken = true;
-  await rig.restart(() => {
-    rig.storage.intercept = (name, perform) =>
-      isBroken && name.includes(file.id) ? Promise.reject(new ConcordError("CONCORD_FILE_FAILED")) : perform();
-  });
+  await rig.restart(file.deny);
   await write(rig, ["ann", "STOP"]);
   await rig.delivery.campaigns.setState("spring", "active");
-  isBroken = false;
+  file.allow();
   expect((await rig.reached("failed", offer)).error?.reason).toBe("opted_out");
 });
 
-test("after a restore, a damaged history holds up nobody, and its stranded message is sent after the repair", async () => {
+test("a repeat of an erased message does not wait for the next history of that name", async () => {
   const { rig } = await rigWithAnn();
-  await write(rig, ["bob", "Hi"], ["cem", "Hi"]);
+  await rig.engine.erase("shop:ann");
+  await write(rig, ["ann", "Thanks"]);
+  const access = accessTo(rig, (await fileOf(rig.engine, rig.storage.directory, "shop:ann")).id);
+  await rig.restart(access.deny);
+  await write(rig, ["ann", "Hello"], ["ann", "Bye"]);
+  access.allow();
+  await expect.poll(() => textsOf(rig, "shop:ann")).toEqual(["Thanks", "Bye"]);
+});
+
+test("after a restore, an unreadable history delays only its own messages, and their campaign is paused", async () => {
+  const { rig, file } = await rigWithAnn();
+  const inClub = (sender: string) => ({ from: "club", sender, text: `By ${sender}`, channelId: sender });
+  await rig.receive(rig.channel.hook({ messages: [inClub("bob"), inClub("cem")] }));
+  await rig.reached("sent", await rig.send("bob", "Offer", { campaign: "spring" }));
+  await rig.checkpoint();
   const restore = await rig.backUpStore();
-  const recover = rig.channel.fault("fail", ALWAYS);
-  const [ann, bob] = await rig.sendMany(2, (at) => ({ to: ["ann", "bob"][at] }));
-  const file = await fileOf(rig.engine, rig.storage.directory, "shop:ann");
-  file.damage();
+  await rig.delivery.campaigns.setState("spring", "paused");
+  const offer = await rig.send("ann", "Offer", { campaign: "spring" });
+  await rig.engine.flush();
+  file.deny();
   await restore();
-  recover();
-  await rig.reached("sent", bob!);
   await rig.engine.erase("shop:cem");
-  await rig.restart();
-  file.repair();
-  await rig.reached("sent", ann!);
+  await expect.poll(() => textsOf(rig, "shop:club")).toEqual(["By bob"]);
+  const stateOf = async () => (await rig.delivery.campaigns.get("spring")).state;
+  await expect.poll(stateOf).toBe("active");
+  expect(await rig.engine.erasures.unfinished(), "the history may be a group chat").toHaveLength(1);
+
+  file.allow();
   await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/unsurveyed/" })).toBe(0);
+  await rig.engine.finishErasures();
+  expect([await stateOf(), rig.channel.texts("ann"), await rig.engine.erasures.unfinished()]).toEqual([
+    "paused",
+    [],
+    [],
+  ]);
+  await rig.delivery.campaigns.setState("spring", "active");
+  await rig.reached("sent", offer);
 });
 
 test("lists of failures, retries, batches, cancels, flushes and backups go on without a damaged history", async () => {
@@ -188,8 +223,8 @@ test("lists of failures, retries, batches, cancels, flushes and backups go on wi
   expect(await call("POST /v1/campaigns/spring/retry")).toEqual({ retried: 1, missing });
   expect((await runAtHub(hub, ["campaign", "retry", "spring"])).status).not.toBe(0);
 
-  const batch = await call("POST /v1/messages", { messages: offers("cem", "ann", "ann") });
-  expect(batch).toMatchObject({ ...DAMAGED, errors: [{ index: 1 }, { index: 2 }] });
+  const batch = await call("POST /v1/messages", { messages: offers("cem", "ann", "eve") });
+  expect(batch).toMatchObject({ ...DAMAGED, errors: [{ index: 1 }] });
   const list = join(options.dataDir, "list.csv");
   writeFileSync(list, "to\nann\ndan\n");
   const sent = await runAtHub(hub, ["send", "shop", `--csv=${list}`, "--column=to", "--campaign=spring", "Offer"]);

@@ -76,18 +76,17 @@ export class Inbound {
 
   /** Returns whether the hub has confirmed the event. Telegram's updates wait for a poll. */
   async deliver(webhook: Webhook): Promise<boolean> {
-    const { channels, world } = this.#shop;
-    const { channel, human, json, note } = webhook;
+    const { channels } = this.#shop;
+    const { channel, json } = webhook;
     if (channel === "telegram") {
       channels.telegram.emit({ ...json });
       webhook.state = "polled";
       return false;
     }
     const { headers, body } = channels[channel].hook(json);
-    const isTroubled = world.isTroubled(note ?? { human, channel, isInGroup: false });
     // Even a request that fails may have left its addresses behind.
     for (const address of webhook.addresses) this.touch(address);
-    const { ok } = await this.#shop.call(`POST /hooks/${channel}`, body, { headers, isTroubled });
+    const { ok } = await this.#shop.call(`POST /hooks/${channel}`, body, { headers });
     if (ok) this.#confirm(webhook);
     else if (webhook.state === "late") webhook.state = "refused";
     return ok;
