@@ -17,6 +17,8 @@ export class Lane {
   overtakesAt: number | undefined;
   /** The tasks that have tried to overtake since the lane last backed off. */
   overtakers: Set<Task> | undefined;
+  /** The last call has sent a part of a message, and more parts follow. */
+  isBetweenParts = false;
   heldFor: string | undefined;
   heldUntilMs = 0;
   /** The last id that was released during the running task, whose hold may not have begun yet. */
@@ -89,8 +91,8 @@ export class Line {
   #in: Lane[] = [];
   #out: Lane[] = [];
 
-  push(lane: Lane): void {
-    if (lane.line !== this) this.#in.push(lane);
+  push(lane: Lane, isFirst = false): void {
+    if (lane.line !== this) (isFirst ? this.#out : this.#in).push(lane);
     lane.line = this;
   }
 

@@ -291,7 +291,9 @@ export class Queue {
     if (waitMs > 0) lane.timer = setTimeout(() => this.#schedule(lane), Math.min(waitMs, TIMER_MS_MAX));
     else if (lane.size === 0) this.#lanes.delete(lane.name);
     else {
-      this.#lines[lane.normal.length === 0 ? "bulk" : lane.failures === 0 ? "fresh" : "retrying"].push(lane);
+      // Each flush records a partly sent message again, so a campaign finishes those before it starts more.
+      if (lane.normal.length === 0) this.#lines.bulk.push(lane, lane.isBetweenParts);
+      else this.#lines[lane.failures === 0 ? "fresh" : "retrying"].push(lane);
       if (mayStart) this.#pump();
     }
   }
@@ -354,6 +356,7 @@ export class Queue {
 
   #settle(lane: Lane, task: Task, outcome: Outcome, intervalMs: number, call: number): void {
     const nowMs = performance.now();
+    lane.isBetweenParts = outcome.result === "done" && outcome.more === true;
     if (outcome.result === "retry") {
       this.#failed(lane, outcome, nowMs);
       return;

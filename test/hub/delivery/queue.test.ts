@@ -98,6 +98,18 @@ test("bulk messages wait for the normal ones of all conversations", async () => 
   expect(names()).toBe("a1 c1 a3 c2 b1 a2");
 });
 
+test("a bulk message gets all of its parts sent before the next one starts", async () => {
+  const parts = new Map<string, number>();
+  const respond = (name: string): Outcome => {
+    parts.set(name, (parts.get(name) ?? 0) + 1);
+    return { result: "done", more: parts.get(name) !== 3 };
+  };
+  const { add, names } = queueWith(respond, { perSecond: () => 1 });
+  add("a1 b1", { isBulk: true });
+  await pass(10_000);
+  expect(names()).toBe("a1 a1 a1 b1 b1 b1");
+});
+
 test("bulk messages that hang leave calls for normal ones", async () => {
   const { add, names } = queueWith(never, { parallel: 4 });
   add("a1 b1 c1 d1", { isBulk: true });
