@@ -299,6 +299,8 @@ export interface Connector<Settings = Record<string, unknown>> {
   readonly typingMs?: number;
   /** Names people `<account>:<address>` instead of `<type>:<address>`, because accounts share no addresses. */
   readonly hasOwnAddresses?: boolean;
+  /** The channel never gets a message's `metadata`, so editing it needs no permission on the account. */
+  readonly ignoresMetadata?: boolean;
   /** The limits for a message that has stricter ones, such as one to a group. */
   limitsFor?(message: Outgoing): Partial<Limits>;
   /** The channel's id of an account. One hook can have events for several accounts. */

@@ -28,16 +28,18 @@ test("loads one connector, a list and CommonJS, after the built-in ones", async 
 
 test("members that a connector has for itself are hidden from the hub, but not from its methods", async () => {
   const own = `templates: { hi: "Hello" }, isGroup: true, typingMs() {}, async edit() {}, preview: () => "text",
-    ownerOf: () => "ann", address() { return this.templates.hi }`;
+    ownerOf: () => "ann", isStable: () => true, address() { return this.templates.hi }`;
   const load = async (more: string) => (await loadConnectors([file(`export default ${connector(more)}`)])).at(-1)!;
-  const released = ["name", "settings", "limits", "address", "send", "receive"];
+  const names = ["send", "templates", "isGroup", "typingMs", "edit", "preview", "ownerOf", "isStable"] as const;
+  const visible = (members: Awaited<ReturnType<typeof load>>) => names.filter((name) => members[name] !== undefined);
   const loaded = await load(own);
-  expect(Object.keys(loaded)).toEqual([...released, "ownerOf", "preview"]);
+  expect(visible(loaded)).toEqual(["send", "preview", "ownerOf"]);
   expect([loaded.address?.(""), loaded.preview?.(undefined as never, undefined as never)]).toEqual([
     "Hello",
     undefined,
   ]);
-  expect(Object.keys(await load(`${own}, writtenFor: "0.2.0"`))).toEqual(released);
+  expect(visible(await load(`${own}, writtenFor: "0.2.0"`))).toEqual(["send"]);
+  expect(visible(await load(`${own}, writtenFor: "0.4.0"`))).toContain("isStable");
 });
 
 test.each([join(folder, "missing.js"), folder])("reports a path that is not a file", async (path) => {

@@ -3,25 +3,8 @@ import type { Connector } from "./connector.ts";
 type Release = NonNullable<Connector["writtenFor"]>;
 
 const RELEASES: readonly Release[] = ["0.2.0", "0.3.0", "0.4.0"];
-/** The release that added each member. A `step` returns a generator. */
-const MEMBERS: Readonly<Record<Exclude<keyof Connector, "writtenFor">, Release | `${Release} ${"step" | "number"}`>> = {
-  name: "0.2.0",
-  settings: "0.2.0",
-  limits: "0.2.0",
-  hasOwnAddresses: "0.2.0",
-  limitsFor: "0.2.0",
-  idOf: "0.2.0",
-  apiEnds: "0.2.0",
-  address: "0.2.0",
-  validate: "0.2.0",
-  send: "0.2.0",
-  verify: "0.2.0",
-  challenge: "0.2.0",
-  receive: "0.2.0",
-  poll: "0.2.0",
-  typing: "0.2.0",
-  download: "0.2.0",
-  check: "0.2.0",
+/** The release that added each member after 0.2.0. Every new member needs an entry. A `step` returns a generator. */
+const ADDED: Readonly<Partial<Record<keyof Connector, Release | `${Release} ${"step" | "number" | "boolean"}`>>> = {
   typingMs: "0.3.0 number",
   isInternational: "0.3.0",
   isGroup: "0.3.0",
@@ -34,6 +17,7 @@ const MEMBERS: Readonly<Record<Exclude<keyof Connector, "writtenFor">, Release |
   diagnose: "0.3.0 step",
   templates: "0.3.0 step",
   isStable: "0.4.0",
+  ignoresMetadata: "0.4.0 boolean",
 };
 
 /**
@@ -42,16 +26,16 @@ const MEMBERS: Readonly<Record<Exclude<keyof Connector, "writtenFor">, Release |
  */
 export function membersOf(connector: Readonly<Record<string, unknown>>): Connector {
   const newest = RELEASES.indexOf(RELEASES.find((each) => each === connector["writtenFor"]) ?? "0.3.0");
-  const members = Object.entries(MEMBERS).flatMap(([name, entry]): [string, unknown][] => {
-    const [value, [release, kind = "function"]] = [connector[name], entry.split(" ")];
+  const get = (_: object, name: keyof Connector): unknown => {
+    const [value, [release, kind = "function"]] = [connector[name], (ADDED[name] ?? "0.2.0").split(" ")];
     const since = RELEASES.indexOf(release as Release);
-    if (value === undefined || since > newest) return [];
-    if (typeof value !== "function") return since === 0 || typeof value === kind ? [[name, value]] : [];
-    if (kind === "number" || (since > 0 && value.constructor.name.startsWith("Async"))) return [];
+    if (since > newest) return undefined;
+    if (typeof value !== "function") return since === 0 || typeof value === kind ? value : undefined;
+    if (kind === "number" || (since > 0 && value.constructor.name.startsWith("Async"))) return undefined;
     const method = (...values: unknown[]): unknown => Reflect.apply(value, connector, values);
-    return [[name, kind === "step" ? (...values: unknown[]) => asExchange(method(...values)) : method]];
-  });
-  return Object.fromEntries(members) as unknown as Connector;
+    return kind === "step" ? (...values: unknown[]) => asExchange(method(...values)) : method;
+  };
+  return new Proxy({}, { get }) as Connector;
 }
 
 const asExchange = (result: unknown): unknown =>

@@ -10,6 +10,7 @@ function* change(): Exchange<Changed> {
 /** A channel for trying the hub. Nothing leaves the process, and users simulate incoming messages through its hook. */
 export const sandbox: Connector = {
   name: "sandbox",
+  ignoresMetadata: true,
   settings: Type.Object({}),
   limits: UNPACED,
   // oxlint-disable-next-line require-yield -- The sandbox makes no requests.

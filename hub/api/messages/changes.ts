@@ -3,7 +3,7 @@ import { checkedPatch } from "../../history/model/input.ts";
 import { reachesChannel, withoutContent } from "../../history/model/messages.ts";
 import { unknownMessage } from "../../history/model/missing.ts";
 import { partsOf, withRole } from "../../history/model/row.ts";
-import type { Message } from "../../history/model/schema.ts";
+import type { Message, MessagePatch } from "../../history/model/schema.ts";
 import { accountKey, callerKey } from "../access/caller.ts";
 import { reaches } from "../access/narrow-tokens.ts";
 import { namesIn } from "./batches.ts";
@@ -30,10 +30,12 @@ export async function updateMessage(call: MessageCall, isMinimal: boolean): Prom
   // An edit of a group's message also changes the copies of its members.
   if (old.copyTo !== undefined && reaches(admission.caller, old.conversation))
     access.checkCopies(admission, old.copyTo);
+  const { account = "" } = old;
+  const isPermitted = admission.caller.may("write", accountKey(account)) || staysInHistory(call, old, patch);
   // The history itself rejects a person's token. It also checks `accounts`, because the message may change meanwhile.
-  if (reachesChannel(old, patch) && admission.caller.person === undefined) await checkSending(call, old);
-  const { account } = old;
-  const accounts = account !== undefined && admission.caller.may("write", accountKey(account)) ? [account] : [];
+  if (!isPermitted && reachesChannel(old, patch) && admission.caller.person === undefined)
+    await checkSending(call, old);
+  const accounts = isPermitted ? [account] : [];
   const message = await access.acting(admission, (by) =>
     engine.update(person, id, patch, { ...by, isMinimal, accounts }),
   );
@@ -64,6 +66,12 @@ export function warnOfUnsentStream({ delivery, admission, exchange }: Call<strin
       exchange,
       "This stream is only stored, and the person gets nothing. Start it with POST /v1/messages to send it",
     );
+}
+
+/** Returns whether a patch only sets `metadata` that the channel never gets. Every edit of a stream counts as sending. */
+function staysInHistory({ delivery }: MessageCall, { account = "", status }: Message, patch: MessagePatch): boolean {
+  if (Object.keys(patch).join() !== "metadata" || status === "open" || status === "interrupted") return false;
+  return delivery.accounts.find(account)?.connector.ignoresMetadata === true;
 }
 
 const isOnChannel = (message: Message | undefined): boolean =>

@@ -22,6 +22,7 @@ function updatesIn(json: unknown): readonly unknown[] | undefined {
 /** Connects a Telegram bot through the Bot API. It receives by webhook, or by polling if the hub has no public URL. */
 export const telegram: Connector<Bot["settings"]> = {
   name: "telegram",
+  ignoresMetadata: true,
   settings: Settings,
   limits: { perSecond: 30, perSecondInConversation: 1, burstInConversation: 1 },
   limitsFor: (message) => (isGroup(message.address) ? { perSecondInConversation: 20 / 60 } : {}),

@@ -104,10 +104,11 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   return { message: { ...message, changed }, delta: isOnlyDelta ? delta : undefined };
 }
 
-/** Returns whether a patch replaces what a channel can get of a message. The other fields belong to the history. */
+/** Returns whether a patch replaces a field that a connector gets. */
 export const rewrites = (old: Message, patch: MessagePatch): boolean =>
-  (patch.text !== undefined && (patch.text ?? undefined) !== old.text) ||
-  ("content" in patch && JSON.stringify(patch.content) !== JSON.stringify(old.content));
+  (["text", "content", "metadata"] as const).some(
+    (field) => patch[field] !== undefined && JSON.stringify(patch[field]) !== JSON.stringify(old[field] ?? null),
+  );
 
 /** Returns whether a patch decides what a channel will get, so that it needs the permission to send. */
 export function reachesChannel(old: Message, patch: MessagePatch): boolean {

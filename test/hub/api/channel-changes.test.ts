@@ -3,6 +3,7 @@ import { type Fields, type TestHub, startTestHub } from "../../support/hub/hub.t
 import { grpcClient } from "./grpc-client.ts";
 
 const PATH = "/v1/people/sandbox:ann/messages";
+const SECRET = `whsec_${Buffer.alloc(24).toString("base64")}`;
 let hub: TestHub;
 const tokens = { both: "", account: "", history: "", own: "" };
 
@@ -54,17 +55,23 @@ test("onChannel needs the permissions on the account and on the person", async (
   expect((await hub.call(tokens.both, `DELETE ${PATH}/none?onChannel=true`)).status).toBe(404);
 });
 
-test("the text and content of a waiting message need the account, and its metadata does not", async () => {
+test("the text and content of a waiting message need the account, and so does metadata that is sent", async () => {
   const line = `PATCH ${PATH}/later`;
-  await send({ id: "later", text: "Old", sendAt: new Date(Date.now() + 3_600_000).toISOString() });
+  const sendAt = new Date(Date.now() + 3_600_000).toISOString();
+  await send({ id: "later", text: "Old", sendAt });
   for (const patch of [{ text: "Evil" }, { text: null }, { content: ["Evil"] }]) await expectDenied(line, patch);
   // The owner checks again, because the message can change after the API has read it.
   await expect(hub.engine.update("sandbox:ann", "later", { text: "Evil" }, { accounts: [] })).rejects.toMatchObject({
     code: "CONCORD_PERMISSION_DENIED",
   });
-  expect((await hub.call(tokens.history, line, { text: "Old", metadata: { seen: "yes" } })).status).toBe(200);
+  expect((await hub.call(tokens.history, line, { metadata: { seen: "yes" } })).status).toBe(200);
   expect((await hub.call(tokens.both, line, { text: "New" })).status).toBe(200);
   expect(await stored("later")).toMatchObject({ status: "accepted", text: "New", metadata: { seen: "yes" } });
+  await hub.call(hub.token, "PUT /v1/accounts/service", { type: "webhook", url: "http://127.0.0.1:9", secret: SECRET });
+  await hub.call(hub.token, "POST /v1/messages", { account: "service", to: "ann", id: "a", text: "Old", sendAt });
+  const [crm, tag] = [await hub.user("crm", "write hub/person/service:ann"), { metadata: { sender: "Bank" } }];
+  expect((await hub.call(crm, "PATCH /v1/people/service:ann/messages/a", tag)).status).toBe(403);
+  expect((await hub.call(crm, "PATCH /v1/people/service:ann/messages/a", { metadata: null })).status).toBe(200);
   await sent("past");
   expect((await hub.call(tokens.history, `PATCH ${PATH}/past`, { text: "Redacted" })).status).toBe(200);
 });

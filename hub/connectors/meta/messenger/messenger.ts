@@ -92,6 +92,7 @@ function mayBeAboutQuote(response: Sent | Retry | Rejected): boolean {
 function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (settings: Settings) => string) {
   return {
     name: platform.toLowerCase(),
+    ignoresMetadata: true,
     limits: { perSecond: 300, perSecondInConversation: 300, burstInConversation: 300 },
     typingMs: 20_000,
     ...graphMethods,

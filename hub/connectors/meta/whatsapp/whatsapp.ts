@@ -25,6 +25,7 @@ type Settings = GraphSettings & Readonly<{ phoneNumberId: string; businessAccoun
 /** Connects a business phone number through WhatsApp's Cloud API. */
 export const whatsapp: Connector<Settings> = {
   name: "whatsapp",
+  ignoresMetadata: true,
   settings: Type.Object(
     {
       phoneNumberId: graphId("The id of the phone number, which is not the number itself."),
