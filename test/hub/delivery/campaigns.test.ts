@@ -256,19 +256,6 @@ test("a retried message whose call a crash has interrupted cannot be cancelled",
   await expect(cancelled).rejects.toThrow("may have reached the channel");
 });
 
-test("a retry never sends the text of a caller who may not send", async () => {
-  const rig = await TestDelivery.open();
-  const edit = ({ person, id }: Message) => rig.engine.update(person, id, { text: "Evil" }, { accounts: [] });
-  const messages = await offer(rig, 2);
-  await settle(rig, { sent: 2 });
-  await edit(messages[0]!);
-  for (const message of messages) await receipt(rig, message, "failed", { reason: "channel" });
-  await expect(edit(messages[1]!)).rejects.toMatchObject({ code: "CONCORD_PERMISSION_DENIED" });
-  await rig.delivery.campaigns.retry("spring");
-  await settle(rig, { sent: 1, failed: 1, channel: 1 });
-  expect(rig.channel.texts("p0")).toEqual(["0"]);
-});
-
 test("a retry leaves out a split message of which the person has a part", async () => {
   const rig = await TestDelivery.open();
   const telegram = await rig.addAccount("bot", new MockTelegram());
@@ -394,6 +381,11 @@ test("cancelling a campaign after a restore sends nothing, and calls only certai
   await rig.send("eve", "Offer", SPRING);
   await rig.delivery.campaigns.setState("spring", "cancelled");
   await settle(rig, { sent: 1, failed: 4, cancelled: 2, expired: 2 });
+  // A second restore undoes the cancellation of the campaign, but the files still have that of its messages.
+  await rig.engine.flush();
+  await restore();
+  await settle(rig, { sent: 1, failed: 3, cancelled: 1, expired: 2 });
+  expect(await rig.delivery.campaigns.retry("spring", { reasons: ["expired"] })).toMatchObject({ retried: 0 });
   expect(rig.channel.requests).toHaveLength(1);
 });
 

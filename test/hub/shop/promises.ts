@@ -6,7 +6,11 @@ import { type Human, isGroupChat, isRemoved, type Messenger, type Note, pathOf, 
 
 /** The events about a message may be this many times as large as its text. */
 const EVENT_FACTOR = 3;
-export const LONG_TEXT = " word".repeat(8000);
+const LONG_LENGTH = 40_000;
+
+/** Returns the rest of a long text. It is numbered, so that each part shows where it begins. */
+export const longTextOf = ({ mark }: Note): string =>
+  Array.from({ length: LONG_LENGTH / 500 }, (_, at) => ` ${mark.toLowerCase()}x${at}${" word".repeat(98)}`).join("");
 
 /** Checks the hub's promises against the world. */
 export class Promises {
@@ -26,6 +30,7 @@ export class Promises {
   }
 
   onShown(channel: Messenger, address: string, text: string, isResponseLost: boolean): void {
+    this.#seen ??= this.#notePart(text);
     for (const note of this.#shop.world.notesIn(text)) {
       this.#seen ??= this.#objectionTo(note, this.#shop.world.reachedBy(channel, address), address);
       if (note.outgoing === undefined) continue;
@@ -68,6 +73,17 @@ export class Promises {
       if (pauseMs > 20) this.#shop.machine.runJobs();
       await sleep(pauseMs);
     }
+  }
+
+  /** Only the latest part may be repeated, because each part is recorded before the next one is sent. */
+  #notePart(text: string): Violation | undefined {
+    const [, mark, number] = /qz(\d+[a-z]{3})x(\d+)/.exec(text) ?? [];
+    const note = this.#shop.world.notes.get(`QZ${mark}`);
+    if (note?.outgoing === undefined) return undefined;
+    const { partAt = 0, wasRestored = false } = note.outgoing;
+    note.outgoing.partAt = Number(number);
+    if (Number(number) >= partAt || wasRestored) return undefined;
+    return new Violation("consent", "a recorded part is sent again", describe(note));
   }
 
   #objectionTo(note: Note, reached: Human | undefined, address: string): Violation | undefined {
@@ -193,10 +209,10 @@ export class Promises {
     const bytes = new Map<Note, number>();
     const events = this.#shop.channels.endpoint.requests;
     for (const { body } of new Map(events.map((event) => [event.headers["webhook-id"], event])).values())
-      for (const note of body.length > LONG_TEXT.length ? this.#shop.world.notesIn(String(body)) : [])
+      for (const note of body.length > LONG_LENGTH ? this.#shop.world.notesIn(String(body)) : [])
         bytes.set(note, (bytes.get(note) ?? 0) + body.length);
     for (const [note, total] of bytes)
-      if (total > EVENT_FACTOR * LONG_TEXT.length)
+      if (total > EVENT_FACTOR * LONG_LENGTH)
         throw new Violation(
           "isolation",
           "a split message is recorded many times",

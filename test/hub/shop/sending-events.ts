@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Turn } from "../../../hub/client/index.ts";
-import { LONG_TEXT } from "./promises.ts";
+import { longTextOf } from "./promises.ts";
 import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events, type Step } from "./step.ts";
 import { channelOf, type Human, HUMANS, isGroupChat, isRemoved, type Note, pathOf, Violation } from "./world.ts";
@@ -11,6 +11,8 @@ const SCHEDULE_MS = 2 * 3_600_000;
 const CAMPAIGNS = ["spring", "summer"];
 /** A bot stops waiting after this time. No check depends on whether it has got a turn. */
 const TURN_WAIT_MS = 150;
+/** A long message gets this long to reach the part at which its hub is killed. */
+const PARTS_WAIT_MS = 300;
 
 /** Returns an address from the shop's records. A number may be outdated, but nobody else has taken it over. */
 function addressFor({ world }: Shop, human: Human, step: Step): string {
@@ -33,11 +35,11 @@ async function send(
     world.note({ human, channel, outgoing: { dueMs: dueMs + 1000 * Math.sign(inMs), campaign, shown: 0 } }),
   );
   const addresses = humans.map((human) => addressFor(shop, human, step));
-  const messages = notes.map(({ mark }, at) => ({
+  const messages = notes.map((note, at) => ({
     account: channel,
     to: (channel === "whatsapp" ? "+" : "") + addresses[at]!,
-    id: mark,
-    text: mark + (isLong ? LONG_TEXT : ""),
+    id: note.mark,
+    text: note.mark + (isLong ? longTextOf(note) : ""),
     campaign,
     ...(isLong && { split: true }),
     ...(inMs > 0 && { sendAt: new Date(dueMs).toISOString() }),
@@ -60,6 +62,22 @@ async function send(
   const listed = notes.map(({ mark }, at) => `${mark} to ${channel}:${addresses[at]}`).join(", ");
   return `the shop ${inMs > 0 ? "schedules" : "sends"} ${what} ${listed}${ok ? "" : ", which is refused"}`;
 }
+
+/** Half of the long messages are interrupted by a kill between two of their parts. */
+const sendLong: Event = async (shop, step) => {
+  const story = await send(shop, step, [step.human], { isLong: true });
+  if (story === undefined || step.choice % 4 < 2 || shop.full !== undefined) return story;
+  const { outgoing } = shop.world.notesOf(step.human).at(-1)!;
+  const endMs = performance.now() + PARTS_WAIT_MS;
+  while ((outgoing!.partAt ?? 0) <= step.choice % 40)
+    if (performance.now() < endMs) await sleep(1);
+    else return story;
+  shop.excuseRepeats();
+  await shop.site.kill();
+  shop.promises.forget();
+  shop.count("kill between parts");
+  return `${story}, and the hub is killed between its parts`;
+};
 
 const waitingOf = ({ world }: Shop, human: Human): Note[] =>
   world
@@ -100,20 +118,45 @@ const control =
     return (await setCampaign(shop, name, action)) ? `the shop ${action}s the campaign ${name}` : undefined;
   };
 
-const retry: Event = async (shop, step) => {
-  const { campaigns } = shop.world.facts;
-  const name = chosen(Object.keys(campaigns), step);
-  if (name === undefined || campaigns[name] === "cancelled") return undefined;
+async function retryCampaign(shop: Shop, name: string, request: object): Promise<void> {
   for (const { outgoing } of shop.world.notes.values())
     if (outgoing?.campaign === name && outgoing.status === "failed") outgoing.mayRepeat = true;
   const { bytes } = await shop.call(`GET /campaigns/${name}/failed`, undefined, forCampaign(shop, name));
   shop.promises.checkNoneRemoved("the list of failed messages", shop.world.notesIn(String(bytes)));
-  await shop.call(
-    `POST /campaigns/${name}/retry`,
-    step.choice % 2 === 0 ? {} : { reasons: ["opted_out", "expired"] },
-    forCampaign(shop, name),
-  );
+  await shop.call(`POST /campaigns/${name}/retry`, request, forCampaign(shop, name));
+}
+
+const retry: Event = async (shop, step) => {
+  const { campaigns } = shop.world.facts;
+  const name = chosen(Object.keys(campaigns), step);
+  if (name === undefined || campaigns[name] === "cancelled") return undefined;
+  await retryCampaign(shop, name, step.choice % 2 === 0 ? {} : { reasons: ["opted_out", "expired"] });
   return `the shop retries the campaign ${name}`;
+};
+
+/** A caller who may not send edits a sent offer, before or after a receipt fails it. The shop then retries it. */
+const forgeOffer: Event = async (shop, step) => {
+  const { world, site, channels } = shop;
+  const isOffer = (note: Note) =>
+    note.outgoing?.status === "sent" && world.facts.campaigns[note.outgoing.campaign ?? ""] === "active";
+  const offers = world.notesOf(step.human, "sms").filter((note) => note.state === "stored" && isOffer(note));
+  const target = chosen(offers, step);
+  if (target?.place === undefined || shop.full !== undefined || world.isTroubled(target)) return undefined;
+  const [{ campaign = "" }, { person, id }] = [target.outgoing!, target.place];
+  const { mark } = world.note({ human: step.human, channel: "sms", isForged: true });
+  const path = `${pathOf(person)}/messages/${id}`;
+  const edit = () => shop.call(`PATCH ${path}`, { text: `${id} ${mark}` }, { token: site.tokens.crm, allows: [403] });
+  const { headers, body } = channels.sms.hook({ receipts: [{ to: step.human, id, status: "failed" }] });
+  const fail = () => shop.call("POST /hooks/sms", body, { headers });
+  for (const action of step.choice % 2 === 0 ? [edit, fail] : [fail, edit]) await action();
+  target.outgoing!.status = "failed";
+  await retryCampaign(shop, campaign, {});
+  const { status, text } = (await shop.call<{ status: string; text: string }>(`GET ${path}`)).body;
+  if (status !== "failed" && text.includes(mark))
+    throw new Violation("consent", "the text of a caller who may not send is retried", mark);
+  await shop.call(`PATCH ${path}`, { text: id });
+  shop.count("edit of a failed offer");
+  return `the CRM tries to put ${mark} into ${id}, which a receipt fails and the shop retries`;
 };
 
 /** A caller who may not send tries to choose the text that a channel gets. */
@@ -121,7 +164,7 @@ const forge: Event = async (shop, step) => {
   const { world, site } = shop;
   const { human, choice } = step;
   const target = chosen(waitingOf(shop, human), step);
-  if (target === undefined) return undefined;
+  if (target === undefined) return forgeOffer(shop, step);
   const { channel, place } = target;
   const { mark } = world.note({ human, channel, isForged: true });
   const own = world.facts.tokens.findLast(({ person }) => person === place!.person)?.token;
@@ -192,7 +235,7 @@ const answer: Event = async (shop) => {
 
 export const SENDING_EVENTS: Events = {
   send: [4, (shop, step) => send(shop, step, [step.human], {})],
-  "send a long message": [1, (shop, step) => send(shop, step, [step.human], { isLong: true })],
+  "send a long message": [1, sendLong],
   schedule: [3, (shop, step) => send(shop, step, [step.human], { inMs: SCHEDULE_MS })],
   campaign: [
     5,

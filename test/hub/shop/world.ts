@@ -53,6 +53,8 @@ export interface Outgoing {
   isCancelled?: boolean;
   /** How often a phone has shown it. */
   shown: number;
+  /** Where the latest part of a long message begins that a phone has shown. */
+  partAt?: number;
   /** A kill, a restore or a lost response excuses a repeat. */
   mayRepeat?: boolean;
   /** A restore has taken back what the hub knew about its attempts. */
