@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { mkdtemp, rm, statfs } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type ClientTls, clientTlsFromFiles } from "../node/client/client-tls.ts";
@@ -40,8 +40,8 @@ export interface HubStore {
   readonly rootTokenFile: string | undefined;
   /** Resolves with the reason if an embedded store has to stop. */
   readonly failed: Promise<Error>;
-  /** Measures the space in the store. `freeDiskBytes` is known only for an embedded one. */
-  readonly space: () => Promise<{ quotaBytes: number; usedBytes: number; freeDiskBytes?: number; hasAlarm?: boolean }>;
+  /** Measures the space in the store. */
+  readonly space: () => Promise<{ quotaBytes: number; usedBytes: number; hasAlarm?: boolean }>;
 }
 
 /** The client leaves a silent member after this time. It must do so well before the hub's lease expires. */
@@ -75,9 +75,9 @@ export async function openStore(
   );
   const { path } = new RootTokenFile(storeDir);
   const rootTokenFile = existsSync(path) ? path : undefined;
-  const space: HubStore["space"] = async () => {
-    const [{ quotaBytes, databaseBytesInUse, alarms }, { bavail, bsize }] = [store.status(), await statfs(storeDir)];
-    return { quotaBytes, usedBytes: databaseBytesInUse, freeDiskBytes: bavail * bsize, hasAlarm: alarms.length > 0 };
+  const space: HubStore["space"] = () => {
+    const { quotaBytes, databaseBytesInUse, alarms } = store.status();
+    return Promise.resolve({ quotaBytes, usedBytes: databaseBytesInUse, hasAlarm: alarms.length > 0 });
   };
   return { store, address: { endpoints: store.clientUrls }, rootTokenFile, failed: store.failed, space };
 }

@@ -1,5 +1,6 @@
 import { Type } from "typebox";
 import { ConcordError } from "../../common/errors.ts";
+import { CHANNEL_CALLER } from "../load/free-space.ts";
 import type { Action } from "./access/audit.ts";
 import { json, type PublicCall, type PublicRoute } from "./route.ts";
 
@@ -24,10 +25,10 @@ export const HOOK_ROUTES: readonly PublicRoute[] = [
       const body = await exchange.bytes("hooks");
       const { usage } = exchange;
       const { space } = usage.shares;
-      usage.identify(`hook ${name}`);
+      usage.identify(CHANNEL_CALLER + name);
       await usage.start("receiveHook");
       usage.isHandling = true;
-      space.check(undefined, body.length);
+      space.check(usage.caller, body.length);
       try {
         await space.watch(() => delivery.receive(name, { headers, body }, authorize));
         usage.shares.connections.assign(exchange.request.socket, usage.caller);

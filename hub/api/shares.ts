@@ -68,11 +68,6 @@ export class Shares {
   }
 }
 
-/** The signal of a request is created on demand. */
-interface Abortable {
-  readonly signal: AbortSignal;
-}
-
 /** What one request holds. Its transport calls `handled` when the handler has returned, and `close` at the end. */
 export class Usage {
   readonly shares: Shares;
@@ -124,7 +119,8 @@ export class Usage {
   /** Resolves when the request may be decoded and handled. */
   async start(operation: string, hasWholeTurns = false): Promise<void> {
     const { running, unread } = this.shares;
-    const isBehind = (): boolean => unread.heldBy(this.caller) >= unread.capacity;
+    // An export waits for memory of its own instead.
+    const isBehind = (): boolean => operation !== "export" && unread.heldBy(this.caller) >= unread.capacity;
     const bytes = Math.max(
       (RUNNING_BYTES[operation] ?? 0) * (hasWholeTurns ? 4 : 1),
       isPerson(this.caller) ? running.capacity / PERSON_REQUESTS : 0,
@@ -143,7 +139,7 @@ export class Usage {
   }
 
   /** Takes the slot of a long operation, just before its handler runs. Returns a promise if it has to wait for that. */
-  occupy(operation: string, request: Abortable): Promise<void> | undefined {
+  occupy(operation: string, request: { readonly signal: AbortSignal }): Promise<void> | undefined {
     const { transfers, followers } = this.shares;
     const bytes = TRANSFER_BYTES[operation];
     if (operation === "follow" && !followers.take(this.#holdIn(followers), 1)) throw tooMany("followers");

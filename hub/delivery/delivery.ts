@@ -147,8 +147,8 @@ export class Delivery {
     const { engine, store, connectors, publicUrl, logger, testing } = options;
     const { waitingBytesForEndpoint = DELIVERY_LIMITS.waitingBytesForEndpoint, ...given } = testing ?? {};
     const times = timesWith(given);
-    const refusals = new Refusals(engine, times);
     const prefix = `${options.prefix}data/`;
+    const refusals = new Refusals(engine, times, store, prefix);
     const http = new HttpClient(options);
     const { hubs } = engine;
     const shared = { store, prefix, secrets: engine, hubs, http };
@@ -172,7 +172,7 @@ export class Delivery {
       },
     });
     const campaigns = new CampaignStates(shared, engine);
-    await campaigns.refresh();
+    await Promise.all([campaigns.refresh(), refusals.load()]);
     const backlogs = new Backlogs({
       engine,
       store,
@@ -280,7 +280,7 @@ export class Delivery {
           await Promise.all([backlogs.checkpoint(), this.#refresh()]);
         });
       }),
-      this.#repeat(times.checkpointMs, () => Promise.resolve().then(() => this.refusals.update())),
+      this.#repeat(times.checkpointMs, () => this.refusals.update()),
       // These jobs free space, so they must also run while checkpoints fail.
       this.#repeat(times.checkpointMs, async () => {
         await this.#logged("expiry of messages", () => this.#sender.sweep());

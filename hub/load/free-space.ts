@@ -6,6 +6,8 @@ export const FULL_BYTES = 64 * 1024;
 export const FAILURE_MS = 10_000;
 /** The part of the hub's own space that the events of channels may use. */
 export const KEPT_FOR_CHANNELS = 0.25;
+/** The hooks and polls of an account are the caller with this prefix and the account's name. */
+export const CHANNEL_CALLER = "hook ";
 
 /**
  * The free space on a disk or in the store, beyond what the hub keeps for itself. Within the last `margin` of it, a
@@ -16,7 +18,7 @@ export class FreeSpace {
   /** The bytes that were written since the last measurement began. */
   unmeasured = 0;
   free = Infinity;
-  #kept = 0;
+  kept = 0;
   #margin = 0;
   /** What each caller has written within the margin. */
   readonly #taken = new Map<string, number>();
@@ -32,17 +34,13 @@ export class FreeSpace {
   }
 
   measured(available: number, kept: number, margin: number): void {
-    [this.free, this.#kept, this.#margin] = [available - kept - this.unmeasured, kept, margin];
+    [this.free, this.kept, this.#margin] = [available - kept - this.unmeasured, kept, margin];
     if (this.free >= margin) this.#taken.clear();
   }
 
-  /** @param caller - is undefined for a channel */
-  check(caller: string | undefined, bytes: number): void {
-    const least =
-      caller === undefined
-        ? -KEPT_FOR_CHANNELS * this.#kept
-        : Math.min(this.#margin, (this.#taken.get(caller) ?? 0) + bytes);
-    if (this.free - bytes >= least) return;
+  check(caller: string, bytes: number): void {
+    const free = this.free + (caller.startsWith(CHANNEL_CALLER) ? KEPT_FOR_CHANNELS * this.kept : 0);
+    if (free - bytes >= Math.min(this.#margin, (this.#taken.get(caller) ?? 0) + bytes)) return;
     this.#rejectedMs = performance.now();
     throw new ConcordError(
       "CONCORD_NO_SPACE",

@@ -54,6 +54,11 @@ export interface SpaceSources {
 export class Space {
   /** The size at which the journal must be flushed, so that the writes which cannot be rejected find space. */
   journalBytes = Infinity;
+  /**
+   * What the queues count as the free space of an embedded store's disk. A dead endpoint is thus given up before its
+   * events make the hub reject writes, but a short queue survives a disk that something else has filled.
+   */
+  diskBytesForQueues: number | undefined;
   readonly #sources: SpaceSources | undefined;
   readonly #quota = new FreeSpace("The hub's store");
   readonly #storeDisk = new FreeSpace("The disk of the data directory");
@@ -82,24 +87,18 @@ export class Space {
     return space;
   }
 
-  /** Writes are being rejected or have just failed. Those of channels are the last to be rejected, and may be next. */
-  get isRefusingChannels(): boolean {
-    return this.#hasAlarm || this.#recentFailure !== undefined || this.#shortage !== undefined;
-  }
-
-  get #shortage(): string | undefined {
-    return this.#storeDisk.problem ?? this.#historyDisk.problem ?? this.#quota.problem;
+  /** The hub has no space for any caller, or a write has just failed. One caller's full share does not count. */
+  get isRefusingWrites(): boolean {
+    const free = Math.min(this.#storeDisk.free, this.#historyDisk.free, this.#quota.free);
+    return this.#hasAlarm || this.#recentFailure !== undefined || free < FULL_BYTES;
   }
 
   get #recentFailure(): ErrorCode | undefined {
     return this.#failure && performance.now() - this.#failure.atMs < FAILURE_MS ? this.#failure.code : undefined;
   }
 
-  /**
-   * @param caller - is undefined for a channel, which may use some of the space that is kept for the hub
-   * @throws ConcordError `CONCORD_NO_SPACE` unless the caller may store this many messages of this total size
-   */
-  check(caller: string | undefined, bytes = 0, count = 1): void {
+  /** @throws ConcordError `CONCORD_NO_SPACE` unless the caller may store this many messages of this total size */
+  check(caller: string, bytes = 0, count = 1): void {
     for (const [space, cost] of this.#costsOf(bytes, count)) space.check(caller, cost);
   }
 
@@ -146,7 +145,8 @@ export class Space {
   /** Returns why writes fail, if they do. */
   async problem(): Promise<string | undefined> {
     const nowMs = performance.now();
-    if (this.#shortage !== undefined) return this.#shortage;
+    const full = this.#storeDisk.problem ?? this.#historyDisk.problem ?? this.#quota.problem;
+    if (full !== undefined) return full;
     if (this.#recentFailure !== undefined) return `The last write failed with ${this.#recentFailure}`;
     if (this.#probe === undefined || nowMs - this.#probe.atMs > PROBE_MS)
       this.#probe = { problem: this.#probeStore(), atMs: nowMs };
@@ -206,6 +206,7 @@ export class Space {
     // A checkpoint of the store is written before the previous one is removed, and a flush may come on top.
     const onDisk =
       storeDir === undefined ? Infinity : measureDisk(this.#storeDisk, await diskOf(storeDir), 2 * usedBytes);
+    if (storeDir !== undefined) this.diskBytesForQueues = Math.max(this.#storeDisk.free, this.#storeDisk.kept / 2);
     const available = hasAlarm ? 0 : Math.min(bytesMax - usedBytes, onDisk / JOURNAL_COPIES);
     this.journalBytes = Math.max(JOURNAL.leastBytes, JOURNAL.part * available);
     if (historyDir !== undefined && this.#historyDisk !== this.#storeDisk)

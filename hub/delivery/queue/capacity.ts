@@ -10,8 +10,6 @@ export interface Space {
   readonly quotaBytes: number;
   /** Old revisions do not count, because compaction frees them. */
   readonly usedBytes: number;
-  /** Present for an embedded store, which shares its disk and its memory with the hub. */
-  readonly freeDiskBytes?: number;
 }
 
 /** The size of a task in the store without its payload, and in memory with its lane. */
@@ -129,12 +127,11 @@ export class Capacity {
     return Math.max(1 - this.#messages, 0.25);
   }
 
-  #capacityOf({ quotaBytes, usedBytes, freeDiskBytes }: Space): number {
+  #capacityOf({ quotaBytes, usedBytes }: Space): number {
     const quota = quotaBytes > 0 ? quotaBytes : Infinity;
-    if (freeDiskBytes === undefined) return quota;
-    // The queues hardly grow while the hub refuses writes, so a disk that fills further must not cost them their work.
-    const disk = this.#engine.space.isRefusingChannels ? Infinity : usedBytes + freeDiskBytes / DISK_FACTOR;
-    return Math.min(quota, disk, this.#memoryBytes);
+    const diskBytes = this.#engine.space.diskBytesForQueues;
+    // Only an embedded store shares its disk and its memory with the hub.
+    return diskBytes === undefined ? quota : Math.min(quota, usedBytes + diskBytes / DISK_FACTOR, this.#memoryBytes);
   }
 
   #sizeOf(queue: Queue): number {

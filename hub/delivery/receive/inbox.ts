@@ -5,6 +5,7 @@ import { gathered } from "../../cluster/hubs.ts";
 import type { ChannelEvent, Hook, Notice, Received } from "../../connectors/connector.ts";
 import { decrypt, encrypt, type ForPerson } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
+import { CHANNEL_CALLER } from "../../load/free-space.ts";
 import { personSlice, sizeOf } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import { isAddress, personAt, reportIn } from "../accounts/address-resolver.ts";
@@ -220,7 +221,7 @@ export class Inbox {
     let handled = 0;
     let isErased: (event: ChannelEvent) => boolean = () => false;
     const written = engine.runner.write(pseudonym, async (person) => {
-      person.admit(undefined);
+      person.admit(CHANNEL_CALLER + account.name);
       const conversation = new Conversation(person, name, account);
       const isOld = synced.length > 0 ? await erasedAmong(engine, account, name, synced) : undefined;
       const erased = routed.filter(

@@ -77,7 +77,7 @@ export class Leases {
   run(task: Task): Promise<Outcome> {
     const { engine, times } = this.#context;
     // Another attempt would call the shop's model, only to be refused again.
-    if (this.#attempts.get(task)?.isExcused === true && engine.space.isRefusingChannels)
+    if (this.#attempts.get(task)?.isExcused === true && engine.space.isRefusingWrites)
       return Promise.resolve({ result: "skipped", more: true, hold: { id: "space", ms: times.retryMs } });
     const hasTurns = this.#hooks.hasTurns();
     const newest = this.#queue.newestOf(task.lane) ?? task;

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { invalidArgument } from "../../../common/errors.ts";
+import { present } from "../../connectors/content.ts";
 import { checked } from "../../history/internal.ts";
 import type { HttpClient } from "../http/http-client.ts";
 import { type Managed, Registry, type Scope } from "../registry/registry.ts";
@@ -122,13 +123,7 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     const key = Buffer.from(secret.slice("whsec_".length), "base64");
     if (secret !== `whsec_${key.toString("base64")}` || key.length < 24 || key.length > 64)
       throw invalidArgument('secret is not "whsec_" and 24 to 64 bytes in base64. Leave it out to have one created');
-    return {
-      url,
-      secret,
-      ...(timeoutSeconds !== undefined && { timeoutSeconds }),
-      ...(goneAfterPeople !== undefined && { goneAfterPeople }),
-      ...common,
-    };
+    return { url, secret, ...present({ timeoutSeconds, goneAfterPeople }), ...common };
   }
 
   protected entryOf(name: string, row: Row): Endpoint {
@@ -137,18 +132,12 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
 
   protected async infoOf(name: string, row: Row, scope?: Scope): Promise<EndpointInfo> {
     const { url, pull, types, conversations, timeoutSeconds, goneAfterPeople, managed, isDisabled, isGone } = row;
+    const request = { url, pull, types, conversations, timeoutSeconds, goneAfterPeople };
     const { problem, ...health } = await this.#options.hooks.health(name, scope);
     return {
       name,
       url,
-      ...(format(EndpointRequest, {
-        url,
-        pull,
-        types,
-        conversations,
-        timeoutSeconds,
-        goneAfterPeople,
-      }) as EndpointRequest),
+      ...(format(EndpointRequest, request) as EndpointRequest),
       ...health,
       ...(problem !== undefined && { problem }),
       ...(isGone === true && { state: "paused", problem: GONE }),

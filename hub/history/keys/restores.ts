@@ -82,7 +82,7 @@ export class Restores {
       if (saved === "saved" && dataDir !== undefined) await removeMarkers(dataDir, marker?.name);
     }
     if (isRestored)
-      this.#logger?.warn("The store was restored or moved, so the numbers of new changes jump forward", {
+      this.#logger?.warn("The store was restored, moved or written by 0.2.0, so new numbers jump forward", {
         event: "history.restored",
         floor,
       });

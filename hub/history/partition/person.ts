@@ -188,7 +188,7 @@ export class Person {
   }
 
   /** Rejects a write unless there is space for it, as `Space.check` does. The caller holds `writing`. */
-  admit(caller: string | undefined, bytes?: number, count?: number): void {
+  admit(caller: string, bytes?: number, count?: number): void {
     this.partition.services.space.check(caller, bytes, count);
     this.payer = caller;
   }

@@ -123,11 +123,8 @@ export async function appendMessages(
 function admitCopies(person: Person, caller: string, inputs: readonly MessageInput[]): void {
   const copied = inputs.filter(({ copyTo }) => copyTo !== undefined);
   const bytes = copied.reduce((sum, input) => sum + versionsOf(input) * Buffer.byteLength(JSON.stringify(input)), 0);
-  person.admit(
-    caller,
-    bytes,
-    copied.reduce((sum, input) => sum + versionsOf(input), 0),
-  );
+  const count = copied.reduce((sum, input) => sum + versionsOf(input), 0);
+  person.admit(caller, bytes, count);
 }
 
 const versionsOf = ({ copyTo = [] }: MessageInput): number => 1 + copyTo.length;

@@ -97,6 +97,8 @@ test("a lone caller's exports, downloads and uploads wait for each other", async
   shares.transfers.release(first);
   expect(new Set(await Promise.all(statuses.flat()))).toEqual(new Set([0, 200, 201]));
   await expect.poll(() => shares.transfers.heldBy("user root")).toBe(0);
+  shares.unread.take(first, shares.unread.capacity);
+  expect(await asRoot("GET /v1/people/nobody/export")).toBe(200);
 });
 
 test("a person's unread responses hold back only their own requests, until they leave", async () => {

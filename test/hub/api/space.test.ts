@@ -92,15 +92,20 @@ test("a caller's share includes copies and repeats, and channels may write after
   expect(await asRoot("POST /v1/people/team/messages", { text, copyTo: members(30) })).toBe(507);
   expect(await asRoot("POST /v1/people/team/messages", { id: "a", text, copyTo: members(12) })).toBe(201);
   expect(await asRoot("PATCH /v1/people/team/messages/a", { metadata: { seen: "yes" } })).toBe(507);
+  expect(hub.engine.space.isRefusingWrites).toBe(false);
 
   await asRoot("PUT /v1/accounts/try", { type: "sandbox" });
   const hook = () => asRoot("POST /v1/hooks/try", { messages: [{ from: "ann", text: "Hello" }] });
   usedBytes = 95.5 * MIB;
   await serve(hub, store, { storeDir: undefined, quota });
   expect([await asRoot("POST /v1/people/bob/messages", { text: "Hello" }), await hook()]).toEqual([507, 200]);
+  await asRoot("PUT /v1/accounts/flood", { type: "sandbox" });
+  const flood = () => asRoot("POST /v1/hooks/flood", { messages: [{ from: "eve", text }] });
+  await expect.poll(flood, { interval: 1 }).toBe(507);
+  expect(await hook()).toBe(200);
   usedBytes = 97 * MIB;
   await serve(hub, store, { storeDir: undefined, quota });
-  expect([await hook(), hub.engine.space.isRefusingChannels]).toEqual([507, true]);
+  expect([await hook(), hub.engine.space.isRefusingWrites]).toEqual([507, true]);
   expect(await asRoot("DELETE /v1/people/team/messages/a")).toBe(204);
 });
 

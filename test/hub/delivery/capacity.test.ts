@@ -1,4 +1,5 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { Space } from "../../../hub/load/space.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { ALWAYS, NO_RETRIES, TestDelivery } from "../../support/hub/delivery.ts";
 
@@ -9,21 +10,31 @@ async function write(rig: TestDelivery, mebibytes: number): Promise<void> {
   await rig.engine.append("ann", messages);
 }
 
+/** Puts the store on a disk of 240 MiB, of which the hub keeps 48 for itself. */
+async function useDisk({ engine, storage: { store } }: TestDelivery, freeMebibytes: number): Promise<void> {
+  const diskOf = () => Promise.resolve({ blocks: 240, bavail: freeMebibytes, bsize: MIB, files: 0, ffree: 0 });
+  const quota = () => Promise.resolve({ quotaBytes: 0, usedBytes: 0 });
+  const space = await Space.open({ store, prefix: "hub/data/", quota, storeDir: ".", historyDir: undefined, diskOf });
+  onTestFinished(() => space.close());
+  engine.space = space;
+}
+
 const statesOf = async (rig: TestDelivery) => (await rig.delivery.endpoints.list()).items.map(({ state }) => state);
 
 describe("the queues stay within the store", () => {
-  test.each([
-    ["its quota", { quotaBytes: 8 * MIB, usedBytes: 0 }],
-    ["what other data leaves free", { quotaBytes: 64 * MIB, usedBytes: 64 * MIB }],
-    ["its disk", { quotaBytes: 8192 * MIB, usedBytes: 0, freeDiskBytes: 24 * MIB }],
-  ])("of several dead endpoints, only as many are given up as %s requires", async (_, space) => {
+  test.each<[string, (rig: TestDelivery) => unknown]>([
+    ["its quota", (rig) => (rig.space = { quotaBytes: 8 * MIB, usedBytes: 0 })],
+    ["what other data leaves free", (rig) => (rig.space = { quotaBytes: 64 * MIB, usedBytes: 64 * MIB })],
+    ["a disk that still takes writes", (rig) => useDisk(rig, 60)],
+    ["a disk that something else has filled", (rig) => useDisk(rig, 0)],
+  ])("of several dead endpoints, only as many are given up as %s requires", async (_, limit) => {
     const rig = await TestDelivery.open(NO_RETRIES);
     for (const name of ["a", "b"]) (await rig.addEndpoint(name)).fault("fail", ALWAYS);
     await rig.addEndpoint("c", { types: ["message.received"] });
     await write(rig, 2);
     await rig.checkpoint();
     expect(await statesOf(rig)).not.toContain("disabled");
-    rig.space = space;
+    await limit(rig);
     await expect.poll(() => statesOf(rig)).toEqual(["disabled", "active", "active"]);
     await expect.poll(() => rig.storage.store.count({ prefix: "hub/data/tasks/" })).toBe(16);
     expect(rig.errors).toEqual([expect.stringContaining("endpoint was disabled")]);

@@ -3,11 +3,12 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { Overload } from "../../../hub/load/overload.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
-import { ALWAYS, started, TestDelivery } from "../../support/hub/delivery.ts";
+import { ALWAYS, NEVER_MS, started, TestDelivery } from "../../support/hub/delivery.ts";
 import { send } from "../../support/hub/hub.ts";
 import { Shop } from "../bots/shop.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
+import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 
 // What the delivery does while the hub refuses work, and just afterwards.
 
@@ -16,7 +17,7 @@ const WORDS = { optOutWords: ["stop"] };
 
 /** Makes a hub report that it refuses writes, until the returned function is called. */
 function refuse({ engine }: { engine: Engine }): () => void {
-  const spy = vi.spyOn(engine.space, "isRefusingChannels", "get").mockReturnValue(true);
+  const spy = vi.spyOn(engine.space, "isRefusingWrites", "get").mockReturnValue(true);
   return () => spy.mockRestore();
 }
 
@@ -52,6 +53,30 @@ test("the wait after a refusal expires no message", async () => {
   rig.delivery.refusals.noteFailure("receiveHook", new ConcordError("CONCORD_NO_SPACE"));
   const offers = await rig.sendMany(2, (at) => ({ to: `p${at}`, ttlSeconds: 1, ...[SPRING, { bulk: true }][at] }));
   for (const offer of offers) await rig.reached("sent", offer);
+});
+
+test("a restart does not end the wait, and does not start one after it has ended", async () => {
+  const times = { catchUpMs: NEVER_MS };
+  const rig = await TestDelivery.open(times);
+  const rows = () => rig.storage.store.count({ prefix: "hub/data/refused" });
+  rig.delivery.refusals.noteFailure("receiveHook", new ConcordError("CONCORD_NO_SPACE"));
+  await expect.poll(rows).toBe(1);
+  await rig.crash();
+  expect(rig.delivery.refusals.bulkWaitMs).toBeGreaterThan(0);
+  await rig.restart(() => (times.catchUpMs = 1));
+  await expect.poll(rows).toBe(0);
+});
+
+test("a download that finds no space uses none of its attempts", async () => {
+  const rig = await TestDelivery.open();
+  const whatsapp = await rig.addAccount("wa", new MockWhatsApp());
+  whatsapp.media.set("77", { name: "a.png", type: "image/png", content: Buffer.from("pixels") });
+  const attach = vi.spyOn(rig.engine.transfers, "attach");
+  for (let count = 0; count < 6; count++) attach.mockRejectedValueOnce(new ConcordError("CONCORD_NO_SPACE"));
+  const isLinkAfterwards = ({ path }: { path: string }) => path.includes("links/") && attach.mock.calls.length === 6;
+  whatsapp.fault({ respond: { status: 404 } }, { when: isLinkAfterwards });
+  await rig.receive(whatsapp.hook(whatsapp.message("4915123456789", { type: "image", image: { id: "77" } })), "wa");
+  await expect.poll(() => rig.history("whatsapp:4915123456789")).toMatchObject([{ files: [{ bytes: 6 }] }]);
 });
 
 test("a campaign that waits for space can be cancelled", async () => {
