@@ -14,7 +14,7 @@ import { checkOut } from "./released/checkout.ts";
 import { SLOW } from "./released/program.ts";
 import { Release } from "./released/release.ts";
 
-// Current hubs in one cluster with those of the real release 0.2.0, which reads only file format 1. The ledger
+// Current hubs in one cluster with those of the real releases. 0.2.0 reads only file format 1. The ledger
 // excuses no duplicate after a timeout, so these tests need a machine that is not overloaded.
 
 const TIMEOUT_MS = 900_000;
@@ -36,60 +36,83 @@ const SETUPS = [
   { name: "Kafka", history: "bucket", journal: "kafka" },
 ] as const;
 
-test.for(SETUPS)("upgrade, rollback and conversion under load: $name", { timeout: TIMEOUT_MS }, async (setup, t) => {
-  t.skip(setup.journal === "kafka" && !hasKafka());
+/** Starts three hubs of a release, with clients that keep writing. */
+async function startUnderLoad(parts: AsyncDisposableStack, command: string, setup: (typeof SETUPS)[number]) {
   const directory = temporaryFolder({ onDisk: true });
-  const flags = ["--flush-after=1s", "--partitions=6"];
-  const deployment = { flags, history: setup.history, command: released };
-  await using run = await Run.start(deployment, { seed: 1, rate: 15, journal: setup.journal, directory });
-  const { hubs } = run;
-  const [first, second, third] = hubs as [HubProcess, HubProcess, HubProcess];
+  const deployment = { flags: ["--flush-after=1s", "--partitions=6"], history: setup.history, command };
+  const run = parts.use(await Run.start(deployment, { seed: 1, rate: 15, journal: setup.journal, directory }));
   const load = await Load.open(run);
-  load.hasReleasedHubs = true;
-  const confirmed = (): number => load.confirmedWrites;
   const progress = async (): Promise<void> => {
-    const goal = confirmed() + 20;
-    await until(() => confirmed() >= goal, SLOW);
+    const goal = load.confirmedWrites + 20;
+    await until(() => load.confirmedWrites >= goal, SLOW);
   };
-  const install = async (hub: HubProcess, command: string): Promise<void> => {
+  const install = async (hub: HubProcess, next: string): Promise<void> => {
     await run.stop(hub, "SIGTERM");
-    hub.command = command;
+    hub.command = next;
     await hub.start();
     await progress();
   };
-  const formatAt = async (hub: HubProcess) => (await hub.json<{ fileFormat: number }>("GET", "status")).fileFormat;
-
   run.clients.isPatient = true;
+  return { directory, run, load, progress, install };
+}
+
+test.for(SETUPS)("0.3.0: upgrade and rollback under load: $name", { timeout: TIMEOUT_MS }, async (setup, t) => {
+  t.skip(setup.journal === "kafka" && !hasKafka());
+  const previous = join(checkOut(new Release("0.3.0")), "node/cli/concord.js");
+  await using parts = new AsyncDisposableStack();
+  const { run, load, progress, install } = await startUnderLoad(parts, previous, setup);
   await load.period("Upgrade", async () => {
     await progress();
-    await install(first, EXECUTABLE);
-    await install(second, EXECUTABLE);
-    await expect(first.json("POST", "convert")).rejects.toThrow(`cannot read file format 2: ${third.url} (0.2.0)`);
-    await install(third, EXECUTABLE);
-    await install(second, released);
-    await install(second, EXECUTABLE);
-    expect(await formatAt(first)).toBe(1);
-
-    const interrupted = first.json("POST", "convert").catch(() => undefined);
-    await until(async () => (await formatAt(second)) === 2, SLOW);
-    await run.stop(first, "SIGKILL");
-    await interrupted;
-    await expectRejected(first, join(directory, "hub1.log"));
-    first.command = EXECUTABLE;
-    await first.start();
-    await progress();
-    expect(await second.json("POST", "convert")).toMatchObject({ fileFormat: 2, damagedFiles: [] });
-    await progress();
+    for (const command of [EXECUTABLE, previous]) for (const hub of run.hubs) await install(hub, command);
   });
   await load.finish({ periods: {} });
-  const { figures, violations } = run.findings;
-  expect(violations).toEqual([]);
-  expect(await Promise.all(hubs.map(formatAt))).toEqual([2, 2, 2]);
-  expect(await third.json("POST", "convert")).toMatchObject({ files: 0, damagedFiles: [] });
-  for (const hub of hubs) await hub.stop("SIGTERM");
-  if (setup.history === "folder") expect(formatsIn(join(directory, "history"))).toEqual([2]);
-  await t.annotate(`${confirmed()} confirmed writes, 0 violations, ${JSON.stringify(figures)}`);
+  expect(run.findings.violations).toEqual([]);
+  await t.annotate(`${load.confirmedWrites} confirmed writes, 0 violations, ${JSON.stringify(run.findings.figures)}`);
 });
+
+test.for(SETUPS)(
+  "0.2.0: upgrade, rollback and conversion under load: $name",
+  { timeout: TIMEOUT_MS },
+  async (setup, t) => {
+    t.skip(setup.journal === "kafka" && !hasKafka());
+    await using parts = new AsyncDisposableStack();
+    const { directory, run, load, progress, install } = await startUnderLoad(parts, released, setup);
+    const { hubs } = run;
+    const [first, second, third] = hubs as [HubProcess, HubProcess, HubProcess];
+    load.hasReleasedHubs = true;
+    const formatAt = async (hub: HubProcess) => (await hub.json<{ fileFormat: number }>("GET", "status")).fileFormat;
+
+    await load.period("Upgrade", async () => {
+      await progress();
+      await install(first, EXECUTABLE);
+      await install(second, EXECUTABLE);
+      await expect(first.json("POST", "convert")).rejects.toThrow(`cannot read file format 2: ${third.url} (0.2.0)`);
+      await install(third, EXECUTABLE);
+      await install(second, released);
+      await install(second, EXECUTABLE);
+      expect(await formatAt(first)).toBe(1);
+
+      const interrupted = first.json("POST", "convert").catch(() => undefined);
+      await until(async () => (await formatAt(second)) === 2, SLOW);
+      await run.stop(first, "SIGKILL");
+      await interrupted;
+      await expectRejected(first, join(directory, "hub1.log"));
+      first.command = EXECUTABLE;
+      await first.start();
+      await progress();
+      expect(await second.json("POST", "convert")).toMatchObject({ fileFormat: 2, damagedFiles: [] });
+      await progress();
+    });
+    await load.finish({ periods: {} });
+    const { figures, violations } = run.findings;
+    expect(violations).toEqual([]);
+    expect(await Promise.all(hubs.map(formatAt))).toEqual([2, 2, 2]);
+    expect(await third.json("POST", "convert")).toMatchObject({ files: 0, damagedFiles: [] });
+    for (const hub of hubs) await hub.stop("SIGTERM");
+    if (setup.history === "folder") expect(formatsIn(join(directory, "history"))).toEqual([2]);
+    await t.annotate(`${load.confirmedWrites} confirmed writes, 0 violations, ${JSON.stringify(figures)}`);
+  },
+);
 
 test("a hub of 0.2.0 does not join a history that a current hub has created", { timeout: TIMEOUT_MS }, async () => {
   const directory = temporaryFolder({ onDisk: true });
