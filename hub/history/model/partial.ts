@@ -1,23 +1,9 @@
-import { type Static, Type } from "typebox";
 import { ConcordError, type ErrorCode } from "../../../common/errors.ts";
-import { name, optional, text } from "./schema-fields.ts";
+import type { MissingPerson } from "./partial-schema.ts";
 
-// The JSON with which work for many people names those whom it has gone on without.
+// The rules for results that lack some people. They load no schema, so that commands and SQL start quickly.
 
-export const PARTIAL = Type.Boolean({
-  description: "Accepts a result without the people who cannot be read. `missing` then lists them.",
-});
-
-export const MissingPerson = Type.Object({
-  person: optional(name("The person's name. It is absent if it cannot be read, or if the caller may not see it.")),
-  code: text("The code of the error."),
-  message: text("The cause, and the next step."),
-});
-export type MissingPerson = Static<typeof MissingPerson>;
-
-export const MISSING = Type.Array(MissingPerson, {
-  description: "The people who could not be read. It is present only if the result is incomplete.",
-});
+export type { MissingPerson };
 
 /** An archive or the folder of an export has this file only if it is incomplete. It has the field `missing`. */
 export const INCOMPLETE = "_INCOMPLETE.json";

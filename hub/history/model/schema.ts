@@ -1,13 +1,13 @@
 import { type Static, type TSchema, Type } from "typebox";
 import { ChannelChange, channelFields, Contact, Failure, Link, OrderItem, Quote } from "./channel-schema.ts";
 import { LIMITS } from "./limits.ts";
-import { MISSING, type MissingPerson, PARTIAL } from "./partial.ts";
+import { MISSING, type MissingPerson, PARTIAL } from "./partial-schema.ts";
 import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
 
 // The only description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
 
 export * from "./channel-schema.ts";
-export * from "./partial.ts";
+export * from "./partial-schema.ts";
 export * from "./schema-fields.ts";
 export * from "./sql-schema.ts";
 

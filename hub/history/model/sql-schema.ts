@@ -1,5 +1,5 @@
 import { type Static, Type } from "typebox";
-import { MISSING, PARTIAL } from "./partial.ts";
+import { MISSING, PARTIAL } from "./partial-schema.ts";
 import { CLOSED, name, optional, text } from "./schema-fields.ts";
 
 // The JSON of queries.
