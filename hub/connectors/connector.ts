@@ -167,7 +167,7 @@ interface Addressed {
 /** The hub downloads a file that has a `channelId`, by passing it to `Connector.download`. It keeps a `url` as a link. */
 export type IncomingFile = Pick<MessageFile, "channelId" | "url" | "name" | "type" | "bytes" | "error">;
 
-type Author = Pick<Message, "sender" | "senderName" | "senderUsername" | "senderLanguage">;
+type Author = Pick<Message, "sender" | "senderId" | "senderName" | "senderUsername" | "senderLanguage">;
 type Content = Author &
   Pick<Message, "contacts" | "links" | "order" | "form" | "forwarded"> &
   Pick<Message, "text" | "choice" | "location" | "reaction" | "thread" | "album" | "native"> & {

@@ -1,7 +1,7 @@
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { digitsOf, toAscii } from "../../../common/text/phone-numbers.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
-import type { ChannelEvent } from "../../connectors/connector.ts";
+import type { ChannelEvent, MessageReceived } from "../../connectors/connector.ts";
 import type { Engine, ForPerson, Period, Person, PersonKey } from "../../history/internal.ts";
 import { isName } from "../storable.ts";
 import type { ActiveAccount } from "./accounts.ts";
@@ -163,12 +163,19 @@ export class AddressResolver {
     const isBegun = person === personAt(account, address) && key.createdMs > sighting.timeMs - OLDER_MS;
     if (owner !== undefined && owner !== sender && isBegun && idsIn(sender.periods).length === 0)
       await this.#engine.links.linkForChannel(person, owner.name, true);
-    const at = sender.periods.findLastIndex((each) => !each.isStable && each.addresses.includes(address));
-    if (owner !== undefined || sighting.ids.length === 0 || at < 0)
-      return this.learn(account, owner?.name ?? person, report);
-    // The number has another id than before, so it belongs to someone who has no history yet.
-    const periods = withShared(sender.periods, at, sighting.timeMs);
-    if (await this.#save(sender, periods)) await this.#index(account, address, [{ ...sender, periods }]);
+    if (owner !== undefined || sighting.ids.length === 0) return this.learn(account, owner?.name ?? person, report);
+    if (!(await this.#takeFrom(account, sender, address, sighting.timeMs))) await this.learn(account, person, report);
+  }
+
+  /** Records who has a number, from a message that they have written in a group. It starts no history. */
+  async learnFromGroup(account: ActiveAccount, { sender, senderId, timeMs }: MessageReceived): Promise<void> {
+    if (!isAddress(account, senderId) || !isAddress(account, sender) || sender === senderId) return;
+    const report = { addresses: [sender, senderId], timeMs };
+    const holders = await this.holdersOf(account, report.addresses);
+    const sighting = sightingOf(account, report, holders);
+    const owner = ownerOf(holders, sighting);
+    if (owner !== undefined) return this.learn(account, owner.name, report);
+    for (const holder of holders) await this.#takeFrom(account, holder, sender, sighting.timeMs);
   }
 
   /** Lets a name that is not an address lead to a history. */
@@ -209,6 +216,20 @@ export class AddressResolver {
         await this.#store.txn({ then: [this.#engine.revocations.put(pseudonym, Date.now())] });
       await this.aliases.clean(pseudonym);
     });
+  }
+
+  /**
+   * Records that a history has lost a number to someone with another id, who has no history yet. Returns false if it has
+   * not had the number by then.
+   */
+  async #takeFrom(account: ActiveAccount, holder: Known, address: string, timeMs: number): Promise<boolean> {
+    const at = holder.periods.findLastIndex(
+      ({ isStable: isId, addresses, sinceMs }) => !isId && addresses.includes(address) && sinceMs <= timeMs,
+    );
+    if (at < 0) return false;
+    const periods = withShared(holder.periods, at, timeMs);
+    if (await this.#save(holder, periods)) await this.#index(account, address, [{ ...holder, periods }]);
+    return true;
   }
 
   /** An erased name may be another form of a second history's number, which must not keep it. */

@@ -17,7 +17,7 @@ export interface Holder {
   readonly firstMs?: number;
 }
 
-/** What an event says about one person. */
+/** The addresses of one person that an event names, at the time of the event. */
 export interface Sighting {
   readonly numbers: readonly string[];
   readonly ids: readonly string[];

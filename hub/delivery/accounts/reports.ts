@@ -6,7 +6,7 @@ import { currentAddress, idsIn, lastWith, LONG_AGO, numbersIn } from "./periods.
 
 // Translates between a channel's reports, the rules in `holders.ts`, and the rows of addresses.
 
-/** What a channel has reported about one person. */
+/** The addresses that a channel has reported for one person. */
 export interface Report {
   /** The first names the history of a new person. */
   readonly addresses: readonly string[];

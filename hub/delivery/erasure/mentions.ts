@@ -18,6 +18,8 @@ export interface Wanted {
   readonly otherwise?: number;
   /** The time for which each address was theirs, by its pseudonym. */
   readonly spans?: Spans | undefined;
+  /** See `Removal`. */
+  readonly hasIds?: boolean | undefined;
 }
 
 export const extentKeyOf = ({ id }: Pick<PersonKey, "id">): string => id.slice(0, 12);
@@ -72,6 +74,11 @@ export class Mentions {
     return text !== undefined && (this.#addresses.has(text) || (this.#aliases.size > 0 && this.#isAlias.memo(text)));
   }
 
+  /** A member with another id than the person's is a stranger, even at the same number. */
+  isAuthorOf({ sender, senderId }: Pick<MessageReceived, "sender" | "senderId">): boolean {
+    return this.isAddress(senderId) || (this.isAddress(sender) && !(senderId !== undefined && this.#wanted.hasIds));
+  }
+
   /**
    * Returns the message without the person: itself if it does not name them, and undefined if it must be deleted.
    * Another member's message loses only its quote of them, and the contact cards and JSON that name them.
@@ -81,7 +88,7 @@ export class Mentions {
     const then = this.at(Date.parse(message.time));
     if (then !== this) return then.removedFrom(message, key);
     await personSlice("mentions");
-    if (this.isAddress(message.sender) || (await this.#isInOverflow(message))) return undefined;
+    if (this.isAuthorOf(message) || (await this.#isInOverflow(message))) return undefined;
     const { quote, ...unquoted } = message;
     let kept: Message = this.isAddress(quote?.sender) ? unquoted : message;
     const { contacts, ...withoutCards } = kept;

@@ -73,7 +73,7 @@ export class Traces implements Dependents {
   async forget(removed: Removed): Promise<Forgotten | undefined> {
     const { engine, resolver } = this.#context;
     const { name = this.#channelBehind(removed.channel), personId, isExpired, mentionedIn = [] } = removed;
-    const { addresses, extent, otherwise } = removed;
+    const { addresses, extent, otherwise, hasIds } = removed;
     if (personId !== undefined) {
       await this.#dropTasks(engine.pseudonymOf(name), personId);
       // The retention removes nobody who has a waiting message, and a hub of 0.2.0 has no parked ones.
@@ -86,12 +86,12 @@ export class Traces implements Dependents {
     if (isExpired || channelOf(name) === "") return undefined;
     const own = personId === undefined ? {} : await resolver.aliases.of(personId);
     const spans = await resolver.spansOf(name, own, addresses);
-    const wanted = { name, aliases: [...Object.keys(own), ...addresses], spans, extent, otherwise };
+    const wanted = { name, aliases: [...Object.keys(own), ...addresses], spans, extent, otherwise, hasIds };
     // After a repair, the waiting events are those of whoever has the name now.
     const events: string[] = [];
     if (otherwise > 0)
       await engine.hubs.forEachPartition(async (partition) => {
-        events.push(...((await this.#prepare(partition, { name, aliases: wanted.aliases, spans, partition })) ?? []));
+        events.push(...((await this.#prepare(partition, { ...wanted, partition })) ?? []));
       });
     const found = await this.#parts.shared.search(wanted);
     // The aliases go last, because a repeat needs them.
@@ -155,11 +155,11 @@ export class Traces implements Dependents {
       const lanes = [...queue.lanes].filter((lane) => backlogs.find(lane) === backlog);
       for (const task of lanes.flatMap((lane) => queue.tasksOf(lane))) {
         const event = queue.has(task) ? await this.#parts.deferredIn(task) : undefined;
-        const sender = event !== undefined && "sender" in event ? event.sender : undefined;
-        const addresses = [event?.address, sender, ...(event?.aliases ?? [])];
+        const addresses = [event?.address, ...(event?.aliases ?? [])];
         const isOnChannel = this.#parts.shared.isOnChannel(account, wanted);
         const then = mentions.at(event?.timeMs ?? Date.now());
-        if (task.pseudonym === own || (isOnChannel && addresses.some((each) => then.isAddress(each)))) {
+        const isAuthor = event !== undefined && "sender" in event && then.isAuthorOf(event);
+        if (task.pseudonym === own || (isOnChannel && (isAuthor || addresses.some((each) => then.isAddress(each))))) {
           queues.drop(task);
           if (event !== undefined) digests.push(...engine.erasures.repeats.digestOfEvent(sightingOf(account, event)));
         } else if (isOnChannel && event !== undefined && task.isSetAside === true) {

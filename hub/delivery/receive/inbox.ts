@@ -254,6 +254,7 @@ export class Inbox {
         accounts.upkeep.note(account.name, anonymous(event.problem, event));
       if (!isAddress(account, event.address) || early.includes(event) || isErased(event)) continue;
       await resolver.learn(account, name, reportIn(account, event));
+      if (event.kind === "message" && event.synced !== true) await resolver.learnFromGroup(account, event);
     }
     const placed = routed.slice(0, handled).filter(({ event }) => !isUnplaced(event) && !isErased(event));
     const aliases = placed.flatMap(({ event }) => placeholderAliasOf(event) ?? []);

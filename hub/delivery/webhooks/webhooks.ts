@@ -30,6 +30,8 @@ import { type FailedEvent, type FailedOptions, RetryRequest, type RetryReport } 
 import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
+/** After a restore, events wait at most this long for the erasures, so that one which fails stops no endpoint. */
+const REPLAY_WAIT_MS = 300_000;
 /** The turns of a pulled endpoint that one hub offers or has leased at a time. */
 export const PARALLEL_TURNS = 10_000;
 export const KEEP_FAILED_MS = 30 * 86_400_000;
@@ -67,6 +69,7 @@ export interface PulledStep {
 /** Sends every event to the endpoints that subscribe to it, in each person's order. */
 export class Webhooks {
   readonly #context: Context;
+  readonly #openedMs = performance.now();
   readonly #endpoints: Endpoints;
   readonly #pulled: () => PulledStep;
   readonly #waitingBytesMax: number;
@@ -281,7 +284,11 @@ export class Webhooks {
   }
 
   async #run(name: string, task: Task, { failures, failingAloneMs }: Attempt): Promise<Outcome> {
-    const { backlogs, times } = this.#context;
+    const { backlogs, times, engine } = this.#context;
+    // A restored event can have the words of a group's erased member, until their erasure has been repeated.
+    const mayBeErased = task.order <= engine.restoredAt && engine.erasures.repeatedFloor !== engine.restoredAt;
+    if (mayBeErased && performance.now() - this.#openedMs < REPLAY_WAIT_MS)
+      return { result: "skipped", more: true, hold: { id: "replay", ms: times.retryMs } };
     if (this.#endpoints.find(name)?.pull === true)
       return this.#isActive(name) ? this.#pulled().run(name, task) : SKIPPED;
     const backlog = backlogs.of(task.pseudonym);

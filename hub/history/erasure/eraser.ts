@@ -126,7 +126,8 @@ export class Eraser {
   }
 
   async #finishAll(): Promise<void> {
-    const { cleanup, hubs } = this.#people.services;
+    const { cleanup, hubs, restores } = this.#people.services;
+    const { floor } = restores;
     this.erasures.hasUnfinished = false;
     try {
       if (!(await this.erasures.saveDeferred())) this.erasures.hasUnfinished = true;
@@ -145,6 +146,10 @@ export class Eraser {
       }
       while (own.length > 0) await this.#finish(own.splice(0, BATCH_ERASURES));
       if (this.#awaitingDelivery.size > 0) this.erasures.hasUnfinished = true;
+      if (this.erasures.repeatedFloor === floor) return;
+      const isReplay = ({ addresses, damaged }: Erasure): boolean => addresses !== undefined && damaged === undefined;
+      if ((await this.erasures.unfinished()).some(isReplay)) this.erasures.hasUnfinished = true;
+      else this.erasures.repeatedFloor = floor;
     } catch (error) {
       this.erasures.hasUnfinished = true;
       throw error;
@@ -286,6 +291,7 @@ function removedBy(erasure: Erasure): Omit<Removed, "name"> {
     // While the name is known and no restore has intervened, the delivery's own aliases are the better source.
     addresses: erasure.addresses ?? (erasure.name === undefined ? removal.addresses : []),
     channel: removal.channel,
+    hasIds: removal.hasIds,
     extent: Object.fromEntries(extent),
     otherwise: damaged === undefined ? floor : 0,
   };

@@ -47,7 +47,7 @@ export interface Erasure {
   readonly damaged?: Readonly<Record<string, readonly string[]>> | undefined;
 }
 
-/** What the caller of a removal knows beyond the person's key. */
+/** The details of a removal that the person's key does not contain. */
 export type Request = Pick<Removal, "reason" | "extent" | "events" | "unread"> & { readonly endsOptOut?: boolean };
 
 /** Release 0.3.0 reads and writes this too, without `removal`. */
@@ -67,6 +67,8 @@ export class Erasures implements KeyEraser {
   readonly purge: Purge | undefined;
   /** Whether this process knows of an erasure that it has not finished. */
   hasUnfinished = true;
+  /** The floor of the last restore whose undone erasures have all been repeated. */
+  repeatedFloor = 0;
   readonly #parts: Parts;
   /** The names of the deferred files whose keys are being deleted. */
   readonly #deleting = new Set<string>();
@@ -247,6 +249,7 @@ export class Erasures implements KeyEraser {
       pseudonym,
       addresses: names.map((each) => keys.pseudonymOf(each)),
       channel: this.#channelOf(names[0] ?? ""),
+      hasIds: key?.profile.periods?.some(({ isStable }) => isStable),
       personId: key?.id,
       lastMs: activity.lastMs,
       optOut: endsOptOut

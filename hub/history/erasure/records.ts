@@ -10,7 +10,7 @@ import type { OptOutChange } from "../keys/opt-outs.ts";
 import { REMOVALS } from "../parquet/layout.ts";
 import type { Extent, Services } from "../partition/services.ts";
 
-/** What an erasure or the retention has removed, and what must outlast it. It has only pseudonyms and keyed hashes. */
+/** The record of an erasure or expiry, with the data that must outlast it. It has only pseudonyms and keyed hashes. */
 export interface Removal {
   readonly id: string;
   readonly reason: "erased" | "expired";
@@ -20,6 +20,8 @@ export interface Removal {
   /** The pseudonyms of all of the person's addresses, and that of the prefix which they share. */
   readonly addresses: readonly string[];
   readonly channel?: string | undefined;
+  /** One of the addresses is a stable id, so a group member with another id is someone else. */
+  readonly hasIds?: boolean | undefined;
   /** The id of the history. Someone who has written only in group chats has none. */
   readonly personId?: string | undefined;
   readonly optOut?: OptOutChange | undefined;

@@ -59,7 +59,7 @@ export interface StoredLink {
   readonly id: string;
   /** A request has removed the link, so no channel may make it again. */
   readonly isRemoved: boolean;
-  /** What vouches for the link: a request, or the channel's ids. Release 0.3.0 recorded neither. */
+  /** The confirmation of the link: a request, or the channel's ids. Release 0.3.0 recorded neither. */
   readonly by?: "request" | "id" | undefined;
 }
 
@@ -70,7 +70,7 @@ export interface Period {
   /** It is 0 if the time is unknown. */
   readonly sinceMs: number;
   readonly isStable: boolean;
-  /** When someone else was first seen at the address. */
+  /** The time at which someone else was first seen at the address. */
   readonly takenMs?: number;
   /** Another history has had the address too. */
   readonly isShared?: true;

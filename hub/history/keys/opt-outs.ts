@@ -12,7 +12,7 @@ export interface OptOut {
   readonly timeMs?: number | undefined;
 }
 
-/** What a removal does to the opt-out of a person. Without `kept`, it ends it. */
+/** The effect of a removal on a person's opt-out. Without `kept`, the opt-out ends. */
 export interface OptOutChange {
   /** The hashes of all addresses that the person had, which are removed together. */
   readonly hashes: readonly string[];

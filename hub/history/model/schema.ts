@@ -115,6 +115,7 @@ export const Message = Type.Object({
     Type.Array(Type.String(), { description: "All ids, if the message was sent in several parts." }),
   ),
   previewId: optional(name("The channel's id of the message that shows the text so far, until it is sent.")),
+  senderId: optional(name("In a group, the id that stays the sender's if `sender` passes to someone else.")),
   senderName: optional(text("The sender's display name on the channel.")),
   senderUsername: optional(text("The sender's username on the channel, without `@`. People can change it.")),
   senderLanguage: optional(text("The language of the sender's app, as an IETF tag such as `pt-br`.")),

@@ -61,6 +61,8 @@ export interface Removed {
   /** The pseudonyms of addresses that the delivery may no longer know, and that of their prefix. */
   readonly addresses: readonly string[];
   readonly channel: string | undefined;
+  /** See `Removal`. */
+  readonly hasIds: boolean | undefined;
   readonly extent: Extent;
   /** The last change number to erase in a history that `extent` lacks. It is 0 when only repaired files are left. */
   readonly otherwise: number;

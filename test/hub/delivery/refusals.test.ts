@@ -10,7 +10,7 @@ import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 
-// What the delivery does while the hub refuses work, and just afterwards.
+// These tests cover the delivery while the hub refuses work, and just afterwards.
 
 const SPRING = { campaign: "spring" };
 const WORDS = { optOutWords: ["stop"] };

@@ -2,7 +2,8 @@ import { readdir, readFile, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { skipTime, SLOWLY } from "../../support/hub/clock.ts";
-import { TestDelivery } from "../../support/hub/delivery.ts";
+import { started, TestDelivery } from "../../support/hub/delivery.ts";
+import { MockEndpoint } from "./endpoint-mock.ts";
 
 // The model of a shop covers the restore command. These are the cases that it cannot produce.
 
@@ -72,6 +73,22 @@ test("a store that is restored under the current folder repeats an erasure, but 
   await post(rig, inClub("ann", "Before"));
   expect(await textsIn(rig, "shop:club")).toEqual(["Hello", "After"]);
   expect(JSON.stringify(await rig.history("team"))).not.toContain("ann");
+});
+
+test("an event that waited in a backup does not bring an erased member's words to an endpoint", async () => {
+  const [rig, app] = [await TestDelivery.open(), await started(new MockEndpoint())];
+  await rig.delivery.endpoints.put("app", app.endpoint);
+  const repair = app.fault("fail", { times: Infinity });
+  await post(rig, inClub("ann", "Erased"), inClub("bob", "Hello"));
+  await rig.checkpoint();
+  const restore = await rig.backUpStore();
+  await rig.engine.erase("shop:ann");
+  await rig.delivery.endpoints.remove("app");
+  repair();
+  await restore();
+  const texts = () => app.events("shop:club").flatMap(({ data }) => data.text ?? []);
+  await expect.poll(texts).toContain("Hello");
+  expect(texts()).toEqual(["Hello"]);
 });
 
 test("a restore repeats what erasures have done to opt-outs", async () => {

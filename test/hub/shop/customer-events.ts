@@ -1,8 +1,8 @@
 import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events } from "./step.ts";
-import { GROUPS, type Human, HUMANS, type Messenger, pathOf } from "./world.ts";
+import { type Human, HUMANS, pathOf } from "./world.ts";
 
-// What the customers and their channels do.
+// These events are the actions of customers and their channels.
 
 /** Returns a token for a visitor's page. */
 async function signIn(shop: Shop, human: Human, person: string, verbs: string[]): Promise<string | undefined> {
@@ -87,6 +87,7 @@ const recycleNumber: Event = async (shop, step) => {
   // A late event of the last holder would leave a history that nothing distinguishes from the next holder's.
   if (number.evidence === "unused") inbound.withdraw(to);
   const [from, hasNotice] = [phone.number, number.evidence !== "id" && choice % 4 < 2];
+  const isInGroup = phone.userId !== undefined && choice % 3 === 0;
   phone.number = to;
   number.holders.push(human);
   number.evidence = "nothing";
@@ -94,9 +95,11 @@ const recycleNumber: Event = async (shop, step) => {
     const refusal = world.facts.consents[`${each} whatsapp`];
     if (refusal !== undefined) refusal.addresses = refusal.addresses.filter((address) => address !== to);
   }
-  const webhook = hasNotice ? inbound.changeOfNumber(human, from, to) : inbound.message(human, "whatsapp");
+  const webhook = hasNotice
+    ? inbound.changeOfNumber(human, from, to)
+    : inbound.message(human, "whatsapp", { isInGroup });
   await inbound.deliver(webhook);
-  return `${human} takes over ${to}, and ${hasNotice ? `WhatsApp reports the change from ${from}` : `writes ${webhook.note!.mark}`}`;
+  return `${human} takes over ${to}, and ${hasNotice ? `WhatsApp reports the change from ${from}` : `writes ${webhook.note!.mark}${isInGroup ? " in the group" : ""}`}`;
 };
 
 const changeUserId: Event = async ({ world, inbound }, { human, choice }) => {
@@ -128,9 +131,11 @@ export const CUSTOMER_EVENTS: Events = {
   write: [6, write],
   "write in a group": [
     4,
-    async ({ inbound }, { human, channel }) => {
-      if (GROUPS[channel] === undefined) return undefined;
-      const webhook = inbound.message(human, channel as Messenger, { isInGroup: true });
+    async ({ inbound, world }, { human, channel }) => {
+      // Without a user id or a history, nothing would tell a member of a group from the next holder of their number.
+      if (channel === "web" || (channel === "whatsapp" && world.facts.phones[human].userId === undefined))
+        return undefined;
+      const webhook = inbound.message(human, channel, { isInGroup: true });
       await inbound.deliver(webhook);
       return `${human} writes ${webhook.note!.mark} in the group on ${channel}`;
     },

@@ -8,7 +8,7 @@ import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events } from "./step.ts";
 import { channelOf, type Human, isRemoved, type Note, pathOf, Violation } from "./world.ts";
 
-// What the shop does with its customers' data.
+// These events erase, link, export and query the customers' data.
 
 export const parquetFilesIn = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((path) => path.endsWith(".parquet"));
@@ -33,8 +33,8 @@ function markErased(shop: Shop, human: Human, people: readonly string[], keepsOp
 
   for (const note of world.notesOf(human).filter(({ channel, state }) => mayCover.has(channel) && state !== "erased")) {
     const webhook = inbound.webhooks.find((each) => each.note === note);
-    const wasStored =
-      note.place !== undefined && (note.isInGroup ? channels.has(note.channel) : people.includes(note.place.person));
+    const author = `${note.channel}:${note.senderId ?? world.addressOf(human, note.channel)}`;
+    const wasStored = note.place !== undefined && people.includes(note.isInGroup ? author : note.place.person);
     if (wasStored) Object.assign(note, { state: "erased", removedAt: note.removedAt ?? world.step });
     else if (note.state === "stored") note.state = "optional";
     if (!wasStored)
@@ -75,6 +75,9 @@ const erase: Event = async (shop, { human, channel, choice }) => {
   const people = world.historiesOf(human, channel);
   // Someone who has only written in a group has no history.
   if (people.length === 0 && channel !== "whatsapp") people.push(`${channel}:${world.addressOf(human, channel)}`);
+  for (const { senderId, place } of world.notesOf(human, channel))
+    if (senderId !== undefined && place !== undefined && !people.includes(`whatsapp:${senderId}`))
+      people.push(`whatsapp:${senderId}`);
   for (const person of people) {
     const covered = world.linkedWith([person]);
     const line = `DELETE ${pathOf(person)}${keepsOptOut ? "" : "?keepOptOut=false"}`;

@@ -38,7 +38,9 @@ export class Inbound {
     if (channel === "whatsapp") {
       const { userId } = world.facts.phones[human];
       const contacts = [{ profile: { name: human }, wa_id: address, user_id: userId }];
-      const messages = [this.#item({ from, from_user_id: userId, type: "text", text: { body: text } })];
+      const item = { from: address, from_user_id: userId, type: "text", text: { body: text } };
+      const messages = [this.#item(isInGroup ? { ...item, group_id: from } : item)];
+      if (isInGroup) note!.senderId = userId;
       return this.#add(common, channels.whatsapp.delivery({ contacts, messages }), [address, userId]);
     }
     if (channel === "sms") {

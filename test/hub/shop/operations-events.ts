@@ -9,7 +9,7 @@ import { DAY_MS, KEEP_MS } from "./site.ts";
 import { chosen, type Event, type Events } from "./step.ts";
 import { isRemoved } from "./world.ts";
 
-// What happens to the hubs, their machine and their channels.
+// These events are the faults and the maintenance of the hubs, their machine and their channels.
 
 const HOUR_MS = 3_600_000;
 /** The retention gets this long before the next step. No check depends on whether it has finished. */

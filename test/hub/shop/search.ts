@@ -19,7 +19,7 @@ const KILLABLE =
 
 export interface Result {
   readonly violation?: { readonly rule: string; readonly message: string };
-  /** What has happened, in words. */
+  /** A line of text for each step that had an effect. */
   readonly story: string[];
   /** The steps that had an effect. */
   readonly steps: Step[];
@@ -29,6 +29,7 @@ export interface Result {
 /** The events that need each other. Every other event is a theme of its own. */
 const THEMES = [
   ["change the number", "change back to a number", "recycle a number", "late webhook"],
+  ["change the number", "recycle a number", "write in a group", "erase"],
   ["write with a delay", "late webhook"],
   ["campaign", "opt out", "opt in"],
   ["campaign", "pause a campaign", "resume a campaign", "cancel a campaign", "channel outage", "end of an outage"],

@@ -5,7 +5,7 @@ import type { Shop } from "./shop.ts";
 import { chosen, type Event, type Events, type Step } from "./step.ts";
 import { channelOf, type Human, HUMANS, isGroupChat, isRemoved, type Note, pathOf, Violation } from "./world.ts";
 
-// What the shop's applications send.
+// These events send messages, and control campaigns and the bot.
 
 const SCHEDULE_MS = 2 * 3_600_000;
 const CAMPAIGNS = ["spring", "summer"];

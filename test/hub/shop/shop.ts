@@ -29,7 +29,7 @@ export class Shop implements AsyncDisposable {
   readonly site: Site;
   /** How long the hub may take for work in the background. */
   readonly waitMs: number;
-  /** What is full. The hubs refuse some writes when the disk is, and all when the store is. */
+  /** The storage that is full, if any. The hubs then refuse writes. */
   full: "disk" | "store" | undefined;
   readonly #parts: AsyncDisposableStack;
 

@@ -9,7 +9,7 @@ export type Channel = (typeof CHANNELS)[number];
 export type Messenger = Exclude<Channel, "web">;
 
 /** The address of each channel's group chat. */
-export const GROUPS: Partial<Record<Channel, string>> = { sms: "club", telegram: "-100500" };
+export const GROUPS: Partial<Record<Channel, string>> = { sms: "club", telegram: "-100500", whatsapp: "120363@g.us" };
 
 export const PROMISES = {
   stranger: "Nobody's words reach, are shown to, or are erased with another human",
@@ -40,11 +40,13 @@ export interface Note {
   state: "stored" | "optional" | "deleted" | "erased";
   /** The step that removed it. */
   removedAt?: number;
-  /** Where it was last seen. */
+  /** The history and the id under which it was last read. */
   place?: { readonly person: string; readonly id: string } | undefined;
   outgoing?: Outgoing;
   /** A caller who may not send has chosen the text. */
   readonly isForged?: boolean;
+  /** The user id with which it was written in a group on WhatsApp. */
+  senderId?: string | undefined;
 }
 
 export interface Outgoing {
@@ -53,7 +55,7 @@ export interface Outgoing {
   isCancelled?: boolean;
   /** How often a phone has shown it. */
   shown: number;
-  /** Where the latest part of a long message begins that a phone has shown. */
+  /** The offset of the latest part of a long message that a phone has shown. */
   partAt?: number;
   /** A kill, a restore or a lost response excuses a repeat. */
   mayRepeat?: boolean;

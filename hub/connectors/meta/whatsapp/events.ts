@@ -60,6 +60,7 @@ function partiesOf(item: unknown, side: keyof typeof SIDES, change: Change) {
   return {
     event: { accountId, address, aliases: group ? [] : aliases, timeMs: timeAt(item, "timestamp"), synced },
     sender: group && person,
+    senderId: group && (given[1] ?? known[1]),
     senderName: textAt(contact, "profile", "name") ?? username,
     senderUsername: username?.replace(/^@/, ""),
   };
