@@ -29,7 +29,7 @@ export interface Context {
   readonly logger: Logger;
   readonly times: Times;
   /** Runs `rowFor` at the hub that owns the person. */
-  readonly findRow: ForPerson<Pointer, Row | undefined>;
+  readonly findRow: ForPerson<Pointer, Pick<Row, "status" | "json"> | undefined>;
   /** Resolves when the hubs have saved the rows that result from the changes so far. */
   readonly checkpointAll: () => Promise<unknown>;
   /** Aborts the calls that are still running when the grace period of a shutdown has passed. */

@@ -22,7 +22,7 @@ import { Campaigns } from "./campaigns/campaigns.ts";
 import { CampaignStates } from "./registry/campaign-states.ts";
 import type { Changed, Task } from "./queue/backlog.ts";
 import { Backlogs } from "./queue/backlogs.ts";
-import { type Context, rowFor } from "./context.ts";
+import { type Context, type Pointer, rowFor } from "./context.ts";
 import { Diagnoses } from "./accounts/diagnosis.ts";
 import { AddressResolver } from "./accounts/address-resolver.ts";
 import { Downloads } from "./receive/downloads.ts";
@@ -213,7 +213,11 @@ export class Delivery {
       http,
       logger,
       times,
-      findRow: engine.runner.defineRead("findRow", rowFor),
+      findRow: engine.runner.defineRead("findRow", async (person, pointer: Pointer) => {
+        const row = await rowFor(person, pointer);
+        // A row from a file decodes its fields in getters, which the response to another hub would lack.
+        return row && { status: row.status, json: row.json };
+      }),
       checkpointAll: () => gathered(checkpointEach(undefined), OTHER_HUBS_MS),
     };
     const delivery: Delivery = new Delivery(parts, endpoints, waitingBytesForEndpoint);

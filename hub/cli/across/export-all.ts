@@ -142,7 +142,7 @@ async function exportPeople(hub: Source, folder: string, missing: Missing): Prom
   return listed;
 }
 
-/** Yields the messages of these people. Whoever cannot be read gets a version that makes the next run try again. */
+/** Yields the messages of these people. An unreadable person gets a version that makes the next run try again. */
 async function* download(
   hub: Source,
   versions: Map<string, Version>,

@@ -40,7 +40,7 @@ export class Lease {
   readonly startedMs = performance.now();
   /** The ids of the streamed replies that this attempt has started and not completed. */
   readonly streams = new Set<string>();
-  /** The hub has refused the last reply, for a reason that is not the worker's. */
+  /** The hub has refused the last reply or the context, for a reason that is not the worker's. */
   isRefused = false;
   hasEnded = false;
   readonly #events: LeaseEvents;

@@ -7,6 +7,7 @@ import {
   checkedBatch,
   checkedFields,
   type FeedItem,
+  isUnreadable,
   type Message,
   withoutContent,
   withRole,
@@ -55,6 +56,8 @@ export class Turns implements PulledStep {
   readonly #fail: AtOwner<Named<schema.FailRequest>, void>;
   readonly #reply: AtOwner<Named<{ request: schema.ReplyRequest; options: ReplyOptions }>, Message>;
   readonly #select: AtOwner<Named<schema.ContextRequest>, Selected[]>;
+  /** Notes that a damaged history has failed the running attempt, which is not the worker's fault. */
+  readonly #excuse: AtOwner<Named<{ lease: string }>, void>;
   #isStopped = false;
 
   constructor(context: Context, endpoints: Endpoints, webhooks: Webhooks, showTyping: LeaseHooks["showTyping"]) {
@@ -82,6 +85,11 @@ export class Turns implements PulledStep {
       return runner.read(lease.offer.task.pseudonym, (person) => selectMessages(context, person, lease, limit));
     };
     this.#select = hubs.atOwner("turnContext", select, routing);
+    const excuse = ({ name, lease }: Named<{ lease: string }>): Promise<void> => {
+      this.#lease(name, lease).isRefused = true;
+      return Promise.resolve();
+    };
+    this.#excuse = hubs.atOwner("excuseTurn", excuse, routing);
   }
 
   /** Waits for turns, and leases them. */
@@ -126,11 +134,15 @@ export class Turns implements PulledStep {
   /** @param mayRead - tells which linked histories the worker may read. A lease grants only its own conversation */
   async context(name: string, given: unknown, mayRead?: (person: string) => boolean): Promise<schema.TurnContext> {
     const { linked, lease, limit = DEFAULT_CONTEXT } = checked("request", schema.ContextRequest, given);
-    const own = await this.#select(this.#partitionOf(lease), { name, lease, limit });
-    return contextOf(
-      this.#context.engine,
-      linked === true ? await withLinked(this.#context, own, limit, mayRead) : own,
-    );
+    const partition = this.#partitionOf(lease);
+    const selected = await this.#select(partition, { name, lease, limit })
+      .then((own) => (linked === true ? withLinked(this.#context, own, limit, mayRead) : own))
+      .catch(async (error: unknown) => {
+        // A hub of 0.3.0 rejects the call, and counts the attempt.
+        if (isUnreadable(error)) await this.#excuse(partition, { name, lease }).catch(ignore);
+        throw error;
+      });
+    return contextOf(this.#context.engine, selected);
   }
 
   wants({ name, types }: Endpoint, { personId, change }: FeedItem): boolean {
@@ -228,7 +240,7 @@ export class Turns implements PulledStep {
         storeReply(context, person, lease, request, { traceparent, caller }),
       )
       .catch((error: unknown) => {
-        lease.isRefused = isHubsFault(error);
+        lease.isRefused = isHubsFault(error) || isUnreadable(error);
         throw error;
       });
     // Returning the text with each delta would make a stream quadratic.

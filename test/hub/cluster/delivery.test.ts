@@ -33,6 +33,15 @@ test("accounts and endpoints apply at every hub as soon as they are saved", asyn
   await expect(send(a, ann, "Hello")).rejects.toMatchObject({ code: "CONCORD_NOT_FOUND" });
 });
 
+test("a hub lists a failed message that another hub has in a file", async () => {
+  const { a, b, channel, bob } = await twoHubs();
+  channel.fault({ respond: { status: 400 } });
+  await send(a, bob, "Rejected");
+  await expect.poll(async () => (await b.delivery.failed("shop")).items).toHaveLength(1);
+  await b.engine.flush();
+  expect((await a.delivery.failed("shop")).items).toMatchObject([{ text: "Rejected", status: "failed" }]);
+});
+
 test("two hubs that create one endpoint at once agree on its secret", async () => {
   const { a, b } = await twoHubs();
   const created = await Promise.all(

@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { existsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -26,6 +27,8 @@ const { values } = parseArgs({
 });
 if (![undefined, "concord", "kafka"].includes(values.scale))
   rejectFlag(`--scale is "${values.scale}". Pass kafka or concord`);
+if (!existsSync(resolve(values.checkout, "hub/server.ts")))
+  rejectFlag(`--checkout is "${values.checkout}", which has no hub. Pass the root of an installed checkout`);
 const waitMs = 1000 * integerOf("wait", values.wait);
 const seeds = values.seeds.split(",").flatMap((range) => {
   const [first = 0, last = first] = range.split("-").map((text) => integerOf("seeds", text));

@@ -81,7 +81,7 @@ const erase: Event = async (shop, { human, channel, choice }) => {
   for (const person of people) {
     const covered = world.linkedWith([person]);
     const line = `DELETE ${pathOf(person)}${keepsOptOut ? "" : "?keepOptOut=false"}`;
-    const { ok, bytes } = await site.call(line, undefined, { token: site.tokens.crm });
+    const { ok, bytes } = await shop.call(line, undefined, { token: site.tokens.crm, isTroubled: true });
     if (!ok) throw new Violation("isolation", "an erasure fails", String(bytes));
     markErased(shop, human, covered, keepsOptOut);
   }
@@ -139,7 +139,7 @@ const exportOne: Event = async (shop, step) => {
 };
 
 /** Release 0.3.0 rejects the option. */
-const offersPartial = async ({ site }: Shop): Promise<boolean> =>
+export const offersPartial = async ({ site }: Shop): Promise<boolean> =>
   (await site.call("GET /people/nobody/messages?partial=true")).status !== 400;
 
 /** Checks that a result names only damaged people as missing, and has everybody else completely. */

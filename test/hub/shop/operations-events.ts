@@ -12,8 +12,9 @@ import { isRemoved } from "./world.ts";
 // These events are the faults and the maintenance of the hubs, their machine and their channels.
 
 const HOUR_MS = 3_600_000;
-/** The retention gets this long before the next step. No check depends on whether it has finished. */
-const RETENTION_MS = 30;
+/** Each round of the background jobs gets this long. No check depends on whether it has finished. */
+const ROUND_MS = 60;
+const TURNS_MS = 20;
 
 async function restart(shop: Shop, meanwhile?: () => unknown): Promise<void> {
   shop.excuseRepeats();
@@ -21,6 +22,13 @@ async function restart(shop: Shop, meanwhile?: () => unknown): Promise<void> {
   await meanwhile?.();
   await shop.site.start();
   shop.promises.forget();
+}
+
+async function runJobs({ machine }: Shop, rounds: number): Promise<void> {
+  for (let round = 0; round < rounds; round += 1) {
+    machine.runJobs();
+    await sleep(ROUND_MS);
+  }
 }
 
 /** Accepts the loss of everything that the retention may remove. */
@@ -35,18 +43,26 @@ function allowExpiry({ world, inbound, machine }: Shop): void {
     if (number.evidence !== "unused") number.evidence = "nothing";
 }
 
+/** A waiting turn keeps the retention from removing its person, and a bot would have taken it within weeks. */
+async function confirmTurns({ site }: Shop): Promise<void> {
+  for (;;) {
+    const request = { limit: 100, waitMs: TURNS_MS, quietMs: 0 };
+    const { items = [] } = (await site.call<{ items?: { lease: string }[] }>("POST /endpoints/bot/next", request)).body;
+    if (items.length === 0) return;
+    if (!(await site.call("POST /endpoints/bot/confirm", { leases: items.map(({ lease }) => lease) })).ok) return;
+  }
+}
+
 async function skipDays(shop: Shop): Promise<string | undefined> {
   const { machine, inbound } = shop;
   // Channels give up on an event within a week, and Telegram's updates cannot be withdrawn.
   if (inbound.unpolled().length > 0) return undefined;
   for (const webhook of inbound.webhooks) webhook.state = "void";
+  await confirmTurns(shop);
   machine.skip(20 * DAY_MS);
   allowExpiry(shop);
-  // The first round deletes messages, and the next removes people whose events have been delivered by then.
-  for (let round = 0; round < 2; round += 1) {
-    machine.runJobs();
-    await sleep(RETENTION_MS);
-  }
+  // Successive rounds delete messages, remove the people who have none left, and write their markers.
+  await runJobs(shop, 5);
   return "20 days pass";
 }
 
@@ -90,6 +106,8 @@ const restore: Event = async (shop, step) => {
     allowExpiry(shop);
   });
   for (const name of Object.keys(world.facts.campaigns)) await setCampaign(shop, name, "pause");
+  // A hub may repeat erasures in the background, and must not remove too much then.
+  await runJobs(shop, 2);
   return `the shop restores the backup of step ${/\d+$/.exec(backup.path)![0]}`;
 };
 

@@ -43,7 +43,7 @@ const THEMES = [
   ["backup", "restore"],
   ["backup", "restore", "write in a group", "erase"],
   ["backup", "restore", "write in a group", "retention"],
-  ["damaged file", "repair"],
+  ["damaged file", "repair", "bot's turn"],
   ["damaged file", "repair", "write in a group", "erase", "export all"],
   ["full disk", "free space", "bot's turn"],
   ["full store", "free space"],

@@ -27,6 +27,11 @@ test.runIf(sized(false, true) && hasKafka())("a shop with three hubs on Kafka ke
   for (const seed of upTo(5)) await expectPromisesKept(stepsOf(seed), 3, kafka.addresses);
 });
 
+test("a damaged history uses no attempt of a bot", () => {
+  const events = ["send", "flush", "write", "damaged file", "bot's turn", "repair", "bot's turn"];
+  return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 0 })));
+});
+
 test("shrinking keeps only the steps that break the same rule", async () => {
   const steps = stepsOf(1);
   const [first, second, other] = [steps[3]!, steps[20]!, steps[30]!];

@@ -73,8 +73,8 @@ export class Shop implements AsyncDisposable {
     { isTroubled = false, allows = [], ...options }: CallOptions & { isTroubled?: boolean; allows?: number[] } = {},
   ): Promise<Response<Body>> {
     let response = await this.site.call<Body>(line, body, options);
-    // A partition recovers from the journal after a write that a full store has rejected.
-    const isRecovering = () => line.startsWith("GET") && response.body.code === "CONCORD_UNHEALTHY";
+    // A partition recovers from the journal after a write that a full store has rejected. Clients retry meanwhile.
+    const isRecovering = () => /^(GET|DELETE)/.test(line) && response.body.code === "CONCORD_UNHEALTHY";
     for (const endMs = performance.now() + this.waitMs; isRecovering() && performance.now() < endMs;)
       response = await sleep(20).then(() => this.site.call<Body>(line, body, options));
     const { ok, status, bytes } = response;
