@@ -34,6 +34,6 @@ export function isErasedRepeat(
   // Without a digest, a late message cannot be told from a repeat. Both were written before the erasure, which would
   // have removed them, so both are dropped. Only notices and opt-outs are kept, because they may withdraw consent.
   if (event.kind === "notice" || seen.text === undefined) return false;
-  if (!repeats.mayHave(person.pseudonym, event.timeMs ?? Infinity)) return false;
+  if (!repeats.mayHave(person.pseudonym, event.timeMs ?? Infinity, event.kind !== "echo")) return false;
   return !account.optOutWords.has(plainWords(seen.text));
 }

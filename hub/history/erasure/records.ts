@@ -30,8 +30,11 @@ export interface Removal {
   readonly lastMs?: number | undefined;
   /** The digests of the newest messages from channels, until `REPEATED_MS` have passed. See `Repeats`. */
   readonly events?: readonly string[] | undefined;
-  /** The period of the messages that have no digest, because there are too many or their file is damaged. */
-  readonly unread?: readonly [fromMs: number, toMs: number] | undefined;
+  /**
+   * The period of the messages that have no digest, because there are too many or their file is damaged. For received
+   * messages it can end earlier, because the hub's own messages have the time of a clock that may be fast.
+   */
+  readonly unread?: readonly [fromMs: number, toMs: number, receivedMs?: number] | undefined;
 }
 
 /** Meta repeats a delivery for a week, which is the longest of all channels. */

@@ -54,8 +54,10 @@ export class Repeats {
   }
 
   /** Returns whether a message of this time may have been one of an erased person's that have no digest. */
-  mayHave(pseudonym: string, timeMs: number): boolean {
-    return this.#removalsAt(pseudonym).some(({ unread }) => unread && unread[0] <= timeMs && timeMs <= unread[1]);
+  mayHave(pseudonym: string, timeMs: number, isReceived: boolean): boolean {
+    return this.#removalsAt(pseudonym).some(
+      ({ unread }) => unread && unread[0] <= timeMs && timeMs <= (isReceived ? (unread[2] ?? unread[1]) : unread[1]),
+    );
   }
 
   /** Returns the digest of a stored message, or nothing if no channel can repeat it. */
@@ -79,7 +81,7 @@ export class Repeats {
 
   /** Describes the newest messages of a history. Whatever cannot be read must not prevent its erasure. */
   async describe(person: Person): Promise<Pick<Removal, "events" | "unread">> {
-    const { firstMs = 0, lastMs = Infinity } = person.activity;
+    const { firstMs = 0, lastMs = Infinity, receivedMs = Infinity, author } = person.activity;
     const events: string[] = [];
     // A deleted message has lost its address.
     const addresses = addressesOf(person).map((name) => name.slice(name.indexOf(":") + 1));
@@ -98,7 +100,9 @@ export class Repeats {
     }
     if (isDamaged) unreadMs = lastMs;
     if (unreadMs > Date.now() + CLOCK_SKEW_MS) unreadMs = Date.now();
-    return { events, ...(unreadMs >= firstMs && { unread: [firstMs, unreadMs] }) };
+    // Release 0.3.0 keeps `author` current, but not `receivedMs`.
+    const lastReceivedMs = Math.min(unreadMs, Math.max(receivedMs, author?.timeMs ?? 0));
+    return { events, ...(unreadMs >= firstMs && { unread: [firstMs, unreadMs, lastReceivedMs] }) };
   }
 
   #removalsAt(entry: string): Removal[] {

@@ -40,6 +40,8 @@ export interface Activity {
   /** The earliest and the latest time of any message. */
   firstMs?: number;
   lastMs?: number | undefined;
+  /** No received message has a later time. Unlike `lastMs`, it follows only the channels' clocks. */
+  receivedMs?: number | undefined;
   /** The order of the positions is not that of the times, as after an import. */
   isShuffled?: true;
   /** The addresses in messages, apart from the one in the person's name. */

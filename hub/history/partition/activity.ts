@@ -46,6 +46,8 @@ const isBefore = (timeMs: number, other: Stamp | undefined): boolean =>
 /** Applies a change. `key.profile` must be the one that the person had at that time. */
 export function applyChange(activity: Activity, message: Message, key: PersonKey): void {
   const { position, changed, status } = message;
+  activity.receivedMs ??= activity.stale === undefined ? (activity.lastMs ?? 0) : Date.now();
+  if (message.direction === "in") activity.receivedMs = Math.max(activity.receivedMs, Date.parse(message.time));
   if (activity.stale === "all") return;
   if (position === changed) {
     if (isLive(message)) addMessage(activity, message, key);

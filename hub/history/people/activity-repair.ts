@@ -19,7 +19,9 @@ export async function repairActivity(person: Person): Promise<void> {
       };
       const first = old.stale === "all" ? 1 : await startOfRecent(person, key, skips);
       const activity: Activity =
-        first === 1 ? { messages: 0 } : { ...old, stale: undefined, waiting: undefined, asked: undefined };
+        first === 1
+          ? { messages: 0, receivedMs: old.receivedMs }
+          : { ...old, stale: undefined, waiting: undefined, asked: undefined };
       for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
         for (const message of rows.filter(isLive).map(messageOf))
           if (first === 1) addMessage(activity, message, key);
@@ -32,6 +34,7 @@ export async function repairActivity(person: Person): Promise<void> {
       if (unread.size > 0)
         Object.assign(activity, { firstMs: -Number.MAX_SAFE_INTEGER, lastMs: Number.MAX_SAFE_INTEGER });
       for (const { name, isLost } of unread) if (!isLost) activity.unread = [...new Set(activity.unread).add(name)];
+      activity.receivedMs &&= Math.min(activity.receivedMs, activity.lastMs ?? 0);
       person.activity = activity;
       await person.keepActivity();
     });

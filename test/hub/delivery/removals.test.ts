@@ -16,6 +16,14 @@ const inClub = (sender: string, text: string) => ({ from: "club", sender, text, 
 const isOptedOut = async (rig: TestDelivery, name: string) =>
   (await rig.engine.keyOf(rig.engine.pseudonymOf(name)))?.profile.optedOut !== undefined;
 
+async function firstFileOf({ storage: { directory } }: TestDelivery): Promise<string> {
+  const names = await readdir(directory, { recursive: true });
+  return join(
+    directory,
+    names.find((name) => name.endsWith(".parquet"))!,
+  );
+}
+
 test("only a true repeat is dropped after an erasure, also after a restart", async () => {
   const rig = await TestDelivery.open();
   const first = { from: "ann", channelId: "1", text: "Erased", time: ago(1) };
@@ -49,6 +57,19 @@ test("the repeats of a long history are dropped too, and the digests leave the r
   await records.dropOldDigests();
   expect(await records.find(id)).not.toHaveProperty("events");
   expect(await records.missed()).toEqual([]);
+});
+
+test("a fast clock and a damaged file do not make an erasure drop the person's next message", async () => {
+  const rig = await TestDelivery.open();
+  const first = { from: "ann", channelId: "1", text: "Erased", time: ago(1) };
+  await post(rig, first);
+  await rig.engine.append("shop:ann", [{ text: "A note with the hub's time" }]);
+  await rig.engine.flush();
+  await truncate(await firstFileOf(rig), 100);
+  await rig.restart();
+  await rig.engine.erase("shop:ann");
+  await post(rig, first, { from: "ann", channelId: "2", text: "New", time: ago(0.5) });
+  expect(await textsIn(rig, "shop:ann")).toEqual(["New"]);
 });
 
 test("an erasure removes a member's name from a group's message whose time is ahead of the hub's clock", async () => {
@@ -116,11 +137,7 @@ test("an erasure continues when a group's damaged file is repaired, and waits wi
   const rig = await TestDelivery.open();
   await post(rig, inClub("ann", "Before"), inClub("bob", "Hello"));
   await rig.engine.flush();
-  const files = await readdir(rig.storage.directory, { recursive: true });
-  const path = join(
-    rig.storage.directory,
-    files.find((name) => name.endsWith(".parquet"))!,
-  );
+  const path = await firstFileOf(rig);
   const content = await readFile(path);
   await truncate(path, 100);
   await rig.restart();
