@@ -5,10 +5,11 @@ import { Tag } from "../../common/console/parts/state.tsx";
 import { SaveNote } from "../../common/console/saving.tsx";
 import { Time } from "../../common/console/time.tsx";
 import { visible, visibleLines } from "../../common/console/text/bytes.ts";
+import { notesOf, quoteOf, textOf } from "../history/client/describe.ts";
 import type { Failure, Message } from "../history/model/schema.ts";
 import { call } from "./api.ts";
 import { Attachment, Link } from "./attachment.tsx";
-import { explain, failureText, isOutgoing, readable, summary } from "./text.ts";
+import { explain, failureText, isOutgoing, readable } from "./text.ts";
 
 export interface MessageActions {
   /** Lets the viewer press a message's buttons, as the customer. */
@@ -18,6 +19,14 @@ export interface MessageActions {
 
 const TONES: Partial<Record<Message["status"], "good" | "warn" | "bad">> = { read: "good", failed: "bad" };
 const URL_IN_TEXT = /(https?:\/\/[^\s<>"\\]*[^\s<>"\\.,;:!?)'])/;
+/** A bubble has its own presentation for these fields, and describes the others in words. */
+const DRAWN = ["files", "location", "template", "reaction", "choice", "choices"] as const;
+
+function Words({ text, isNote = false }: { text: string; isNote?: boolean }): VNode {
+  const parts = useMemo(() => readable(text).split(URL_IN_TEXT), [text]);
+  const linked = parts.map((part, at) => (at % 2 === 0 ? part : <Link url={part}>{part}</Link>));
+  return <p dir="auto">{isNote ? <i>{linked}</i> : linked}</p>;
+}
 
 function Advice({ error, onTemplate }: { error: Failure } & MessageActions): VNode {
   const [title, advice] = explain(error.reason);
@@ -49,13 +58,14 @@ function Scheduled({ message: { person, id }, sendAt }: { message: Message; send
 
 export function Bubble(props: { message: Message; original: Message | undefined } & MessageActions): VNode {
   const { message, original, onChoice, onTemplate } = props;
-  const { direction, role, status, text, reaction, location: place, template, choice, error, sendAt } = message;
+  const { direction, role, status, reaction, location: place, template, choice, error, sendAt } = message;
   const isScheduled = status === "accepted" && sendAt !== undefined;
   const side = isOutgoing(message) ? "out" : "in";
   const sender = message.senderName ?? message.sender ?? (direction && (side === "in" ? "Customer" : "Application"));
-  const quoted = message.quote?.text ? { ...message, text: message.quote.text } : original;
-  const quote = quoted && quoted.status !== "deleted" ? <q dir="auto">{summary(quoted)}</q> : "an earlier message";
-  const parts = useMemo(() => readable(text ?? "").split(URL_IN_TEXT), [text]);
+  const quoted = quoteOf(message, original);
+  const quote = quoted === undefined ? "an earlier message" : <q dir="auto">{readable(quoted)}</q>;
+  const text = textOf(message);
+  const notes = useMemo(() => notesOf(message, DRAWN), [message]);
   return (
     <article class={`bubble ${role === "system" ? "system" : side}`}>
       {(message.replyTo ?? message.quote) !== undefined && (
@@ -64,7 +74,10 @@ export function Bubble(props: { message: Message; original: Message | undefined 
         </blockquote>
       )}
       {reaction !== undefined && <p>{reaction === "" ? <i>Removed the reaction</i> : readable(reaction)}</p>}
-      {text && <p dir="auto">{parts.map((part, at) => (at % 2 === 0 ? part : <Link url={part}>{part}</Link>))}</p>}
+      {text && <Words text={text} />}
+      {notes.map((note) => (
+        <Words text={note.charAt(1).toUpperCase() + note.slice(2, -1)} isNote />
+      ))}
       {message.files?.map((file) => (
         <Attachment person={message.person} file={file} />
       ))}
@@ -79,7 +92,7 @@ export function Bubble(props: { message: Message; original: Message | undefined 
       {template && (
         <p>
           Template <code>{visible(`${template.name} (${template.language})`)}</code>{" "}
-          {readable(Object.values(template.values ?? []).join(", "))}
+          {message.templateText === undefined && readable(Object.values(template.values ?? []).join(", "))}
         </p>
       )}
       {message.choices && (

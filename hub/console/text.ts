@@ -1,6 +1,7 @@
 import { link } from "../../common/console/text/address.ts";
 import { visible, visibleLines } from "../../common/console/text/bytes.ts";
-import type { Failure, Message, MessageFile, PersonInfo } from "../history/model/schema.ts";
+import { previewOf } from "../history/client/describe.ts";
+import type { Failure, Message, PersonInfo } from "../history/model/schema.ts";
 
 type Reason = Failure["reason"];
 
@@ -32,14 +33,8 @@ export const readable = (text: string): string =>
 export const nameOf = ({ displayName, name }: Pick<PersonInfo, "displayName" | "name">): string =>
   displayName?.trim() ? readable(displayName) : visible(name);
 
-const fileText = ({ type = "", name = "File" }: MessageFile): string =>
-  type.startsWith("image/") ? "Photo" : type.startsWith("audio/") ? "Voice note" : name;
-
 /** Describes a message in one line. */
-export function summary({ text, reaction, template, files: [file] = [], location }: Message): string {
-  const other = template?.name ?? (file ? fileText(file) : location ? "Location" : "No text");
-  return readable((text ?? reaction ?? other).slice(0, 300));
-}
+export const summary = (message: Message): string => readable(previewOf(message));
 
 export const isOutgoing = ({ direction, role }: Message): boolean =>
   direction === undefined ? role === "assistant" : direction === "out";

@@ -130,6 +130,9 @@ export const Message = Type.Object({
   choice: optional(text("The id of the choice that the person picked.")),
   album: optional(text("An identifier shared by files that were sent together as separate messages.")),
   ...channelFields,
+  templateText: optional(
+    text("The body of `template` with its values, if the hub could list the account's templates."),
+  ),
   sendAt: optional(text("When a scheduled message is due, in UTC.")),
   campaign: optional(name("The campaign that the message belongs to.")),
   expires: optional(text("When the hub stops trying to send the message.")),

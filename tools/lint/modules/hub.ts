@@ -281,7 +281,7 @@ export const HUB: readonly Module[] = [
   {
     folder: "hub/console/",
     purpose: "The web console, which runs in browsers and uses only the public API.",
-    imports: ["common/console/", "hub/client/chat-messages.ts"],
+    imports: ["common/console/", "hub/client/chat-messages.ts", "hub/history/client/describe.ts"],
     types: ["hub/api/about.ts", "hub/history/model/schema.ts", ...delivery("schema.ts", "campaign-schema.ts")],
     packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
