@@ -1,4 +1,4 @@
-import { Argument, type Command } from "commander";
+import { Argument, type Command, Option } from "commander";
 import { invalidArgument } from "../../common/errors.ts";
 import { examples, table } from "../../node/cli/output.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
@@ -14,6 +14,8 @@ interface ListFlags extends ClientFlags {
   readonly search?: string;
   readonly waiting?: true;
   readonly optedOut?: true;
+  readonly handledBy?: "bot" | "human";
+  readonly heldBy?: string;
   readonly limit?: string;
 }
 
@@ -21,9 +23,10 @@ interface SetFlags extends ClientFlags {
   readonly name?: string;
   readonly attributes?: string;
   readonly optedOut?: boolean;
+  readonly create?: true;
 }
 
-/** Adds the commands `people` and `person`, with `show`, `set` and `handle`. */
+/** Adds the commands `people` and `person`, with `show`, `set`, `handle` and `done`. */
 export function registerPeople(hub: Command, io: StreamingIo): void {
   const print = ({ output }: ClientFlags, result: unknown, text: string): void =>
     io.stdout(output === "json" ? `${escapeControls(JSON.stringify(result))}\n` : text);
@@ -36,12 +39,14 @@ export function registerPeople(hub: Command, io: StreamingIo): void {
     .option("--search <text>", "the beginnings of words of a name, or a phone number")
     .option("--waiting", "only those who wait for a reply")
     .option("--opted-out", "only those who have opted out")
+    .addOption(new Option("--handled-by <by>", "only those whom bots or humans handle").choices(["bot", "human"]))
+    .option("--held-by <name>", "only those whom this colleague holds")
     .option("--limit <count>", `the most people to list (default: all that match, or else ${LIMIT_DEFAULT})`)
     .addHelpText("after", examples("hub people --waiting", 'hub people --search "0151 23456789"'))
     .action(async (flags: ListFlags) => {
       const page = await listPeople(flags);
       const { items, cursor } = page;
-      const columns = ["name", "lastActive", "waitingSince", "handledBy", "optedOut", "displayName"];
+      const columns = ["name", "lastActive", "waitingSince", "handledBy", "optedOut", "displayName", "heldBy"];
       print(flags, page, formatTable(columns, items));
       warnOfMissing(io, page);
       if (cursor !== undefined) io.stderr(`These are the first ${items.length} people. Raise --limit to see more\n`);
@@ -59,17 +64,24 @@ export function registerPeople(hub: Command, io: StreamingIo): void {
     .option("--attributes <json>", "an object that replaces the attributes, or null")
     .option("--opted-out", "send no more messages of campaigns")
     .option("--no-opted-out", "end the opt-out")
+    .option("--create", "start a history if the person has none")
     .addHelpText("after", examples(`hub person set sandbox:ann --name "Ann Example" --attributes '{"customer":1017}'`))
     .action((person: string, flags: SetFlags) => update(person, patchOf(flags), flags));
   clientCommand(parent, "handle <person>", "hand a person over to a human, or back to the bots")
     .addArgument(new Argument("<by>", "who answers from now on").choices(["bot", "human"]))
-    .addHelpText("after", examples("hub person handle sandbox:ann human"))
-    .action((person: string, handledBy: "bot" | "human", flags: ClientFlags) => update(person, { handledBy }, flags));
+    .option("--held-by <name>", "the colleague who takes the person")
+    .addHelpText("after", examples("hub person handle sandbox:ann human --held-by Maria"))
+    .action((person: string, handledBy: "bot" | "human", { heldBy, ...flags }: ListFlags) =>
+      update(person, { handledBy, ...(heldBy !== undefined && { heldBy }) }, flags),
+    );
+  clientCommand(parent, "done <person>", "end a person's wait, and hand them back to the bots").action(
+    (person: string, flags: ClientFlags) => update(person, { done: true }, flags),
+  );
 }
 
 function listPeople(flags: ListFlags): Promise<Page<PersonInfo>> {
-  const { search, waiting, optedOut } = flags;
-  const unlimited = (search ?? waiting ?? optedOut) === undefined ? LIMIT_DEFAULT : Infinity;
+  const { search, waiting, optedOut, handledBy, heldBy } = flags;
+  const unlimited = (search ?? waiting ?? optedOut ?? handledBy ?? heldBy) === undefined ? LIMIT_DEFAULT : Infinity;
   const count = flags.limit === undefined ? unlimited : integer(1, Number.MAX_SAFE_INTEGER).parse(flags.limit);
   if (typeof count !== "number") throw invalidArgument("--limit is not a positive integer, expected one such as 200");
   return withHub(flags, async (at) => {
@@ -78,7 +90,7 @@ function listPeople(flags: ListFlags): Promise<Page<PersonInfo>> {
     let cursor: string | undefined;
     do {
       const limit = Math.min(PAGE_PEOPLE, count - items.length);
-      const page = await at.people({ search, waiting, optedOut, sort: "active", limit, cursor });
+      const page = await at.people({ search, waiting, optedOut, handledBy, heldBy, sort: "active", limit, cursor });
       items.push(...page.items);
       for (const each of page.missing ?? []) missing.set(each.person ?? each.message, each);
       cursor = page.cursor;
@@ -91,12 +103,13 @@ function listPeople(flags: ListFlags): Promise<Page<PersonInfo>> {
   });
 }
 
-function patchOf({ name, attributes, optedOut }: SetFlags): PersonPatch {
-  if ((name ?? attributes ?? optedOut) === undefined)
+function patchOf({ name, attributes, optedOut, create }: SetFlags): PersonPatch {
+  if ((name ?? attributes ?? optedOut ?? create) === undefined)
     throw invalidArgument("There is nothing to set. Pass --name, --attributes, --opted-out or --no-opted-out");
   const patch: PersonPatch = {
     ...(name !== undefined && { displayName: name }),
     ...(optedOut !== undefined && { optedOut }),
+    ...(create && { create }),
   };
   try {
     return attributes === undefined

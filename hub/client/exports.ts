@@ -65,6 +65,7 @@ export type {
   PageOptions,
   PeopleOptions,
   PersonInfo,
+  PersonPage,
   PersonPatch,
   SqlResult,
   TemplateInfo,

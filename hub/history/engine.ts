@@ -202,7 +202,7 @@ export class Engine implements Backend {
     });
   }
 
-  async people(options: schema.PeopleOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
+  async people(options: schema.PeopleOptions = {}): Promise<schema.PersonPage> {
     return this.directory.list(options);
   }
 
@@ -211,7 +211,7 @@ export class Engine implements Backend {
   }
 
   async updatePerson(name: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
-    return this.directory.update(this.pseudonymOf(name), patch);
+    return this.directory.update(this.pseudonymOf(name), patch, name);
   }
 
   async link(name: string, other: string): Promise<schema.PersonInfo> {

@@ -10,6 +10,7 @@ import type { LoadedPeople } from "./partition/loaded-people.ts";
 import type { Person } from "./partition/person.ts";
 import { blockAt, despiteUnreadable } from "./partition/reads.ts";
 import type { ForPerson, Runner } from "./partition/runner.ts";
+import { withoutInternals } from "./model/visibility.ts";
 import type { Scope } from "./people/links.ts";
 import { exportArchive, type Exported } from "./transfer/export.ts";
 
@@ -76,9 +77,8 @@ export function defineExport(
       const found = await describe(pseudonym);
       if (found === undefined || (await people.keyOf(pseudonym))?.id !== historyId) throw erased();
       last ??= found.changed;
-      const { attributes, ...own } = found;
-      const linked = view.names.filter((name) => name !== own.name);
-      return { ...own, linked, ...(view.hasAttributes && attributes !== undefined && { attributes }) };
+      const linked = view.names.filter((name) => name !== found.name);
+      return { ...withoutInternals(found), ...(view.hasAttributes && found), linked };
     }
     return { source: { lane: pseudonym, read }, files: files(), describe: info };
   }

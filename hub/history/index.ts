@@ -39,6 +39,7 @@ export type {
   PageOptions,
   PeopleOptions,
   PersonInfo,
+  PersonPage,
   PersonPatch,
   SqlResult,
 } from "./model/schema.ts";

@@ -1,15 +1,16 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { partialPageOf, PeopleOptions, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
+import { PeopleOptions, PersonInfo, PersonPage, PersonPatch } from "../../history/model/schema.ts";
+import { withoutInternals } from "../../history/model/visibility.ts";
 import { type Caller, personKey } from "../access/caller.ts";
 import { json, type Route, route, warn } from "../route.ts";
 
 /** A list waits this long for the entries that are built after an upgrade or a restore. */
 const BUILD_WAIT_MS = 5000;
 
-/** Removes what the caller may not know: the other histories that it cannot read, and for a person, the attributes. */
+/** Removes what the caller may not know: the other histories that it cannot read, and for a person, the staff's fields. */
 export function visibleTo(caller: Caller, info: PersonInfo): PersonInfo {
-  const { attributes: _, linked, ...own } = info;
-  if (caller.person !== undefined) return own;
+  const { linked, ...own } = info;
+  if (caller.person !== undefined) return withoutInternals(own);
   return linked === undefined ? info : { ...info, linked: linked.filter((name) => mayRead(caller, name)) };
 }
 
@@ -25,7 +26,7 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     priority: "read",
     summary: "Lists and searches the people who have a history",
     query: PeopleOptions,
-    response: json(partialPageOf(PersonInfo)),
+    response: json(PersonPage),
     responseHeaders: { Warning: "Present if the list is incomplete." },
     async handle({ engine, admission: { caller }, exchange, query }) {
       const page = await engine.directory.list(query, {
@@ -70,7 +71,7 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
         },
         undefined,
         // The log names the fields, because the values of the others are personal data.
-        () => ({ handledBy: patch.handledBy, optedOut: patch.optedOut, ...namedIn(patch) }),
+        () => ({ handledBy: patch.handledBy, optedOut: patch.optedOut, done: patch.done, ...namedIn(patch) }),
       );
       const { name, changed, handledBy } = info;
       return mayRead(caller, name) ? visibleTo(caller, info) : { name, changed, handledBy };
@@ -79,6 +80,6 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
 ];
 
 function namedIn(patch: PersonPatch): { fields?: string[] } {
-  const fields = ["displayName", "attributes"].filter((field) => field in patch);
+  const fields = ["displayName", "attributes", "heldBy"].filter((field) => field in patch);
   return fields.length === 0 ? {} : { fields };
 }

@@ -291,7 +291,7 @@ export class HistoryMethods implements AsyncDisposable {
   }
 
   /** Returns a page of the people who have a history, or of those who match a search. */
-  people(options?: schema.PeopleOptions): Promise<schema.Page<schema.PersonInfo>> {
+  people(options?: schema.PeopleOptions): Promise<schema.PersonPage> {
     return this.#page("people", (backend) => backend.people(options));
   }
 
@@ -300,7 +300,7 @@ export class HistoryMethods implements AsyncDisposable {
     return this.#backend.getPerson(person);
   }
 
-  /** Changes a person's name, attributes or opt-out, or who handles them. */
+  /** Changes a person's name, attributes or opt-out, or who handles them, or marks them as done. */
   updatePerson(person: string, patch: schema.PersonPatch): Promise<schema.PersonInfo> {
     return this.#backend.updatePerson(person, patch);
   }

@@ -3,6 +3,7 @@ import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Compare, DeleteOperation, TxnOperation } from "../../../node/contract/operations.ts";
+import type { PersonInfo } from "../model/schema.ts";
 import { decrypt, encrypt } from "./cipher.ts";
 import { KeptOptOuts, type OptOut, type OptOutSource } from "./opt-outs.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
@@ -78,11 +79,30 @@ export interface Period {
   readonly isShared?: true;
 }
 
+/** The result of a handover, of a hand-back or of `done`. The journal records it before the profile does (ADR 58). */
+export interface Handling {
+  /** The values of `handledBy` and `handledSince`. */
+  readonly by: "bot" | "human";
+  readonly since: number;
+  readonly heldBy?: string | undefined;
+  readonly reason?: PersonInfo["handoverReason"];
+  /** The messages up to this change need no reply. */
+  readonly doneAt?: number | undefined;
+  /** The person's last change at that time. `step` counts the handlings since that change, from 1. */
+  readonly changed: number;
+  readonly step: number;
+  /** It is later than that of the person's previous handling, whatever the clock says. */
+  readonly timeMs: number;
+  /** The person has passed to somebody else, which is an event. */
+  readonly isMoved: boolean;
+}
+
 /** The settings of a person. They are stored with the person's keys, so an erasure removes them. */
 export interface Profile {
   readonly handledBy?: "bot" | "human";
   /** The number of the last change before `handledBy` was set. Earlier messages start no turn. */
   readonly handledSince?: number;
+  readonly handling?: Handling;
   readonly displayName?: string | undefined;
   /** The other names under which channels know the person. */
   readonly aliases?: readonly string[] | undefined;
@@ -109,6 +129,8 @@ export class PersonKey {
   /** The file state that was last read or saved. */
   fileState: FileState | undefined;
   profile: Profile;
+  /** Differs from `profile` while only the journal has the latest `Handling`. */
+  savedProfile: Profile;
   readonly #secret: string;
   /** These are created on first use, because the directory reads many entries without them, and they are expensive. */
   #cipher: KeyObject | undefined;
@@ -116,7 +138,7 @@ export class PersonKey {
 
   constructor({ name, id, secret, createdMs = 0, marks, profile = {} }: StoredKey, createRevision = 0) {
     this.fileState = marks;
-    this.profile = profile;
+    this.profile = this.savedProfile = profile;
     this.createRevision = createRevision;
     this.createdMs = createdMs;
     this.name = name;
@@ -133,6 +155,12 @@ export class PersonKey {
     // With bytes instead of a key object, `createHmac` takes five times as long.
     this.#hashing ??= createSecretKey(Buffer.from(this.#secret, "base64").subarray(KEY_BYTES));
     return createHmac("sha256", this.#hashing).update(text).digest("base64url").slice(0, HASH_CHARACTERS);
+  }
+
+  /** Applies a handling that is durable in the journal, unless the profile has it or a later one. */
+  adopt(handling: Handling): void {
+    if (handling.timeMs > (this.profile.handling?.timeMs ?? 0))
+      this.profile = { ...this.profile, handledBy: handling.by, handledSince: handling.since, handling };
   }
 
   /** Returns the content of the key's entry. */

@@ -225,6 +225,10 @@ export const Conversation = Type.Object({
 export type Conversation = Static<typeof Conversation>;
 
 const HandledBy = Type.Enum(["bot", "human"], { description: "While a human handles the person, bots get no turns." });
+const HandoverReason = Type.Enum(["requested", "failed", "loop"], {
+  description: "Why a bot has handed the person over: it chose to, its turn failed, or it was in a loop.",
+});
+const HeldBy = text("The colleague who has taken the person.");
 
 const Attributes = Type.Record(Type.String(), Type.Unknown(), { description: "Your own fields. They are encrypted." });
 const OptedOut = Type.Boolean({ description: "The person gets no messages of campaigns." });
@@ -241,17 +245,28 @@ export const PersonInfo = Type.Object({
   attributes: optional(Attributes),
   optedOut: optional(OptedOut),
   handledBy: optional(HandledBy),
+  heldBy: optional(HeldBy),
+  handoverReason: optional(HandoverReason),
   lastActive: optional(text("The time of the newest message. Bulk and scheduled messages do not count.")),
   waitingSince: optional(text("The time of the oldest received message that has no reply.")),
   last: optional(Message),
 });
 export type PersonInfo = Static<typeof PersonInfo>;
 
+export const PersonPage = Type.Object({
+  ...partialPageOf(PersonInfo).properties,
+  total: optional(count("The number of all people who match, if you have asked for it and may read everybody.")),
+});
+export type PersonPage = Static<typeof PersonPage>;
+
 export const PeopleOptions = Type.Object(
   {
     search: optional(text("The beginnings of words of a name, or a phone number in any usual spelling.")),
     waiting: optional(Type.Boolean({ description: "Lists only the people who wait for a reply." })),
     optedOut: optional(Type.Boolean({ description: "Lists only the people who have opted out." })),
+    handledBy: optional(Type.Enum(["bot", "human"], { description: "Lists only the people with this `handledBy`." })),
+    heldBy: optional(text("Lists only the people whom this colleague holds, or nobody if it is empty.")),
+    total: optional(Type.Boolean({ description: "Adds `total` to the page." })),
     sort: optional(Type.Enum(["active"], { description: "Lists the most recently active people first." })),
     last: optional(Type.Boolean({ description: "Adds the message that has set `lastActive` to each person." })),
     ...pageFields,
@@ -270,6 +285,13 @@ export const PersonPatch = Type.Object(
     ),
     optedOut: optional(OptedOut),
     handledBy: optional(HandledBy),
+    heldBy: optional(
+      Type.Union([Type.String(), Type.Null()], { description: "The colleague who takes the person. Null is nobody." }),
+    ),
+    reason: optional(HandoverReason),
+    done: optional(Type.Boolean({ description: "Ends the wait, and hands back unless `handledBy` is given." })),
+    seen: optional(count("Rejects the patch if the person has written after the change with this number.")),
+    create: optional(Type.Boolean({ description: "Starts a history for a person who has none." })),
     lease: optional(name("The lease of the turn that makes this change. That turn can still reply.")),
   },
   CLOSED,

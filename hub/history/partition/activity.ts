@@ -14,6 +14,8 @@ const ARCHIVED_MS = 30 * 86_400_000;
 export const ADDRESSES_MAX = 16;
 /** Matches the ids that `replyId` gives to the replies of turns. */
 const TURN_REPLY = /^re_\d+_\d+_/;
+/** Matches the id of the fixed text that follows a failed turn, which answers nothing. */
+const FALLBACK = /^re_\d+_\d+_fallback_/;
 
 function isActive({ bulk, campaign, time, sendAt = time, reaction, direction, role }: Message): boolean {
   const isAutomatic = bulk === true || campaign !== undefined || sendAt > time;
@@ -24,12 +26,21 @@ function isActive({ bulk, campaign, time, sendAt = time, reaction, direction, ro
 export function sideOf(message: Message): "person" | "reply" | undefined {
   const { direction, role, status, group, synced } = message;
   if (!isActive(message) || group !== undefined || status === "failed" || status === "interrupted") return undefined;
-  if (direction === undefined ? role === "assistant" : direction === "out") return "reply";
+  if (direction === undefined ? role === "assistant" : direction === "out")
+    return FALLBACK.test(message.id) ? undefined : "reply";
   return (direction === undefined ? role === "user" : synced !== true) ? "person" : undefined;
 }
 
 export const handoverOf = ({ profile }: PersonKey): number =>
   profile.handledBy === "human" ? (profile.handledSince ?? 0) : Infinity;
+
+const doneAtOf = ({ profile }: PersonKey): number => profile.handling?.doneAt ?? 0;
+
+/** Returns the start of a person's wait. `done` leaves the activity as it is, until the next message. */
+export function waitOf(key: PersonKey, { asked, waiting, active }: Activity): Stamp | undefined {
+  const since = key.profile.handledBy === "human" ? asked : waiting;
+  return since !== undefined && Math.max(since.position, active?.position ?? 0) > doneAtOf(key) ? since : undefined;
+}
 
 /** A `sender` tells that a human has written. So does a handover, unless a sent message has the role `assistant`. */
 export const isByHuman = ({ id, position, sender, direction, role }: Message, key: PersonKey): boolean =>
@@ -82,6 +93,13 @@ export function addMessage(activity: Activity, message: Message, key: PersonKey)
 export function addToRecent(activity: Activity, message: Message, stamp: Stamp, key: PersonKey): void {
   const side = sideOf(message);
   const { timeMs, position } = stamp;
+  const doneAt = doneAtOf(key);
+  if (position > doneAt) {
+    for (const field of ["waiting", "asked"] as const)
+      if ((activity[field]?.position ?? Infinity) <= doneAt) activity[field] = undefined;
+  } else if (message.changed > doneAt && message.status === "failed" && isActive(message))
+    // The person was marked as done because of a reply that has failed since.
+    activity.waiting = activity.asked = { timeMs, position: message.changed };
   const isImported = timeMs < key.createdMs - ARCHIVED_MS || isBefore(timeMs, activity.active);
   if (side === "person" && activity.waiting === undefined && (isInOrder(message) || !isImported)) {
     activity.waiting = stamp;

@@ -69,7 +69,7 @@ export class FileStates {
       await writeAsOwner(services.store, claim, [
         services.keys.putFileState(person.pseudonym, key, key.fileState, profile),
       ]);
-      key.profile = profile;
+      key.profile = key.savedProfile = profile;
       this.#partition.outdated.add(person.pseudonym);
     });
   }
@@ -98,12 +98,12 @@ export class FileStates {
     const { services, claim } = this.#partition;
     const batch = people.flatMap((person) =>
       this.#unsaved.has(person) && person.key !== undefined
-        ? { person, key: person.key, state: fileStateOf(person) }
+        ? { person, key: person.key, state: fileStateOf(person), profile: person.key.profile }
         : [],
     );
     const writes = batch.map(({ person, key, state }) => services.keys.putFileState(person.pseudonym, key, state));
     await writeAsOwner(services.store, claim, writes);
-    for (const { key, state } of batch) key.fileState = state;
+    for (const { key, state, profile } of batch) [key.fileState, key.savedProfile] = [state, profile];
     for (const person of people) {
       if (!this.#unsaved.has(person)) continue;
       this.#drop(person);
@@ -124,6 +124,7 @@ export class FileStates {
 const NO_FILES: FileState = { files: [], gaps: [] };
 
 const isSaved = (person: Person): boolean =>
+  person.key?.profile === person.key?.savedProfile &&
   JSON.stringify(fileStateOf(person)) === JSON.stringify(person.key?.fileState ?? NO_FILES);
 
 /** The last file ends the range of positions, and the one with the highest number shows an older copy of the folder. */

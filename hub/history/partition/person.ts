@@ -3,8 +3,8 @@ import { ConcordError } from "../../../common/errors.ts";
 import { invariant } from "../../../common/assert.ts";
 import type { JournalPoint } from "../../journal/writer.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
-import type { Activity, FileState, PersonKey } from "../keys/keys.ts";
-import { Mutex } from "../../../common/concurrency.ts";
+import type { Activity, FileState, Handling, PersonKey } from "../keys/keys.ts";
+import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { ERASED, fileAt, resolveFiles, type StoredFile } from "../parquet/layout.ts";
 import { applyChange } from "./activity.ts";
 import type { PersonListener } from "./listeners.ts";
@@ -166,6 +166,7 @@ export class Person {
         );
       const record = JSON.parse(json) as JournalRecord;
       tail.replay(record, this.filed);
+      if (record.type === "copied" && record.handling !== undefined) key.adopt(record.handling);
       if (record.type === "open" || record.type === "copied") continue;
       const { changed } = record.type === "delta" ? record : record.message;
       if ((record.previous ?? changed - 1) !== covered) continue;
@@ -219,6 +220,18 @@ export class Person {
     for (const follower of this.followers) follower.notify(notice);
     if (!notice.isQuiet) this.partition.services.broadcast.notify(notice, message.person, this.#durable);
     return row;
+  }
+
+  /** Records a handling, and applies it once it is durable. The caller holds `writing`, and reports a failure of `durable`. */
+  async commitHandling(handling: Handling): Promise<void> {
+    const key = this.existingKey;
+    this.#retain({ type: "copied", changed: 0, handling });
+    this.partition.changed(this);
+    if (!(await this.#durable.then(() => true, ignore))) return;
+    key.adopt(handling);
+    this.partition.outdated.add(this.pseudonym);
+    // If this fails, the profile is saved before the journal forgets the record.
+    await this.partition.fileStates.saveProfile(this, key.profile).catch(ignore);
   }
 
   confirmCopies(changed: number): void {

@@ -1,4 +1,4 @@
-import type { FileState } from "../keys/keys.ts";
+import type { FileState, Handling } from "../keys/keys.ts";
 import type { Delta } from "../model/messages.ts";
 import { channelIdsOf, channelKey, idsOf, lazyRowOf, messageOf, partsOf, type Row, rowOf } from "../model/row.ts";
 import type { Message, MessageEvent } from "../model/schema.ts";
@@ -59,8 +59,11 @@ export type JournalRecord =
       })
   /** A message that is still open after a flush. */
   | { readonly type: "open"; readonly position: number; readonly timeMs: number }
-  /** The members have all changes up to this number. */
-  | { readonly type: "copied"; readonly changed: number };
+  /**
+   * The members have all changes up to this number. A `handling` has this type and the number 0, because older versions
+   * ignore such a record, and cannot replay one of an unknown type.
+   */
+  | { readonly type: "copied"; readonly changed: number; readonly handling?: Handling };
 
 /** A change to a group's message that its members may not have yet. */
 export interface PendingCopy {

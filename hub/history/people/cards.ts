@@ -1,6 +1,6 @@
 import type { Activity, PersonKey } from "../keys/keys.ts";
-import { addressesOf } from "../partition/activity.ts";
-import { waitOf } from "./info.ts";
+import { addressesOf, waitOf } from "../partition/activity.ts";
+import { holdOf } from "./handling.ts";
 import { type Matcher, searchTextOf, SIGNATURE_LENGTH, signatureOf } from "./search.ts";
 
 /** The part of a person's entry that a query over all people needs. */
@@ -12,10 +12,12 @@ export interface Card {
   readonly firstMs: number;
   readonly lastMs: number;
   readonly messages: number;
+  readonly heldBy: string | undefined;
 }
 
 export const WAITING = 1;
 export const OPTED_OUT = 2;
+export const WITH_HUMAN = 4;
 /** This lies before every time that a message can have. */
 const NEVER_MS = -Number.MAX_SAFE_INTEGER;
 
@@ -33,13 +35,21 @@ export class Cards {
 
   put(given: string, key: PersonKey, activity: Activity, changed: number): void {
     const { author, active, firstMs = Infinity, lastMs = -Infinity, messages } = activity;
-    const { displayName, optedOut } = key.profile;
+    const { displayName, optedOut, handledBy } = key.profile;
     const aliases = addressesOf({ key, activity }).slice(1);
     const row = this.#rows.get(given) ?? this.all.length;
     // The given text may be a slice, which would keep a longer one in memory.
     const pseudonym = this.all[row]?.pseudonym ?? Buffer.from(given, "hex").toString("hex");
     this.#rows.set(pseudonym, row);
-    this.all[row] = { pseudonym, name: key.name, changed, firstMs, lastMs, messages };
+    this.all[row] = {
+      pseudonym,
+      name: key.name,
+      changed,
+      firstMs,
+      lastMs,
+      messages,
+      heldBy: holdOf(key.profile).heldBy,
+    };
     const words = (this.#words[row] = searchTextOf(key.name, [
       displayName,
       author?.name,
@@ -48,7 +58,10 @@ export class Cards {
     ]));
     signatureOf([words]).forEach((bits, at) => (this.#signatures[SIGNATURE_LENGTH * row + at] = bits));
     this.activeMs[row] = active?.timeMs ?? NEVER_MS;
-    this.flags[row] = (waitOf(key, activity) === undefined ? 0 : WAITING) | (optedOut === undefined ? 0 : OPTED_OUT);
+    this.flags[row] =
+      (waitOf(key, activity) === undefined ? 0 : WAITING) |
+      (optedOut === undefined ? 0 : OPTED_OUT) |
+      (handledBy === "human" ? WITH_HUMAN : 0);
   }
 
   /** The last person takes the place of the deleted one. */

@@ -6,7 +6,7 @@ import { checked, checkedName } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
 import { isListed, isUnreadable, leaveOut, missingField, type MissingPerson } from "../model/partial.ts";
 import { isLive, messageOf, withRole } from "../model/row.ts";
-import { type Page, PeopleOptions, type PersonInfo, PersonPatch } from "../model/schema.ts";
+import { PeopleOptions, type PersonInfo, type PersonPage, PersonPatch } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { ignoreDamage } from "../parquet/files.ts";
 import { ADDRESSES_MAX } from "../partition/activity.ts";
@@ -15,7 +15,9 @@ import type { LoadedPeople } from "../partition/loaded-people.ts";
 import type { Person } from "../partition/person.ts";
 import { rowAt } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
+import { keyForWriting } from "../partition/writes.ts";
 import { completeActivity } from "./activity-repair.ts";
+import { changeHandling, checkSeen } from "./handling.ts";
 import { infoFrom, infoOf } from "./info.ts";
 import type { Links } from "./links.ts";
 import { inheritOptOut, optIn, optOut } from "./opt-outs.ts";
@@ -47,6 +49,9 @@ interface Wanted {
 /** `missing` has the person themselves, if a part of their history cannot be read. */
 type Described = PersonInfo & { missing?: MissingPerson[] };
 
+/** `name` is present if the person is created when needed. */
+type Update = PersonPatch & { readonly name?: string | undefined };
+
 interface AliasChange {
   readonly alias: string;
   readonly isRemoved?: boolean;
@@ -61,7 +66,7 @@ export class PeopleDirectory {
   readonly #select: AtOwner<Query, Found>;
   /** An owner of version 0.2.0 returns only `name` and `changed`. */
   readonly #describe: ForPerson<Wanted | undefined, Described[]>;
-  readonly #update: ForPerson<PersonPatch, void>;
+  readonly #update: ForPerson<Update, void>;
   readonly #saveAlias: ForPerson<AliasChange, void>;
 
   constructor(people: LoadedPeople, runner: Runner, links: Links) {
@@ -88,17 +93,18 @@ export class PeopleDirectory {
    * Without a search, a filter or `sort`, the list has everybody in the order of their pseudonyms. A person who cannot be
    * read never fails it.
    */
-  async list(given: PeopleOptions, viewer: Viewer = {}): Promise<Page<PersonInfo>> {
+  async list(given: PeopleOptions, viewer: Viewer = {}): Promise<PersonPage> {
     const options = checked("options", PeopleOptions, given);
-    const { search, waiting, optedOut, sort, last, cursor, limit = DEFAULT_LIMIT } = options;
+    const { last, cursor, limit = DEFAULT_LIMIT, ...query } = options;
+    const { search, sort } = query;
     if (search !== undefined && search.length > LIMITS.nameBytes)
       throw invalidArgument(`search has ${search.length} characters, expected at most ${LIMITS.nameBytes}`);
     const after = placeIn(cursor, sort);
     const missing: MissingPerson[] = [];
-    const places =
-      (search ?? waiting ?? optedOut ?? sort) === undefined
-        ? (await this.#people.services.keys.pseudonyms(cursor ?? "", limit + 1)).map((pseudonym) => ({ pseudonym }))
-        : await this.#gather({ search, waiting, optedOut, sort, after, limit: limit + 1 }, viewer, missing);
+    const { keys } = this.#people.services;
+    const { places, total } = Object.values<unknown>(query).some((value) => value !== undefined)
+      ? await this.#gather({ ...query, after, limit: limit + 1 }, viewer, missing)
+      : { places: (await keys.pseudonyms(cursor ?? "", limit + 1)).map((pseudonym) => ({ pseudonym })), total: 0 };
     const items: PersonInfo[] = [];
     let [count, bytes] = [0, 0];
     // Without `last`, the largest page is small enough.
@@ -113,7 +119,9 @@ export class PeopleDirectory {
       }
     }
     const end = count < places.length ? places[count - 1] : undefined;
-    return { items, ...(end && { cursor: cursorOf(end, sort) }), ...missingField(missing) };
+    // The number includes the people whom a limited caller may not read.
+    const counted = query.total === true && viewer.mayRead === undefined && { total };
+    return { items, ...(end && { cursor: cursorOf(end, sort) }), ...counted, ...missingField(missing) };
   }
 
   async find(pseudonym: string, wanted: Wanted = {}): Promise<Described | undefined> {
@@ -130,10 +138,14 @@ export class PeopleDirectory {
     return info;
   }
 
-  async update(pseudonym: string, given: unknown): Promise<PersonInfo> {
+  /** @param name - the person's name, which `create` needs */
+  async update(pseudonym: string, given: unknown, name?: string): Promise<PersonInfo> {
     const patch = checkedPersonPatch(given);
-    this.#people.services.hubs.requireUpgraded(patch.handledBy === undefined ? "Changing a person" : "handledBy");
-    await this.#update(pseudonym, patch);
+    const { hubs } = this.#people.services;
+    hubs.requireUpgraded(patch.handledBy === undefined ? "Changing a person" : "handledBy");
+    // An older owner also ignores `reason`, but a handover without it is better than none.
+    for (const field of ["heldBy", "done", "seen", "create"]) if (field in patch) hubs.requireUpgraded(field, "0.4.0");
+    await this.#update(pseudonym, patch.create === true ? { ...patch, name } : patch);
     return this.get(pseudonym);
   }
 
@@ -164,9 +176,11 @@ export class PeopleDirectory {
     query: Omit<Query, "partition">,
     { mayRead, waitMs }: Viewer,
     missing: MissingPerson[],
-  ): Promise<Found["places"]> {
+  ): Promise<Required<Pick<Found, "places" | "total">>> {
     const { hubs } = this.#people.services;
     hubs.requireUpgraded("Searching, filtering and sorting people");
+    if ((query.handledBy ?? query.heldBy ?? query.total) !== undefined)
+      hubs.requireUpgraded("Listing people with handledBy, heldBy or total", "0.4.0");
     const numbers = Array.from({ length: hubs.ownership.partitions }, (_, number) => number);
     const places: Found["places"] = [];
     // Only this hub knows the caller's permissions, so it asks for more until enough people have passed them.
@@ -181,7 +195,8 @@ export class PeopleDirectory {
       }
       const best = found.flatMap((each) => each.places).sort(orderOf(query.sort));
       for (const place of best.slice(0, limit)) if (mayRead?.(place.name) !== false) places.push(place);
-      if (places.length >= query.limit || best.length < limit) return places.slice(0, query.limit);
+      const total = found.reduce((sum, part) => sum + (part.total ?? 0), 0);
+      if (places.length >= query.limit || best.length < limit) return { places: places.slice(0, query.limit), total };
       after = best[limit - 1];
       waitMs &&= 0;
     }
@@ -214,20 +229,22 @@ export class PeopleDirectory {
     return [marked(infoFrom(key, activity, activity.changed), key.profile)];
   }
 
-  async #apply(person: Person, { displayName, attributes, optedOut, handledBy, lease }: PersonPatch): Promise<void> {
-    if (person.key === undefined) throw unknownPerson();
+  async #apply(person: Person, patch: Update): Promise<void> {
+    const { name, displayName, attributes, optedOut, handledBy, seen, lease } = patch;
+    const key = name === undefined ? person.key : await keyForWriting(person, name);
+    if (key === undefined) throw unknownPerson();
+    if (seen !== undefined) await checkSeen(person, seen);
     if (optedOut !== undefined) await (optedOut ? optOut(person, "request") : optIn(person));
-    const { id, profile: old } = person.key;
-    const isHandover = handledBy !== undefined && handledBy !== (old.handledBy ?? "bot");
+    const old = key.profile;
     const profile: Profile = {
       ...old,
       ...(displayName !== undefined && { displayName: displayName ?? undefined }),
       ...(attributes !== undefined && { attributes: attributes ?? undefined }),
-      ...(isHandover && { handledBy, handledSince: person.tail.changed }),
     };
     if (JSON.stringify(profile) !== JSON.stringify(old)) await person.partition.fileStates.saveProfile(person, profile);
+    await changeHandling(person, patch);
     // A reply needs the lock that this holds, so none is stored after a takeover.
-    if (handledBy === "human") this.onTakeover?.(id, lease);
+    if (handledBy === "human" && key.profile.handledBy === "human") this.onTakeover?.(key.id, lease);
   }
 }
 
@@ -259,9 +276,14 @@ async function saveAlias(person: Person, { alias, isRemoved = false }: AliasChan
 
 function checkedPersonPatch(given: unknown): PersonPatch {
   const patch = checked("patch", PersonPatch, given);
-  const { lease: _, ...changes } = patch;
+  const { lease: _, seen: _seen, ...changes } = patch;
   if (Object.keys(changes).length === 0)
-    throw invalidArgument("patch is empty, expected displayName, attributes, optedOut or handledBy");
+    throw invalidArgument("patch is empty, expected displayName, attributes, optedOut, handledBy or done");
+  for (const field of ["heldBy", "reason"])
+    if (field in patch && patch.handledBy !== "human")
+      throw invalidArgument(`patch.${field} describes a handover. Add "handledBy": "human", or leave it out`);
+  if (patch.heldBy?.trim() === "") patch.heldBy = null;
+  if (typeof patch.heldBy === "string") checkedName("patch.heldBy", patch.heldBy);
   if (patch.displayName?.trim() === "") patch.displayName = null;
   if (typeof patch.displayName === "string") checkedName("patch.displayName", patch.displayName);
   const bytes = Buffer.byteLength(JSON.stringify(patch.attributes ?? {}));

@@ -1,12 +1,10 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
-import type { Activity, PersonKey, Stamp } from "../keys/keys.ts";
+import type { Activity, PersonKey } from "../keys/keys.ts";
 import type { PersonInfo } from "../model/schema.ts";
 import { repairActivity } from "./activity-repair.ts";
-import { addressesOf } from "../partition/activity.ts";
+import { holdOf } from "./handling.ts";
+import { addressesOf, waitOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
-
-export const waitOf = ({ profile }: PersonKey, { asked, waiting }: Activity): Stamp | undefined =>
-  profile.handledBy === "human" ? asked : waiting;
 
 /** Describes a person, except for `linked` and `last`. */
 export function infoFrom(key: PersonKey, activity: Activity, changed: number): PersonInfo {
@@ -21,6 +19,8 @@ export function infoFrom(key: PersonKey, activity: Activity, changed: number): P
     attributes: structuredClone(profile.attributes),
     optedOut: profile.optedOut !== undefined,
     handledBy: profile.handledBy ?? "bot",
+    heldBy: holdOf(profile).heldBy,
+    handoverReason: holdOf(profile).reason,
     lastActive: active && isoTime(active.timeMs),
     waitingSince: waiting && isoTime(waiting.timeMs),
   };

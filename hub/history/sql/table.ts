@@ -44,6 +44,8 @@ export const PEOPLE_TYPES = {
   handledBy: "VARCHAR",
   lastActive: "TIMESTAMPTZ",
   waitingSince: "TIMESTAMPTZ",
+  heldBy: "VARCHAR",
+  handoverReason: "VARCHAR",
 } as const;
 
 /** With NULL in these columns, a condition such as `not optedOut` would match nobody. */

@@ -1,0 +1,7 @@
+import type { PersonInfo } from "./schema.ts";
+
+/** Removes the fields that are meant for the shop's staff. */
+export function withoutInternals(info: PersonInfo): PersonInfo {
+  const { attributes: _, heldBy: _heldBy, handoverReason: _reason, ...own } = info;
+  return own;
+}
