@@ -3,7 +3,7 @@ import { ConcordError, invalidArgument } from "../../common/errors.ts";
 import { pause } from "../../common/timers.ts";
 import type { EndpointRequest } from "../delivery/schema.ts";
 import type { LeasedTurn, NextRequest } from "../delivery/turn-schema.ts";
-import { NEXT_DEFAULTS, TURN_LIMITS } from "../delivery/turn-limits.ts";
+import { NEXT_DEFAULTS, TURN_LIMITS, TURN_RULES } from "../delivery/turn-limits.ts";
 import { onAbort } from "../history/client/remote-attempt.ts";
 import { pauseMs } from "../history/client/remote-connection.ts";
 import type { Hub } from "./hub.ts";
@@ -12,8 +12,7 @@ import { Attempt, type Turn } from "./turn.ts";
 /** The turn is finished when the result has settled. It is retried if the handler throws. */
 export type TurnHandler = (turn: Turn) => unknown;
 
-export interface ReceiveOptions
-  extends Pick<NextRequest, "quietMs" | "timeoutMs" | "attempts" | "leaseMs">, Pick<EndpointRequest, "conversations"> {
+export interface ReceiveOptions extends Omit<NextRequest, "limit" | "waitMs">, Pick<EndpointRequest, "conversations"> {
   /** Stops the worker. Running turns get 5 seconds to finish, and then go to another worker. */
   readonly signal?: AbortSignal | undefined;
   /** The most turns that this worker runs at once. @default 100 */
@@ -30,7 +29,9 @@ interface Runtime {
   process?: { getBuiltinModule?(name: string): { AsyncLocalStorage: new () => TurnStorage } };
 }
 
-const OPTIONS = ["signal", "concurrency", "quietMs", "timeoutMs", "attempts", "leaseMs", "conversations", "onError"];
+/** The options that are passed on to the hub. */
+const TERMS = ["quietMs", "timeoutMs", "attempts", "leaseMs", ...TURN_RULES] as const;
+const OPTIONS = ["signal", "concurrency", ...TERMS, "conversations", "onError"];
 const CONCURRENCY = 100;
 /** How long confirmations are gathered. It delays only a next turn of the same person. */
 const CONFIRM_MS = 25;
@@ -71,7 +72,7 @@ class Worker {
   #wake = ignore;
 
   constructor(hub: Hub, name: string, handler: TurnHandler, options: ReceiveOptions) {
-    const { concurrency = CONCURRENCY, quietMs, timeoutMs, attempts, leaseMs } = options;
+    const { concurrency = CONCURRENCY } = options;
     const unknown = Object.keys(options).find((option) => !OPTIONS.includes(option));
     if (unknown !== undefined)
       throw invalidArgument(`receive does not accept "${unknown}". Expected ${OPTIONS.join(", ")}`);
@@ -81,7 +82,7 @@ class Worker {
     this.#name = name;
     this.#handler = handler;
     this.#options = options;
-    this.#terms = { quietMs, timeoutMs, attempts, leaseMs } as NextRequest;
+    this.#terms = Object.fromEntries(TERMS.map((term) => [term, options[term]]));
     this.#concurrency = concurrency;
   }
 
@@ -139,8 +140,8 @@ class Worker {
 
   #start(leased: LeasedTurn): void {
     const { timeoutMs = NEXT_DEFAULTS.timeoutMs, leaseMs = NEXT_DEFAULTS.leaseMs } = this.#terms;
-    const attempt = new Attempt(this.#hub, this.#name, leased);
-    const { turn } = attempt;
+    const attempt = new Attempt(this.#hub, this.#name, leased, (error) => this.#report(error, turn));
+    const turn: Turn = attempt.turn;
     // The hub offers a person's turn only when the last lease has ended, which this worker may not have noticed yet.
     this.#running.get(turn.person)?.abort(lostLease());
     this.#running.set(turn.person, attempt);
@@ -168,10 +169,20 @@ class Worker {
       (error: unknown) => {
         if (!end()) return;
         attempt.abort(error);
-        this.#track(this.#hub.fail(this.#name, { lease: turn.lease, problem: describe(error) }));
+        this.#track(this.#fail(attempt, describe(error)));
         this.#report(error, turn);
       },
     );
+  }
+
+  async #fail({ turn: { lease }, isFinal }: Attempt, problem: string): Promise<void> {
+    try {
+      await this.#hub.fail(this.#name, { lease, problem, ...(isFinal && { final: true }) });
+    } catch (error) {
+      // A hub of 0.3.0 does not know `final`.
+      if (!isFinal || !ConcordError.is(error) || error.code !== "CONCORD_INVALID_ARGUMENT") throw error;
+      await this.#hub.fail(this.#name, { lease, problem });
+    }
   }
 
   /** Confirms a turn together with those that finish shortly after it. */

@@ -61,6 +61,10 @@ const isStream = (value: unknown): value is ReplyStream =>
 /** One attempt at a turn in this process. */
 export class Attempt {
   readonly turn: Turn;
+  /** If the attempt fails, the turn is set aside without a retry. */
+  isFinal = false;
+  /** Reports a problem that does not fail the turn. */
+  readonly onError: (error: unknown) => void;
   readonly #hub: Hub;
   readonly #endpoint: string;
   readonly #controller = new AbortController();
@@ -69,7 +73,8 @@ export class Attempt {
   /** The newest reply. Replies run in the order of their calls. */
   #last: Promise<unknown> | undefined;
 
-  constructor(hub: Hub, endpoint: string, leased: LeasedTurn) {
+  constructor(hub: Hub, endpoint: string, leased: LeasedTurn, onError: (error: unknown) => void) {
+    this.onError = onError;
     this.#hub = hub;
     this.#endpoint = endpoint;
     this.turn = {

@@ -9,6 +9,9 @@ export const NEXT_DEFAULTS = {
   attempts: 5,
 } as const;
 
+/** The names of `TurnRules`. */
+export const TURN_RULES = ["groups", "silenceMs", "loopLimit", "outageMs", "fallbackText", "handOver"] as const;
+
 export const TURN_LIMITS = {
   /** The turns in one response, and the leases in one request. */
   batch: 500,

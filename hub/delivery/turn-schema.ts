@@ -15,8 +15,35 @@ import { NEXT_DEFAULTS, TURN_LIMITS } from "./turn-limits.ts";
 
 // The JSON of pulled endpoints.
 
+const DAY_MS = 86_400_000;
+const integer = (minimum: number, maximum: number, description: string) =>
+  optional(Type.Integer({ minimum, maximum, description }));
 const setting = (field: keyof typeof NEXT_DEFAULTS, minimum: number, maximum: number, description: string) =>
-  optional(Type.Integer({ minimum, maximum, description: `${description} The default is ${NEXT_DEFAULTS[field]}.` }));
+  integer(minimum, maximum, `${description} The default is ${NEXT_DEFAULTS[field]}.`);
+
+/** When a bot is silent, and what happens when it fails. All of these are off by default. */
+const TurnRules = Type.Object({
+  groups: optional(
+    Type.Enum(["all", "addressed"], {
+      description:
+        "With `addressed`, only a mention, a command, a reply to the bot or its button starts a turn in a group.",
+    }),
+  ),
+  silenceMs: integer(1, 30 * DAY_MS, "After a human's reply, the person's messages start no turn for this long."),
+  loopLimit: integer(2, 100, "Hands a person over whose last this many messages look like those of a machine."),
+  outageMs: integer(
+    1,
+    DAY_MS,
+    "While no turn succeeds or no worker runs, a turn waits this long before it is set aside.",
+  ),
+  fallbackText: optional(
+    Type.String({ pattern: "\\S", maxLength: 1000, description: "Sent to the person when a turn is set aside." }),
+  ),
+  handOver: optional(
+    Type.Boolean({ description: "Hands a person to a human when the bot has failed to answer them." }),
+  ),
+});
+export type TurnRules = Static<typeof TurnRules>;
 
 export const NextRequest = Type.Object(
   {
@@ -24,8 +51,9 @@ export const NextRequest = Type.Object(
     waitMs: setting("waitMs", 0, 50_000, "How long to wait for a turn."),
     quietMs: setting("quietMs", 0, 60_000, "A turn starts when the person has written nothing for this long."),
     leaseMs: setting("leaseMs", 1000, 3_600_000, "A turn is retried if it is not extended for this long."),
-    timeoutMs: setting("timeoutMs", 1, 86_400_000, "A turn is retried after this long, even if it was extended."),
+    timeoutMs: setting("timeoutMs", 1, DAY_MS, "A turn is retried after this long, even if it was extended."),
     attempts: setting("attempts", 1, 1000, "A turn is set aside after this many failed attempts."),
+    ...TurnRules.properties,
   },
   CLOSED,
 );
@@ -62,6 +90,9 @@ export const FailRequest = Type.Object(
   {
     lease,
     problem: optional(text("Why the attempt failed. Without it, the turn is handed back and no attempt is counted.")),
+    final: optional(
+      Type.Boolean({ description: "Sets the turn aside at once, because a retry would do harm or no good." }),
+    ),
   },
   CLOSED,
 );

@@ -2,14 +2,14 @@ import { randomUUID } from "node:crypto";
 import { ConcordError } from "../../../common/errors.ts";
 import { present } from "../../connectors/content.ts";
 import type { Message } from "../../history/internal.ts";
-import type { NextRequest } from "../turn-schema.ts";
+import type { NextRequest, TurnRules } from "../turn-schema.ts";
 import type { Group } from "./grouping.ts";
 import type { Offer } from "./offers.ts";
 
 /** A quick answer needs no sign of typing. A slow one asks for it at this interval, and `Hints` decides. */
 const TYPING_MS = 500;
 
-export type Terms = Required<NextRequest>;
+export type Terms = Required<Omit<NextRequest, keyof TurnRules>> & TurnRules;
 
 /** Returns the partition whose owner holds a lease. */
 export const partitionIn = (lease: string): number => Number(/^\d{1,6}(?=\.)/.exec(lease)?.[0] ?? NaN);

@@ -33,6 +33,8 @@ export interface Fault {
   readonly problem: string;
   /** The worker's own description, which may quote content. */
   readonly detail?: string | undefined;
+  /** The turn is not retried. */
+  readonly isFinal?: boolean | undefined;
 }
 
 export interface LeaseHooks {
@@ -144,7 +146,7 @@ export class Leases {
     }
     if (!this.#isOutage) this.#failing.add(offer.task.lane);
     attempts.failures += 1;
-    const isSetAside = !this.#isOutage && (attempts.counted += 1) >= terms.attempts;
+    const isSetAside = fault.isFinal === true || (!this.#isOutage && (attempts.counted += 1) >= terms.attempts);
     this.#lastFailure = { problem: `${fault.problem}. Check the bot's log`, task: offer.task, atMs: performance.now() };
     this.#report(lease, isSetAside ? "failed" : "retry");
     this.#end(lease, async () => {
@@ -152,7 +154,7 @@ export class Leases {
       // In a group, the detail may quote other members, whose erasure would not find it.
       const { sender, address } = lease.source;
       const detail = (sender ?? address) === address ? fault.detail : undefined;
-      await this.#hooks.setAside(group.tasks, group.first, { ...fault, detail });
+      await this.#hooks.setAside(group.tasks, group.first, { problem: fault.problem, detail });
       return this.#finish(group.tasks, SKIPPED);
     });
   }

@@ -216,11 +216,11 @@ export class Turns implements PulledStep {
     });
   }
 
-  #failHere({ name, lease: id, problem }: Named<schema.FailRequest>): Promise<void> {
+  #failHere({ name, lease: id, problem, final }: Named<schema.FailRequest>): Promise<void> {
     const leases = this.#leases.get(name);
     const lease = leases?.find(id);
-    const fault = problem === undefined ? undefined : { problem: FAILED, detail: storableText(problem) };
-    if (lease !== undefined) leases?.fail(lease, fault);
+    const fault = { problem: FAILED, detail: problem && storableText(problem), isFinal: final };
+    if (lease !== undefined) leases?.fail(lease, problem === undefined && final !== true ? undefined : fault);
     return Promise.resolve();
   }
 
