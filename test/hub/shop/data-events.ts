@@ -170,7 +170,7 @@ const exportAll: Event = async (shop, { choice }) => {
     },
   );
   await client.close();
-  if (failure !== undefined && (partial || !world.hasDamage))
+  if (failure !== undefined && (partial || !world.hasDamage || (isOffered && missing === undefined)))
     throw new Violation("isolation", "the export of all fails", failure.message);
   const files = parquetFilesIn(join(folder, "messages"));
   const texts = await Promise.all(files.map((path) => columnOf(join(folder, "messages", path), "text")));
