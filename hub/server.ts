@@ -13,6 +13,7 @@ import { Shares } from "./api/shares.ts";
 import { Space } from "./load/space.ts";
 import { loadConnectors } from "./connectors/load.ts";
 import { Delivery, type DeliveryOptions } from "./delivery/delivery.ts";
+import { listOf } from "./delivery/http/addresses.ts";
 import { openEngine } from "./history/open.ts";
 import { type KafkaFlags, kafkaOpener } from "./journal/kafka-settings.ts";
 import { openStore, type StoreSettings } from "./store.ts";
@@ -27,6 +28,7 @@ export interface HubSettings extends StoreSettings, KafkaFlags {
   readonly keyFile?: string;
   readonly allowPlainHttp?: boolean;
   readonly allowOrigins?: readonly string[];
+  readonly trustedProxies?: readonly string[];
   readonly publicUrl?: string;
   readonly advertiseUrl?: string;
   readonly configFile?: string;
@@ -96,6 +98,7 @@ export async function startHub(
 ): Promise<RunningHub> {
   const { dataDir, auth, prefix, personRate, userRate, totalRate, publicUrl, allowAddresses, proxy } = settings;
   const personIssuer = personIssuerOf(settings, env);
+  const proxies = settings.trustedProxies && listOf(settings.trustedProxies, "--trusted-proxies", "");
   const isShared = settings.endpoints !== undefined;
   if (isShared && settings.advertiseUrl === undefined && ["0.0.0.0", "::"].includes(settings.listen.host))
     throw invalidConfiguration(
@@ -163,6 +166,7 @@ export async function startHub(
       personRate,
       userRate,
       totalRate,
+      proxies,
       logger,
     }),
   );

@@ -105,8 +105,8 @@ export async function openCluster(
   const explain = (error: unknown): never => {
     throw explained(error, settings);
   };
-  checkAccess(await members.get(Me, "/api/v1/me", token).catch(explain), settings);
-  const status = await members.get(StoreStatus, "/api/v1/status", token).catch(explain);
+  checkAccess(await members.call(Me, "/api/v1/me", token).catch(explain), settings);
+  const status = await members.call(StoreStatus, "/api/v1/status", token).catch(explain);
   const credentials = tokenFile === undefined ? undefined : { tokenFile };
   const store = parts.use(
     await connect({ ...address, credentials, connectTimeoutMs: MEMBER_TIMEOUT_MS }).catch(explain),
@@ -115,11 +115,17 @@ export async function openCluster(
   parts.defer(() => clearTimeout(timer));
   const space: HubStore["space"] = async () => {
     const current = tokenFile === undefined ? undefined : readTokenFile(tokenFile);
-    const { health, databaseBytes, alarms } = await members.get(StoreStatus, "/api/v1/status", current);
+    const { health, databaseBytes, alarms } = await members.call(StoreStatus, "/api/v1/status", current);
     const { quotaBytes = 0, historyBytes = 0 } = health?.members.find((each) => each.quotaBytes !== undefined) ?? {};
     return { quotaBytes, usedBytes: databaseBytes - historyBytes, hasAlarm: alarms.length > 0 };
   };
-  return { store, address, rootTokenFile: undefined, failed: new Promise(() => undefined), space };
+  return {
+    store,
+    address: { ...address, tokenFile },
+    rootTokenFile: undefined,
+    failed: new Promise(() => undefined),
+    space,
+  };
 }
 
 /**

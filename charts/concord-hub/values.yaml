@@ -176,6 +176,8 @@ ingress:
     - /v1/messages
     - /v1/typing
     - /v1/me
+    - /v1/sign-in
+    - /v1/sign-out
     - /v1/people
     - /v1/sql
     - /v1/export

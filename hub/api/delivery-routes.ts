@@ -1,8 +1,9 @@
+import { ConcordError } from "../../common/errors.ts";
 import * as schema from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import { checkedName } from "../history/model/input.ts";
 import { Diagnosis, Message, pageOf, PageOptions, partialPageOf } from "../history/model/schema.ts";
-import { accountKey, callerKey, personKey } from "./access/caller.ts";
+import { accountKey, ADMIN_KEY, callerKey, personKey } from "./access/caller.ts";
 import { addMessages, addsMessages, namesIn } from "./messages/batches.ts";
 import { coveringOf } from "./people/link-routes.ts";
 import { checkCampaigns } from "./outgoing/campaign-routes.ts";
@@ -142,10 +143,15 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     id: "listEndpoints",
     path: "/v1/endpoints",
     ...READS,
-    summary: "Lists endpoints by name",
+    permission: "agent",
+    summary: "Lists endpoints by name. An agent gets only the pulled ones",
     query: PageOptions,
     response: json(pageOf(schema.EndpointInfo)),
-    handle: ({ delivery, query }) => delivery.endpoints.list(query),
+    async handle({ delivery, admission: { caller }, query }) {
+      const page = await delivery.endpoints.list(query);
+      // The URL of an endpoint can contain a secret.
+      return caller.may("read", ADMIN_KEY) ? page : { ...page, items: page.items.filter(({ pull }) => pull === true) };
+    },
   }),
   route({
     id: "deleteEndpoint",
@@ -160,10 +166,13 @@ export const DELIVERY_ROUTES: readonly Route[] = [
     id: "listFailed",
     path: `${ENDPOINT}/failed`,
     ...READS,
+    permission: "agent",
     summary: "Lists an endpoint's failed events. An event's content requires permission to read its person",
     query: schema.FailedOptions,
     response: json(partialPageOf(schema.FailedEvent)),
     async handle({ delivery, access, admission, names, query }) {
+      if (!admission.caller.may("read", ADMIN_KEY) && (await delivery.endpoints.get(names.name)).pull !== true)
+        throw new ConcordError("CONCORD_PERMISSION_DENIED", "An agent may list only the failures of a pulled endpoint");
       const mayRead = (person: string): boolean => admission.caller.may("read", personKey(person));
       const page = await delivery.webhooks.failed(names.name, query, mayRead);
       return { ...page, items: page.items.map((event) => ({ ...event, data: access.visible(admission, event.data) })) };

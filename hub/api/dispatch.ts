@@ -41,7 +41,7 @@ export async function dispatch(
   let result: unknown;
   if (route.permission === "public") result = await route.handle({ ...services, exchange, names });
   else {
-    const demand = demandOf(route, names, request.socket.remoteAddress, token);
+    const demand = demandOf(route, names, services.access.addressOf(request), token);
     const admission = await services.access.admit(request.headers.authorization, demand);
     checkHeaders(route, request.headers, exchange);
     usage.identify(callerKey(admission.caller));

@@ -109,19 +109,19 @@ export class Exchange {
   }
 
   /** Reads a body that must be JSON. Returns undefined if there is none. */
-  async json(): Promise<Buffer | undefined> {
+  async json(bytesMax?: number): Promise<Buffer | undefined> {
     const { "content-length": length = "0", "transfer-encoding": chunked, "content-type": type } = this.request.headers;
     if (length === "0" && chunked === undefined) return undefined;
     if (type !== undefined && type !== CURL_DEFAULT_TYPE && !JSON_TYPE.test(type))
       throw unsupported(`Content-Type is "${printable(type)}", expected application/json in UTF-8`);
-    const bytes = await this.bytes();
+    const bytes = await this.bytes(undefined, bytesMax);
     return bytes.length === 0 ? undefined : bytes;
   }
 
   /** Reads the whole body into memory, whatever its type. */
-  async bytes(pool?: keyof Shares["bodies"]): Promise<Buffer> {
+  async bytes(pool?: keyof Shares["bodies"], bytesMax: number = LIMITS.requestBytes): Promise<Buffer> {
     const { request } = this;
-    this.#checkBody(LIMITS.requestBytes);
+    this.#checkBody(bytesMax);
     // A small body has usually arrived with its headers, and then needs no iterator.
     if (request.readableLength === Number(request.headers["content-length"]) && !request.destroyed) {
       const whole = (request.read() as Buffer | null) ?? Buffer.alloc(0);
@@ -131,7 +131,7 @@ export class Exchange {
     }
     const deadline = performance.now() + FULL_BODY_MS;
     const chunks: Buffer[] = [];
-    for await (const chunk of this.#chunks(LIMITS.requestBytes)) {
+    for await (const chunk of this.#chunks(bytesMax)) {
       const overheadBytes = chunks.push(chunk) > CHUNKS.ordinary ? CHUNKS.overheadBytes : 0;
       this.usage.receive(this.usage.bodyBytes + chunk.length + overheadBytes, pool);
       if (performance.now() > deadline) throw new ConcordError("CONCORD_REQUEST_TOO_SLOW");
@@ -236,5 +236,7 @@ export const unsupported = (message: string): ConcordError =>
 const tooLarge = (bytesMax: number): ConcordError =>
   new ConcordError(
     "CONCORD_REQUEST_TOO_LARGE",
-    `The body is larger than ${bytesMax / 2 ** 20} MiB. Split it into smaller requests`,
+    bytesMax < 2 ** 20
+      ? `The body is larger than ${bytesMax} bytes`
+      : `The body is larger than ${bytesMax / 2 ** 20} MiB. Split it into smaller requests`,
   );

@@ -59,9 +59,9 @@ export const HOOK_ROUTES: readonly PublicRoute[] = [
   },
 ];
 
-const actionOf = ({ exchange }: PublicCall): Action => ({
+const actionOf = ({ access, exchange }: PublicCall): Action => ({
   operation: exchange.observation.route.id,
-  from: exchange.request.socket.remoteAddress,
+  from: access.addressOf(exchange.request),
 });
 
 /** Records a denied hook. Only an existing account can deny one, so clients cannot log arbitrary names. */

@@ -5,7 +5,7 @@ import * as campaigns from "../delivery/campaign-schema.ts";
 import * as delivery from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import * as history from "../history/model/schema.ts";
-import { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
+import { Identity, PersonToken, Session, SignInRequest, TokenRequest } from "../history/model/access-schema.ts";
 import { MessageEvent } from "../history/model/schema.ts";
 import { batchSchemaOf } from "./messages/batches.ts";
 import { Status } from "./observability/status.ts";
@@ -66,6 +66,8 @@ const NAMED_SCHEMAS = Object.entries({
   ...campaigns,
   Identity,
   PersonToken,
+  Session,
+  SignInRequest,
   TokenRequest,
   Status,
   Problem,
@@ -124,12 +126,11 @@ function operationOf(route: Route): object {
     summary,
     tags: [TAGS[route.path.split("/")[2] ?? ""] ?? "operations"],
     "x-permission": permission,
-    security:
-      id === "receiveHook"
-        ? [{}, { bearer: [] }]
-        : permission === "public"
-          ? []
-          : [{ bearer: [] }, ...(hasPerson ? [{ query: [] }] : [])],
+    security: ["receiveHook", "signOut"].includes(id)
+      ? [{}, { bearer: [] }]
+      : permission === "public"
+        ? []
+        : [{ bearer: [] }, ...(hasPerson ? [{ query: [] }] : [])],
     parameters: [
       ...names.map((name) => ({ name, in: "path", required: true, schema: STRING })),
       ...(hasPerson ? names : []).map((name) => ({ name, in: "query", description: inQuery, schema: STRING })),

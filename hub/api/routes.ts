@@ -34,6 +34,7 @@ import {
   setNames,
   warn,
 } from "./route.ts";
+import { SIGN_IN_ROUTES } from "./sign-in-routes.ts";
 
 // The routes of the history and of monitoring, and the table that joins them with those of delivery.
 
@@ -57,6 +58,7 @@ export const ROUTES: readonly Route[] = [
   ...DIRECTORY_ROUTES,
   ...LINK_ROUTES,
   ...SQL_ROUTES,
+  ...SIGN_IN_ROUTES,
   route({
     id: "append",
     method: "POST",

@@ -3,6 +3,7 @@ import { examples } from "../../node/cli/output.ts";
 import type { CommandGroup, Registration } from "../../node/cli/program.ts";
 import { type ErrorCode, usageError } from "../../common/errors.ts";
 import { HUB_DESCRIPTION } from "../../node/main.ts";
+import { registerAgents } from "./agents.ts";
 import { registerCancel } from "./cancel.ts";
 import { registerBackups } from "./backup.ts";
 import { registerCampaigns } from "./campaigns.ts";
@@ -25,6 +26,7 @@ const registerHub: Registration = (program, io, setStatus) => {
   registerRegistries(hub, io, setStatus);
   registerCancel(hub, io);
   registerPeople(hub, io);
+  registerAgents(hub, io);
   registerCampaigns(hub, io);
   registerCommands(hub, io);
   registerBackups(hub, io);

@@ -88,6 +88,7 @@ export function addServerOptions(command: Command): void {
     option("--key-file <path>", "private key of the certificate (PEM)", TEXT),
     switchOption("--allow-plain-http [boolean]", "serve other machines without TLS, as behind a proxy"),
     repeatable("--allow-origins <origin,...>", "web pages that may call the API", LIST),
+    repeatable("--trusted-proxies <range,...>", "proxies whose X-Forwarded-For has the client's address", LIST),
     option("--public-url <url>", "where channels reach the hub; without it, Telegram is polled", HUB_URL),
     option("--config-file <path>", "YAML file with accounts and endpoints, reloaded on SIGHUP", TEXT),
     repeatable("--connectors <path,...>", "JavaScript files with additional connectors", PATHS),

@@ -13,7 +13,7 @@ import {
   type RemoteExportOptions,
 } from "../history/client/remote.ts";
 import type { Transcripts } from "../history/client/session.ts";
-import type { Identity, PersonToken, TokenRequest } from "../history/model/access-schema.ts";
+import type { Identity, PersonToken, Session, SignInRequest, TokenRequest } from "../history/model/access-schema.ts";
 import type { Following } from "../history/model/backend.ts";
 import { checkedName } from "../history/model/plain-input.ts";
 import type * as schema from "../history/model/schema.ts";
@@ -165,6 +165,16 @@ export class Hub extends HistoryMethods {
   /** Describes the caller's token. */
   me(options?: CallOptions): Promise<Identity> {
     return this.#get("/v1/me", {}, {}, options);
+  }
+
+  /** Exchanges an agent's name and password for a token, with which to connect another client. */
+  signIn(request: SignInRequest): Promise<Session> {
+    return this.#call("POST", "/v1/sign-in", {}, request, "read");
+  }
+
+  /** Ends all sessions of the agent, if this client's token is from `signIn`. */
+  signOut(): Promise<void> {
+    return this.#call("POST", "/v1/sign-out", {}, undefined, "read");
   }
 
   /** Creates a token that grants access only to this person's history. */

@@ -97,14 +97,14 @@ function Frame({ about }: { about: About }): VNode {
           />
           <chrome.PreferenceFields />
           <div class="row end">
-            {about.auth === "on" && <button onClick={signOut}>Sign out</button>}
+            {about.auth === "on" && <button onClick={() => void signOut()}>Sign out</button>}
             <button class="primary" onClick={() => setOpen(false)} children="Done" />
           </div>
         </Dialog>
       )}
       {about.auth === "on" && !hasValidToken.value && (
         <Dialog title="Sign in again">
-          <p>Your token has expired or was revoked. Your drafts are kept.</p>
+          <p>Your session has ended. Your drafts are kept.</p>
           <SignInForm />
         </Dialog>
       )}

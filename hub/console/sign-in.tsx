@@ -7,8 +7,10 @@ import * as tabs from "../../common/console/requests/token.ts";
 import { Command } from "../../common/console/parts/command.tsx";
 import { Field, Form } from "../../common/console/parts/form.tsx";
 import { Note } from "../../common/console/parts/state.tsx";
+import { store, stored } from "../../common/console/storage.ts";
 import { describeError } from "../../common/console/text/failures.ts";
 import { ConcordError } from "../../common/errors.ts";
+import type { Session } from "../history/model/access-schema.ts";
 import { call, rejectedToken } from "./api.ts";
 import { authorName } from "./author.ts";
 
@@ -19,16 +21,20 @@ export const hasValidToken = computed(() => ![undefined, rejectedToken.value].in
 async function signIn(token: string): Promise<void> {
   // `fetch` would reject any other header value with an error that looks like a lost connection.
   if (!/^[!-~]+$/.test(token)) throw new ConcordError("CONCORD_TOKEN_INVALID");
-  await call("GET", "v1/status", { token }).catch((error: unknown) => {
-    // A token that lacks this permission is still valid.
-    if (failureOf(error).code !== "CONCORD_PERMISSION_DENIED") throw error;
-  });
+  await call("GET", "v1/me", { token });
   batch(() => {
     tabs.setToken(token);
     rejectedToken.value = undefined;
     generation.value += 1;
   });
   tabs.offerToken(token);
+}
+
+async function signInWithPassword(name: string, password: string): Promise<void> {
+  const body = { name, password, device: stored("localStorage", `device ${name}`) };
+  const { token, device } = await call<Session>("POST", "v1/sign-in", { body });
+  store("localStorage", `device ${name}`, device);
+  await signIn(token);
 }
 
 /** A reload leaves no message in memory for the next user. */
@@ -38,7 +44,9 @@ function forget(): void {
   location.reload();
 }
 
-export function signOut(): void {
+/** The browser forgets the token even if the hub cannot be told. */
+export async function signOut(): Promise<void> {
+  await call("POST", "v1/sign-out", { timeoutMs: 3000 }).catch(() => undefined);
   tabs.signOutOtherTabs();
   forget();
 }
@@ -49,17 +57,47 @@ tabs.listenToOtherTabs({
 });
 if (!hasValidToken.value) tabs.requestFromOtherTabs();
 
+function rejection(error: ConcordError): string {
+  if (error.code === "CONCORD_TOO_MANY_REQUESTS") return "Too many sign-in attempts. Try again in a minute.";
+  return describeError(error.code === "CONCORD_OUTCOME_UNKNOWN" ? new ConcordError("CONCORD_UNREACHABLE") : error);
+}
+
+/** The token has a form of its own, so that a password manager sees one name and one password. */
 export function SignInForm(): VNode {
+  const [name, setName] = useState("");
+  const [password, setPassword] = useState("");
   const [token, setToken] = useState("");
-  const [error, setError] = useState<ConcordError>();
+  const [state, setState] = useState<ConcordError | "busy" | "idle">("idle");
+  const attempt = (work: () => Promise<void>) => (): void => {
+    if (state === "busy") return;
+    // This also removes the last error, so that a screen reader announces a repeated one.
+    setState("busy");
+    work().catch((error: unknown) => setState(failureOf(error)));
+  };
   return (
-    <Form onSubmit={() => signIn(token.trim()).catch((thrown: unknown) => setError(failureOf(thrown)))}>
+    <>
       {!isSecureContext && <Note>This connection is not encrypted: others on the network can read what you send.</Note>}
-      {error !== undefined && <Note tone="bad">{describeError(error)}</Note>}
-      <Field label="Token" type="password" value={token} onInput={setToken} placeholder="cnc_…" required autofocus />
-      <button class="primary">Sign in</button>
-      <p class="muted small">Root's token is in the hub's data directory. With the default directory, run:</p>
-      <Command text={PRINT_ROOT_TOKEN} />
-    </Form>
+      {typeof state === "object" && <Note tone="bad">{rejection(state)}</Note>}
+      <Form onSubmit={attempt(() => signInWithPassword(name.trim(), password))}>
+        <Field label="Name" name="username" autocomplete="username" value={name} onInput={setName} required autofocus />
+        <Field
+          label="Password"
+          type="password"
+          name="password"
+          autocomplete="current-password"
+          value={password}
+          onInput={setPassword}
+          required
+        />
+        <button class="primary" aria-disabled={state === "busy"} children="Sign in" />
+      </Form>
+      <p class="or">or</p>
+      <Form onSubmit={attempt(() => signIn(token.trim()))}>
+        <Field label="Token" type="password" autocomplete="one-time-code" value={token} onInput={setToken} required />
+        <button aria-disabled={state === "busy"}>Sign in with token</button>
+        <p class="muted small">Root's token is in the hub's data directory. With the default directory, run:</p>
+        <Command text={PRINT_ROOT_TOKEN} />
+      </Form>
+    </>
   );
 }

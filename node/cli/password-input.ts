@@ -2,6 +2,8 @@ import { ConcordError } from "../../common/errors.ts";
 import { decodeText } from "../../common/text/file-text.ts";
 import type { CommandIo } from "./context.ts";
 
+export const ADVISED_PASSWORD_LENGTH = 12;
+
 /** Standard input can be read only once, but a command may need more than one password. */
 const unreadLines = new WeakMap<CommandIo, string[]>();
 
@@ -16,6 +18,13 @@ export async function readPassword(io: CommandIo, prompt: string): Promise<strin
   const password = await (terminal === undefined ? nextLine(io) : typedLine(io, terminal, prompt));
   if (password !== "") return password;
   throw new ConcordError("CONCORD_USAGE", "No password was given: type it, or pass it as a line on standard input");
+}
+
+/** Prompts twice in a terminal, because the input is hidden. */
+export async function readNewPassword(io: CommandIo, name: string): Promise<string> {
+  const password = await readPassword(io, `New password for ${name}: `);
+  if (io.terminal?.() === undefined || (await readPassword(io, "Type it again: ")) === password) return password;
+  throw new ConcordError("CONCORD_USAGE", "The passwords do not match, so nothing was changed");
 }
 
 async function nextLine(io: CommandIo): Promise<string> {

@@ -219,4 +219,4 @@ def start_of(response: requests.Response) -> bytes | None:
 
 
 hooks.end_streams(start_of)
-hooks.require_success({})
+hooks.require_success({"the password of an agent": ["signIn"]})

@@ -12,7 +12,7 @@ import { SILENT_LOGGER } from "../support/silent-logger.ts";
 import { runCommand } from "../support/command.ts";
 import { freePort } from "../support/free-port.ts";
 import { ServerCluster } from "../support/server-cluster.ts";
-import { startTestHub } from "../support/hub/hub.ts";
+import { send, startTestHub } from "../support/hub/hub.ts";
 
 const directory = temporaryFolder();
 const rootFile = join(directory, "cluster", "root-token");
@@ -41,6 +41,26 @@ test("a hub stores its keys in a cluster, with permissions on its prefix only", 
   expect((await hub.call("cnc_wrong", "GET /v1/people/ann/messages")).code).toBe("CONCORD_TOKEN_INVALID");
   expect(await cluster.count({ prefix: "hub/data/people/" })).toBe(1);
   expect(hub.rootTokenFile).toBeUndefined();
+});
+
+test("an agent of a cluster signs in, and only a hub may try their password without the store's backoff", async () => {
+  const [url, password] = [cluster.clientUrls[0]!, "a long enough password"];
+  const flags = [`--endpoints=${url}`, `--token-file=${rootFile}`, "--prefix=shop/"];
+  await runHubCommand(["agent", "add", "ann", ...flags], { stdin: Buffer.from(password) });
+  const [own, other] = [await tokenFile("shop", "--write shop/data/"), await tokenFile("app", "--write shop/account/")];
+  await using hub = await startTestHub({ endpoints: [url], tokenFile: own, prefix: "shop/" });
+  expect((await hub.call(undefined, "POST /v1/sign-in", { name: "ann", password })).status).toBe(200);
+
+  const logIn = async (file: string, key: string, guess: string) => {
+    // A forwarded request is not local.
+    const headers = { "concord-login-key": btoa(key), "x-forwarded-for": "192.0.2.1" };
+    const token = readFileSync(file, "utf8").trim();
+    return (await send(url, token, "POST /api/v1/login", { name: "ann", password: guess }, headers)).status;
+  };
+  expect(await logIn(own, "other/data/sign-in", password)).toBe(401);
+  const guesses = (file: string) => Promise.all(Array.from("abcdef", (each) => logIn(file, "shop/data/sign-in", each)));
+  expect(await guesses(other)).toContain(429);
+  expect(await guesses(own)).not.toContain(429);
 });
 
 test("an invalid setting is reported at startup", async () => {

@@ -31,6 +31,7 @@ export interface FieldProps {
   type?: "text" | "password";
   inputMode?: "numeric";
   autocomplete?: string;
+  name?: string;
 }
 
 /** A single-line input. Auto-capitalization is off, because `Config/` and `config/` are different keys. */

@@ -1,4 +1,6 @@
 import type { KeyObject } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+import type { BlockList } from "node:net";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { isAuthRejection } from "../../../node/service/access/denials.ts";
@@ -15,6 +17,7 @@ import { type Action, Audit } from "./audit.ts";
 import {
   accountKey,
   ADMIN_KEY,
+  AGENT_KEY,
   type Caller,
   callerKey,
   endpointKey,
@@ -24,10 +27,12 @@ import {
   type Verb,
   VERBS,
 } from "./caller.ts";
+import { clientAddress } from "./client-address.ts";
 import type { StoreAddress } from "./members.ts";
 import { actingOf, isLimitable, isNarrow, mayPost, reaches } from "./narrow-tokens.ts";
 import { claimsLimits, type PersonIssuer, PersonTokens } from "./person-tokens.ts";
 import { Rate } from "./rates.ts";
+import { SignIns } from "./sign-ins.ts";
 import { Users } from "./users.ts";
 
 // Authentication, permissions and rate limits, which HTTP and gRPC share.
@@ -50,6 +55,8 @@ export interface AccessOptions {
   readonly personRate?: number | undefined;
   readonly userRate?: number | undefined;
   readonly totalRate?: number | undefined;
+  /** The proxies whose `X-Forwarded-For` names the client. */
+  readonly proxies?: BlockList | undefined;
   readonly logger: Logger;
 }
 
@@ -82,12 +89,14 @@ const NAME_USES: Readonly<Record<string, NameUse>> = {
 const STARTING = new Set(["append", "upload", "importSalt", "createToken"]);
 const NARROW_TOKEN = "A token with post or conversations";
 const BEARER = /^bearer +([!-~]+)$/i;
-const tokenOf = (authorization = ""): string | undefined => BEARER.exec(authorization)?.[1];
+export const tokenOf = (authorization = ""): string | undefined => BEARER.exec(authorization)?.[1];
 
 /** Decides which requests the hub serves, and keeps the audit log. Every rejection is a `ConcordError`. */
 export class Access {
   readonly isOff: boolean;
   readonly audit: Audit;
+  readonly signIns: SignIns;
+  readonly addressOf: (request: IncomingMessage) => string | undefined;
   readonly #prefix: string;
   readonly #names: PeopleByName | undefined;
   readonly #hubs: Hubs | undefined;
@@ -103,6 +112,8 @@ export class Access {
     this.#names = options.names;
     this.#hubs = options.hubs;
     this.#users = new Users(options.store, options.prefix);
+    this.signIns = new SignIns(this.#users, this.audit, secrets.secret("devices"), options.hubs);
+    this.addressOf = (request) => clientAddress(request, options.proxies);
     this.#personTokens = new PersonTokens(
       secrets.secret("person-tokens"),
       secrets.revocations,
@@ -319,7 +330,8 @@ export class Access {
         `A person's token cannot ${permission === "send" ? "send" : "create tokens"}. Use a user's token`,
       );
     if (permission === "list" && caller.readsAll === true) return;
-    if (permission === "admin" || permission === "list")
+    if (permission === "agent" && caller.may("read", AGENT_KEY)) return;
+    if (permission === "admin" || permission === "list" || permission === "agent")
       this.#requireAny(admission, [isReadOnly ? "read" : "write"], ADMIN_KEY);
     else if (permission === "endpoint") {
       if (!caller.may("write", ADMIN_KEY)) this.#requireAny(admission, ["write"], endpointKey(endpoint));

@@ -12,7 +12,7 @@ import type { Caller } from "./caller.ts";
 export interface Action {
   readonly operation: string;
   readonly person?: string | undefined;
-  readonly caller?: Caller | undefined;
+  readonly caller?: Partial<Caller> | undefined;
   /** The client's IP address. */
   readonly from?: string | undefined;
 }

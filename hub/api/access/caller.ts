@@ -12,9 +12,10 @@ export type PersonVerb = (typeof PERSON_VERBS)[number];
  * - `readAll`: to read every person.
  * - `list`: `readAll` or `admin`.
  * - `endpoint`: to write the key of the endpoint in its path, or the key `admin`.
+ * - `agent`: `admin`, or to read the key of agents.
  * - `any`: a valid token.
  */
-export type Permission = Verb | "admin" | "token" | "send" | "readAll" | "list" | "endpoint" | "any";
+export type Permission = Verb | "admin" | "token" | "send" | "readAll" | "list" | "endpoint" | "agent" | "any";
 
 /** An authenticated client. */
 export interface Caller {
@@ -37,6 +38,8 @@ export interface Caller {
 }
 
 export const ADMIN_KEY = "admin";
+/** Users whose role names this key can sign in. It holds no data, and is among the keys that the hub may write. */
+export const AGENT_KEY = "data/sign-in";
 export const accountKey = (account: string): string => `account/${account}`;
 export const endpointKey = (endpoint: string): string => `endpoint/${endpoint}`;
 export const personKey = (person: string): string => `person/${person}`;

@@ -1,24 +1,32 @@
 import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
+import { post } from "../../../node/client/admin-call.ts";
+import { readTokenFile } from "../../../node/client/credentials.ts";
+import { namedPath } from "../../../node/client/named-path.ts";
 import { prefixRange } from "../../../node/client/store/prefix-range.ts";
-import { Caller as Me, type Permission } from "../../../node/contract/access.ts";
+import { Caller as Me, type Permission, UserInfo } from "../../../node/contract/access.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { Permissions, permissionsOfRole } from "../../../node/machine/access/permissions.ts";
-import { type Caller, personKey } from "./caller.ts";
+import { PersonToken } from "../../history/model/access-schema.ts";
+import { AGENT_KEY, type Caller, personKey } from "./caller.ts";
 import { Members, type StoreAddress } from "./members.ts";
 
 const CACHE_MS = 5_000;
 const CACHED_TOKENS = 10_000;
 const NO_BYTES = new Uint8Array(0);
 
-/** Resolves API tokens and OAuth access tokens to Concord users by querying the store. */
+/** Resolves tokens to Concord users, and logs agents in and out, by calling the store. */
 export class Users {
   readonly #members: Members;
   /** Tokens that were valid have their own connections, so that a flood of invalid ones cannot delay them. */
   readonly #renewals: Members;
   readonly #cache: LRUCache<string, Caller, string>;
+  readonly #tokenFile: string | undefined;
+  readonly #loginKey: string;
 
   constructor(store: StoreAddress, prefix: string) {
+    this.#tokenFile = store.tokenFile;
+    this.#loginKey = Buffer.from(prefix + AGENT_KEY).toString("base64");
     this.#members = new Members(store);
     this.#renewals = new Members(store);
     // Rejections are not cached, so invalid tokens cannot evict valid ones, and a new token works at once.
@@ -27,12 +35,33 @@ export class Users {
       ttl: CACHE_MS,
       ignoreFetchAbort: true,
       fetchMethod: async (_hash, stale, { context: token }) =>
-        callerOf(await (stale === undefined ? this.#members : this.#renewals).get(Me, "/api/v1/me", token), prefix),
+        callerOf(await (stale === undefined ? this.#members : this.#renewals).call(Me, "/api/v1/me", token), prefix),
     });
   }
 
   resolve(token: string): Promise<Caller> {
     return this.#cache.forceFetch(hash("sha256", token), { context: token });
+  }
+
+  /** The store accepts only agents, and leaves it to the hub to limit their attempts. */
+  logIn(name: string, password: string): Promise<PersonToken> {
+    const call = post("/api/v1/login", { name, password });
+    const headers = { ...call.headers, "concord-login-key": this.#loginKey };
+    return this.#renewals.call(PersonToken, { ...call, headers }, this.#tokenFile && readTokenFile(this.#tokenFile));
+  }
+
+  /** Revokes all logins of a login token's user, and returns that user. It ignores any other token. */
+  async logOut(token: string): Promise<Caller | undefined> {
+    if (!token.startsWith("cnl_")) return undefined;
+    const ignoreInvalid = (error: unknown): undefined => {
+      if (!ConcordError.is(error) || error.code !== "CONCORD_TOKEN_INVALID") throw error;
+    };
+    const caller = await this.resolve(token).catch(ignoreInvalid);
+    if (caller?.user === undefined) return undefined;
+    const call = post(namedPath("/admin/v1/users/{name}/logout", caller.user));
+    await this.#renewals.call(UserInfo, call, token).catch(ignoreInvalid);
+    this.#cache.delete(hash("sha256", token));
+    return caller;
   }
 
   async close(): Promise<void> {

@@ -14,15 +14,13 @@ export const PRIVATE_ADVICE = "has a private address. To allow it, add it to --a
 const familyOf = (address: string): "ipv4" | "ipv6" => (isIP(address) === 4 ? "ipv4" : "ipv6");
 export const hostOf = (text: string): string => text.toLowerCase().replace(/^\[(.*)\]$|\.$/, "$1");
 
-function listOf(ranges: readonly string[]): BlockList {
+export function listOf(ranges: readonly string[], flag = "--allow-addresses", or = ", or a host name"): BlockList {
   const list = new BlockList();
   for (const range of ranges) {
     const [, network = "", bits] = /^([^/]+)(?:\/(\d+))?$/.exec(range) ?? [];
     const maxBits = isIP(network) === 4 ? 32 : 128;
     if (isIP(network) === 0 || Number(bits) > maxBits)
-      throw invalidArgument(
-        `--allow-addresses has "${range}", expected an address, a range like 10.0.0.0/8, or a host name`,
-      );
+      throw invalidArgument(`${flag} has "${range}", expected an address, a range like 10.0.0.0/8${or}`);
     list.addSubnet(network, Number(bits ?? maxBits), familyOf(network));
   }
   return list;

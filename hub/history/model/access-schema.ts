@@ -36,6 +36,23 @@ export const PersonToken = Type.Object({
 });
 export type PersonToken = Static<typeof PersonToken>;
 
+export const SignInRequest = Type.Object(
+  {
+    name: text("The agent's name."),
+    password: Type.String({ writeOnly: true, description: "The agent's password." }),
+    device: optional(text("From this agent's last sign-in. Other clients cannot use up the attempts that have it.")),
+  },
+  CLOSED,
+);
+export type SignInRequest = Static<typeof SignInRequest>;
+
+export const Session = Type.Object({
+  token: text("A token with the agent's permissions."),
+  expiresAt: text("When the token expires, in UTC."),
+  device: text("Keep it for the next sign-in. It grants no access."),
+});
+export type Session = Static<typeof Session>;
+
 /** Describes the caller. If `--auth=off` has ignored the token, it has no fields. */
 export const Identity = Type.Object({
   user: optional(name("The Concord user of an application's token.")),

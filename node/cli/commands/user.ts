@@ -7,7 +7,7 @@ import { changeAccess, commaList, creating, isOrdinaryUser, listCell, updating, 
 import { addConfirmOptions, confirm, type ConfirmFlags, type Plan } from "../confirm.ts";
 import { addClientOptions, type ClientOptions, type CommandIo, parseInteger } from "../context.ts";
 import { print, table } from "../output.ts";
-import { readPassword } from "../password-input.ts";
+import { ADVISED_PASSWORD_LENGTH, readNewPassword, readPassword } from "../password-input.ts";
 
 interface PasswordOptions extends ClientOptions {
   /** False with `--no-password`. */
@@ -18,8 +18,6 @@ interface AddOptions extends PasswordOptions {
   readonly roles?: string;
   readonly requestsPerSecond: string;
 }
-
-const ADVISED_PASSWORD_LENGTH = 12;
 
 export function registerUser(program: Command, io: CommandIo): void {
   const user = program.command("user").description("manage users");
@@ -174,11 +172,8 @@ async function setPassword(io: CommandIo, options: PasswordOptions, name: string
   });
 }
 
-/** Prompts twice in a terminal, because the input is hidden. */
 async function newPassword(io: CommandIo, name: string): Promise<string> {
-  const password = await readPassword(io, `New password for ${name}: `);
-  if (io.terminal?.() !== undefined && (await readPassword(io, "Type it again: ")) !== password)
-    throw new ConcordError("CONCORD_USAGE", "The passwords do not match, so nothing was changed");
+  const password = await readNewPassword(io, name);
   if (password.length < ADVISED_PASSWORD_LENGTH)
     io.stderr(`Warning: This password is easy to guess. Use at least ${ADVISED_PASSWORD_LENGTH} characters\n`);
   return password;

@@ -1,5 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { ACCESS_LIMITS } from "../../machine/access/shape.ts";
+import { compareBytes, EMPTY, isSingleKey } from "../../machine/key-range.ts";
 import type { NodeApi, RequestOptions } from "../../runtime/node-api.ts";
 import type { Principal } from "../principal.ts";
 import type { Authorizer } from "./authorizer.ts";
@@ -9,6 +10,14 @@ export interface Login {
   readonly token: string;
   /** Unix ms; 0 = never. */
   readonly expiresMs: number;
+}
+
+interface LoginOptions extends RequestOptions {
+  /**
+   * Set by an application that logs its own users in, which are those whose role names exactly this key. They share
+   * its address, so the backoff would let one lock out another. It does not apply if the caller may write the key.
+   */
+  readonly key?: Uint8Array | undefined;
 }
 
 /** Exchanges a name and a password for a token. */
@@ -31,13 +40,13 @@ export class LoginService {
    * `CONCORD_AUTH_NOT_ENABLED` while auth is off, and instead of the other two in observe mode, so that clients
    * continue without a token.
    */
-  login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
+  login(principal: Principal, name: string, password: string, options?: LoginOptions): Promise<Login> {
     return this.#authorizer.audit.login(principal, "login", name, () =>
       this.#login(principal, name, password, options),
     );
   }
 
-  async #login(principal: Principal, name: string, password: string, options?: RequestOptions): Promise<Login> {
+  async #login(principal: Principal, name: string, password: string, options?: LoginOptions): Promise<Login> {
     const { state } = principal;
     const withToken = { ...principal, token: password, sinceMs: undefined };
     const authorizer = this.#authorizer;
@@ -46,7 +55,8 @@ export class LoginService {
     if (mode === "off") throw new ConcordError("CONCORD_AUTH_NOT_ENABLED");
     await authorizer.refreshKeysFor(withToken);
     try {
-      const login = this.#byToken(name, withToken) ?? (await this.#byPassword(principal, name, password, options));
+      const byToken = options?.key === undefined ? this.#byToken(name, withToken) : undefined;
+      const login = byToken ?? (await this.#byPassword(principal, name, password, options));
       if (login !== undefined) {
         if (state !== undefined) state.isVerified = true;
         return login;
@@ -90,11 +100,13 @@ export class LoginService {
     principal: Principal,
     name: string,
     password: string,
-    options?: RequestOptions,
+    { key, ...options }: LoginOptions = {},
   ): Promise<Login | undefined> {
     if (name.length > ACCESS_LIMITS.textLength) return undefined;
     const user = this.#authorizer.access.get("user", name);
-    const hash = user === undefined || user.disabled ? "" : user.passwordHash;
+    const isAccepted = key === undefined || user?.roles.some((role) => this.#names(role, key)) === true;
+    const hash = user === undefined || user.disabled || !isAccepted ? "" : user.passwordHash;
+    const isLocal = principal.kind === "anonymous" && principal.local;
     const actor = this.#authorizer.identify(principal, [])?.actor;
     const isSignedIn = actor?.kind === "login" && actor.user === name;
     const isRight = await this.#passwords.verify({
@@ -103,8 +115,18 @@ export class LoginService {
       hash,
       address: principal.address ?? "",
       isSignedIn,
+      isLimitedByCaller:
+        key !== undefined &&
+        (isLocal || this.#authorizer.may(principal, { type: "write", range: { key, rangeEnd: EMPTY } })),
     });
     // Use the user from before the check: if the password has changed since, the token is invalid from the start.
     return isRight && user !== undefined ? this.#authorizer.credentials.issue(user, options) : undefined;
+  }
+
+  #names(role: string, key: Uint8Array): boolean {
+    const { permissions = [] } = this.#authorizer.access.get("role", role) ?? {};
+    // The suffix keeps a permission on ordinary data from exposing a password to all who may write that data.
+    const isMeant = Buffer.from(key).toString().endsWith("/sign-in");
+    return isMeant && permissions.some((each) => isSingleKey(each) && compareBytes(each.key, key) === 0);
   }
 }

@@ -29,6 +29,8 @@ export interface Attempt {
   readonly address: string;
   /** The request also carries a valid login token of this user. */
   readonly isSignedIn?: boolean;
+  /** The caller is an application that limits the attempts of its users, so no backoff applies. */
+  readonly isLimitedByCaller?: boolean;
 }
 
 interface Guesses {
@@ -78,6 +80,10 @@ export class PasswordChecks {
     const { name, password, hash } = attempt;
     const address = attempt.isSignedIn === true ? `${AUTHORISED} ${name}` : attempt.address;
     if (password.length > LOGIN_LIMITS.passwordLength) return false;
+    if (attempt.isLimitedByCaller === true) {
+      this.#requireSpace(address);
+      return this.#queue.run(async () => verifyPassword(password, hash), address);
+    }
     const origin = this.#digest(name, address);
     const secret = this.#digest(name, hash, password);
     const pauseMs = this.#pauseOf(origin);

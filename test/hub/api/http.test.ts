@@ -132,6 +132,8 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("deleteEndpoint");
   await call("deleteAccount");
   await call("createToken");
+  await call("signIn", {}, { json: await hub.agent("described") });
+  await call("signOut");
   await call("flush");
   await call("convert");
   await call("backup", {}, { json: { target: join(hub.dataDir, "backup") } });

@@ -17,11 +17,8 @@ const REQUIRED: Record<string, string[]> = {
   controlCampaign: ["pauseCampaign", "resumeCampaign", "cancelCampaign", "retryCampaign"],
   usersToken: ["listCampaigns"],
   send: ["send", "typing", "receiveHook"],
-  admin: ["status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages"].concat([
-    "getEndpoint",
-    "listEndpoints",
-    "listFailed",
-  ]),
+  admin: ["status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages", "getEndpoint"],
+  seeBots: ["listEndpoints", "listFailed"],
   operate: [
     "flush",
     "backup",
@@ -35,13 +32,14 @@ const REQUIRED: Record<string, string[]> = {
   ],
   endpoint: ["next", "extend", "confirm", "fail", "reply", "context"],
   anyToken: ["me"],
-  nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi"],
+  nothing: ["livez", "readyz", "health", "writez", "ready", "metrics", "openapi", "signIn", "signOut"],
   verifyToken: ["verifyHook"],
 };
 /** Each of these requirements is met by any of several permissions. */
 const MET_BY: Record<string, string[]> = {
   link: ["writeAll"],
   list: ["admin", "readAll"],
+  seeBots: ["admin", "agent"],
   cancel: ["send"],
   seeAccount: ["admin", "send"],
   controlCampaign: ["operate", "send"],
@@ -69,6 +67,11 @@ beforeAll(async () => {
   callers["near"] = { token: await hub.user("near", ...near), has: [] };
   callers["admin"] = { token: await hub.user("admin", "read hub/admin"), has: ["admin"] };
   callers["operate"] = { token: await hub.user("operate", "write hub/admin"), has: ["operate", "endpoint"] };
+  const session = await hub.call(undefined, "POST /v1/sign-in", await hub.agent("agent"));
+  callers["agent"] = {
+    token: session.json["token"] as string,
+    has: ["read", "write", "readAll", "writeAll", "send", "agent"],
+  };
   const others = ["an", "anna", "ann/", "Ann"].map((name) => `read,write,delete hub/person/${name}`);
   callers["other"] = { token: await hub.user("other", ...others, "delete hub/admin"), has: [] };
   callers["prefix"] = {
@@ -109,6 +112,8 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
     expect(await outcome(undefined)).toBe(isPublic ? "admitted" : "401 CONCORD_CREDENTIALS_MISSING");
     expect(await outcome("wrong")).toBe(isPublic ? "admitted" : "401 CONCORD_TOKEN_INVALID");
     for (const [name, { has }] of Object.entries(callers)) {
+      // This would end the session, which the other routes need.
+      if (id === "signOut" && name === "agent") continue;
       const token = tokenOf(name);
       const may =
         isPublic ||

@@ -104,6 +104,8 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
     expect(await client.metrics()).toContain("# TYPE");
     expect(await client.openapi()).toMatchObject({ openapi: "3.1.0" });
     expect(await client.me()).toEqual(client.identity);
+    expect(await client.signIn(await hub.agent(name))).toHaveProperty("token");
+    await client.signOut();
 
     const reached = () => new Set([...ALIASES, ...requestsOf(hub, from).map((request) => request.split(" ")[0])]);
     await expect.poll(() => ROUTES.map((route) => route.id).filter((route) => !reached().has(route))).toEqual([]);

@@ -108,6 +108,8 @@ async function exercise(url: string, root: string, flushes: boolean): Promise<st
     "openapi.json",
   ])
     await ok(`GET /${path}`, undefined, { "x-request-id": root });
+  expect((await send(url, undefined, "POST /v1/sign-in", { name: text, password: query })).status).toBe(401);
+  await ok("POST /v1/sign-out");
   await ok(`POST ${P}/sql`, { sql: `select text, '${query}' from messages where sender = ?`, params: [sender] });
   await ok(`POST /v1/people/${erased}/messages`, { text });
   await ok(`DELETE /v1/people/${erased}`);

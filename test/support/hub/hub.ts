@@ -15,6 +15,7 @@ import { jsonLogger } from "../../../common/observability/log.ts";
 import { runCommand } from "../command.ts";
 import { temporaryFolder } from "../folder.ts";
 import { until } from "../wait.ts";
+import { runHubCommand } from "./command.ts";
 
 export type Fields = Record<string, unknown>;
 
@@ -136,6 +137,15 @@ export async function startTestHub(options: TestHubOptions = {}) {
       for (const grant of grants) await concord(`role grant-permission ${name} ${grant}`);
       await concord(`user add ${name} --no-password --roles ${name}`);
       return concord(`token create ${name}`);
+    },
+    /** Adds an agent, and returns the body of their sign-in. */
+    async agent(name: string, ...flags: string[]) {
+      const password = `the password of ${name}`;
+      const store = [`--endpoints=${hub.storeUrl}`, `--token-file=${hub.rootTokenFile}`];
+      const stdin = Buffer.from(password);
+      const { status, err } = await runHubCommand(["agent", "add", name, ...store, ...flags], { stdin });
+      if (status !== 0) throw new Error(err);
+      return { name, password };
     },
     async personToken(person: string, request: object = {}) {
       const { json } = await call(token, `POST /v1/people/${encodeURIComponent(person)}/tokens`, request);

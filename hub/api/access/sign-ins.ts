@@ -1,0 +1,65 @@
+import { createHmac, type KeyObject, timingSafeEqual } from "node:crypto";
+import { ConcordError } from "../../../common/errors.ts";
+import { FairQueue } from "../../../common/fair-queue.ts";
+import { pause } from "../../../common/timers.ts";
+import type { Hubs } from "../../cluster/hubs.ts";
+import type { Session, SignInRequest } from "../../history/model/access-schema.ts";
+import type { Audit } from "./audit.ts";
+import { networkOf } from "./client-address.ts";
+import { Rate } from "./rates.ts";
+import type { Users } from "./users.ts";
+
+export const ATTEMPTS_PER_MINUTE = 10;
+/** The attempts of unknown devices run one at a time, and each takes this long, so that they need little processor. */
+const TURN_MS = 100;
+const WAITING_MAX = 500;
+
+/** Limits and audits the sign-ins of agents. The store checks the passwords and issues the tokens (adr/0059). */
+export class SignIns {
+  readonly #users: Users;
+  readonly #audit: Audit;
+  readonly #key: KeyObject;
+  readonly #rate: Rate;
+  readonly #strangers = new FairQueue(1);
+
+  constructor(users: Users, audit: Audit, key: KeyObject, hubs: Hubs | undefined) {
+    this.#users = users;
+    this.#audit = audit;
+    this.#key = key;
+    this.#rate = new Rate("sign-in attempts", ATTEMPTS_PER_MINUTE, hubs);
+  }
+
+  async signIn({ name, password, device: given = "" }: SignInRequest, from = ""): Promise<Session> {
+    const action = { operation: "signIn", from };
+    const device = createHmac("sha256", this.#key).update(name).digest("hex");
+    const isKnown = /^[\da-f]{64}$/.test(given) && timingSafeEqual(Buffer.from(given), Buffer.from(device));
+    // Nobody else can use up the attempts of a device that has signed in before, even from the same address.
+    const lane = isKnown ? `agent ${name}` : networkOf(from);
+    const logIn = (): ReturnType<Users["logIn"]> => this.#users.logIn(name, password);
+    try {
+      await this.#rate.count(lane);
+      const { token, expiresAt } = await (isKnown ? logIn() : this.#inTurn(lane, logIn));
+      this.#audit.record({ ...action, caller: { user: name } });
+      return { token, expiresAt, device };
+    } catch (error) {
+      // An unknown name may be a password that was typed into the wrong field.
+      if (ConcordError.is(error)) this.#audit.denied({ ...action, caller: isKnown ? { user: name } : {} }, error);
+      throw error;
+    }
+  }
+
+  /** Ends all sessions of the agent who has this token. Any other token stays valid. */
+  async signOut(token = "", from?: string): Promise<void> {
+    const caller = await this.#users.logOut(token);
+    if (caller !== undefined) this.#audit.record({ operation: "signOut", from, caller });
+  }
+
+  #inTurn<Result>(lane: string, work: () => Promise<Result>): Promise<Result> {
+    if (this.#strangers.waiting >= WAITING_MAX)
+      throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many sign-ins are waiting. Retry later");
+    return this.#strangers.run(() => {
+      const turn = pause(TURN_MS);
+      return work().finally(() => turn);
+    }, lane);
+  }
+}

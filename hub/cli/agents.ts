@@ -1,0 +1,97 @@
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { Command } from "commander";
+import { creating, withAdmin } from "../../node/cli/access.ts";
+import type { CommandIo, OutputFormat } from "../../node/cli/context.ts";
+import { addOutputOption, print } from "../../node/cli/output.ts";
+import { ADVISED_PASSWORD_LENGTH, readNewPassword } from "../../node/cli/password-input.ts";
+import type { AccessClient } from "../../node/client/access-client.ts";
+import type { Permission, UserInfo } from "../../node/contract/access.ts";
+import { RootTokenFile } from "../../node/storage/root-token-file.ts";
+import { ConcordError, usageError } from "../../common/errors.ts";
+import { accountKey, AGENT_KEY, personKey } from "../api/access/caller.ts";
+import type { StoreSettings } from "../store.ts";
+import { clusterOptions } from "./cluster-options.ts";
+import { DATA_DIR_DEFAULT, option, repeatable, TEXT } from "./options.ts";
+
+type Flags = StoreSettings & { readonly output: OutputFormat; readonly account?: readonly string[] };
+
+/** Each agent has a role of their own, which also tells an agent from any other user. */
+const roleOf = (name: string): string => `${name}:agent`;
+const isAgent = ({ name, roles }: UserInfo): boolean => roles.includes(roleOf(name));
+
+/** The commands that manage agents. They call the store, because the hub itself cannot change users. */
+export function registerAgents(hub: Command, io: CommandIo): void {
+  const agent = hub.command("agent").description("manage the staff who answer customers in the console");
+  const command = (usage: string, description: string): Command =>
+    [option("--data-dir <path>", "the directory of a running hub", TEXT, DATA_DIR_DEFAULT), ...clusterOptions()].reduce(
+      (made, each) => made.addOption(each),
+      addOutputOption(agent.command(usage).description(description)),
+    );
+  const report = (flags: Flags, user: UserInfo, done: string): void =>
+    print(io, flags.output, user, () => `${done} the agent ${user.name}\n`);
+
+  command("add <name>", "add an agent; prompts for the password, or reads it from standard input")
+    .addOption(repeatable("--account <name>", "send only through this account", TEXT))
+    .addOption(option("--prefix <key>", "the hub's --prefix", TEXT, "hub/"))
+    .action((name: string, flags: Flags) =>
+      atStore(flags, async (access) => {
+        if (name === "" || name !== name.trim()) throw usageError("The name is empty, or begins or ends with a space");
+        if ((await access.users()).some((user) => user.name === name))
+          throw new ConcordError("CONCORD_USER_EXISTS", `The user "${name}" already exists. Choose another name`);
+        const user = { roles: [roleOf(name)], password: await newPassword(io, name) };
+        await access.putRole(roleOf(name), { permissions: permissionsOf(flags) });
+        report(flags, await creating(access.putUser(name, user, { ifEpoch: 0 }), "CONCORD_USER_EXISTS"), "Added");
+      }),
+    );
+  command("passwd <name>", "set an agent's password, and end their sessions").action((name: string, flags: Flags) =>
+    atStore(flags, async (access) => {
+      const { roles, subjects, disabled, requestsPerSecond, epoch } = await agentNamed(access, name);
+      const user = { roles, subjects, disabled, requestsPerSecond, password: await newPassword(io, name) };
+      report(flags, await access.putUser(name, user, { ifEpoch: epoch }), "Changed the password of");
+    }),
+  );
+  command("remove <name>", "remove an agent, and end their sessions").action((name: string, flags: Flags) =>
+    atStore(flags, async (access) => {
+      const user = await access.deleteUser((await agentNamed(access, name)).name);
+      await access.deleteRole(roleOf(name));
+      report(flags, user, "Removed");
+    }),
+  );
+  command("list", "list the agents").action(async (flags: Flags) => {
+    const agents = (await atStore(flags, (access) => access.users())).filter(isAgent);
+    print(io, flags.output, { agents }, () => agents.map(({ name }) => `${name}\n`).join(""));
+  });
+}
+
+function permissionsOf({ prefix, account }: Flags): Permission[] {
+  const sending = (name: string): Permission => ({ verbs: ["write"], keyText: prefix + accountKey(name) });
+  return [
+    { verbs: ["read"], keyText: prefix + AGENT_KEY },
+    { verbs: ["read", "write"], keyText: prefix + personKey(""), prefix: true },
+    ...(account?.map(sending) ?? [{ ...sending(""), prefix: true }]),
+  ];
+}
+
+async function agentNamed(access: AccessClient, name: string): Promise<UserInfo> {
+  const user = await access.user(name);
+  if (isAgent(user)) return user;
+  throw usageError(`The user "${name}" is not an agent. Manage other users with "concord user"`);
+}
+
+async function newPassword(io: CommandIo, name: string): Promise<string> {
+  const password = await readNewPassword(io, name);
+  if (password.length >= ADVISED_PASSWORD_LENGTH) return password;
+  throw usageError(`The password is too easy to guess. Use at least ${ADVISED_PASSWORD_LENGTH} characters`);
+}
+
+function atStore<Result>(flags: Flags, use: (access: AccessClient) => Promise<Result>): Promise<Result> {
+  const { dataDir, endpoints, storeCacert: cacert = "", storeCert: cert = "", storeKey: key = "", output } = flags;
+  const socket = resolve(dataDir, "concord.sock");
+  if (endpoints === undefined && !existsSync(socket))
+    throw usageError(`"${socket}" does not exist. Pass a running hub's --data-dir, or --endpoints and --token-file`);
+  const tokenFile = endpoints === undefined ? new RootTokenFile(join(dataDir, "store")).path : flags.tokenFile;
+  const credentials = tokenFile === undefined ? undefined : { tokenFile };
+  const options = { endpoints: endpoints?.join() ?? `unix://${socket}`, cacert, cert, key, credentials, output };
+  return withAdmin({ ...options, timeout: "5s" }, ({ access }) => use(access));
+}
