@@ -36,6 +36,19 @@ parser.inline.ruler.after("text", "bare_url", (state, isSilent) => {
   return true;
 });
 
+// Chinese, Japanese and Korean put no space beside emphasis, so CommonMark would not end the bold in `**重要：**请`.
+const CJK = /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\u3001-\u30ff\uff01-\uff65]/u;
+parser.inline.State = class extends parser.inline.State {
+  override scanDelims(start: number, canSplitWord: boolean) {
+    const run = super.scanDelims(start, canSplitWord);
+    const end = start + run.length;
+    const before = /.$/u.exec(this.src.slice(Math.max(0, start - 2), start))?.[0] ?? " ";
+    const [after = " "] = this.src.slice(end, Math.min(end + 2, this.posMax));
+    if (!canSplitWord || !CJK.test(before + after)) return run;
+    return { ...run, can_open: after.trim() !== "", can_close: before.trim() !== "" };
+  }
+};
+
 const EMPHASIS: Readonly<Record<string, Style>> = { strong: "bold", em: "italic", s: "strike" };
 const INLINE_STYLES = Object.values(EMPHASIS);
 /** Any other label of a code block may be a word of the message, and becomes the block's first line. */
