@@ -113,6 +113,8 @@ export interface Shown {
   readonly previewId?: string | undefined;
   /** The preview has reached the channel's limit. The hub shows typing from now on. */
   readonly isFull?: boolean | undefined;
+  /** The channel removes the preview after this time, so the hub repeats it while the text does not change. */
+  readonly lastsMs?: number | undefined;
 }
 
 /** One part of a message has been edited or deleted. */

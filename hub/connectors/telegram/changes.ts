@@ -22,6 +22,7 @@ const EDIT_FIELDS = [
 const NOT_MODIFIED = /^Bad Request: message is not modified/i;
 const CANNOT_BE_EDITED = /^Bad Request: (message to edit not found|message can't be edited|MESSAGE_ID_INVALID)/i;
 const ALREADY_DELETED = /^Bad Request: message to delete not found/i;
+const DRAFT_MS = 30_000;
 const DELETABLE_MS = 48 * 3_600_000;
 
 const only = (names: readonly string[], fields: Fields): Fields =>
@@ -89,7 +90,8 @@ export function* preview(message: Outgoing, bot: Bot): Exchange<Shown | Retry | 
       // A server from before Bot API 9.3 does not know the method.
       return response.status === 404 ? refusal("The server has no drafts") : response;
     });
-    if (drafted.result !== "rejected") return drafted.result === "sent" ? { result: "shown" } : drafted;
+    if (drafted.result !== "rejected")
+      return drafted.result === "sent" ? { result: "shown", lastsMs: DRAFT_MS } : drafted;
   }
   // No edit can put a file above the text, or add everything that `native` may ask for.
   if ((files ?? location ?? message.native) !== undefined) return NO_PREVIEW;

@@ -18,6 +18,8 @@ export const STREAM_HOLD = "stream";
 const LOOK_AGAIN = 0.5;
 /** Channels punish a bot that edits at their exact limit for minutes. */
 const CONVERSATION_SHARE = 2 / 3;
+/** A preview that expires is repeated after this part of its lifetime. */
+const RENEWAL = 2 / 3;
 /** Each preview formats the whole text, so a longer one gets typing instead. */
 const PREVIEW_CHARACTERS = 32_768;
 
@@ -26,6 +28,8 @@ interface Screen {
   text: string;
   /** The channel shows no more of this text. */
   isStopped: boolean;
+  /** The time at which the same text is shown again, because the channel is about to remove it. */
+  renewalMs: number;
 }
 
 type Preview = Pointer & { readonly previewId: string };
@@ -59,13 +63,16 @@ export class Streams {
   ): Promise<Outcome> {
     const { times, queues, engine } = this.#context;
     const isIdle = idleMs >= times.streamIdleMs;
-    if (idleMs >= times.streamAbandonedMs || (isIdle && queues.get(task.queue).sizeOf(task.lane) > 1)) return SKIPPED;
-    const screen = this.#screens.get(task) ?? { text: "", isStopped: false };
+    // A turn's reply may wait long for a tool, and is interrupted when its worker has gone.
+    const isAbandoned = idleMs >= times.streamAbandonedMs && !message.id.startsWith("re_");
+    if (isAbandoned || (isIdle && queues.get(task.queue).sizeOf(task.lane) > 1)) return SKIPPED;
+    const screen = this.#screens.get(task) ?? { text: "", isStopped: false, renewalMs: Infinity };
     this.#screens.set(task, screen);
     const { text = "" } = message;
     // A takeover has started the text again.
     if (!text.startsWith(screen.text)) screen.isStopped = false;
-    const hasNews = text !== screen.text && text.trim() !== "" && text.length <= PREVIEW_CHARACTERS;
+    const isStale = text !== screen.text || performance.now() >= screen.renewalMs;
+    const hasNews = isStale && text.trim() !== "" && text.length <= PREVIEW_CHARACTERS;
     if (hasNews && !screen.isStopped && account.connector.preview !== undefined) {
       if (!this.#hints.takePreview(account, text)) return this.#later();
       await beforePreview();
@@ -88,6 +95,7 @@ export class Streams {
     screen.isStopped = response.result !== "shown" || response.isFull === true;
     if (response.result !== "shown") return this.#later();
     this.#hints.noteShown(account, message.address);
+    screen.renewalMs = performance.now() + RENEWAL * (response.lastsMs ?? Infinity);
     const { previewId } = response;
     if (previewId !== undefined && previewId !== message.previewId)
       await persistently(context, () => this.#record(task.pseudonym, { ...pointerTo(task), previewId }));

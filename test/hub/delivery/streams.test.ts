@@ -1,4 +1,6 @@
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { preview } from "../../../hub/connectors/telegram/changes.ts";
+import { telegram as connector } from "../../../hub/connectors/telegram/telegram.ts";
 import type { Message, MessagePatch } from "../../../hub/history/model/schema.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import type { MockRequest } from "../channels/mock.ts";
@@ -52,6 +54,19 @@ describe("a stream on Telegram", () => {
     await expect(patch(message, { status: "open" })).rejects.toMatchObject({ code: "CONCORD_CONDITION_FAILED" });
     await rig.drained("tg");
     expect(telegram.seen(ANN)).toHaveLength(1);
+  });
+
+  test("repeats a draft before it expires, for as long as a turn's reply is open", async () => {
+    const shortened = vi.spyOn(connector, "preview").mockImplementation(function* (...args) {
+      const shown = yield* preview(...args);
+      return shown.result === "shown" && shown.lastsMs === 30_000 ? { ...shown, lastsMs: 30 } : shown;
+    });
+    onTestFinished(() => shortened.mockRestore());
+    const rig = await TestDelivery.open({ streamAbandonedMs: 1 });
+    const telegram = await rig.addAccount("tg", new MockTelegram());
+    await rig.send(ANN, "One moment", { account: "tg", status: "open", id: "re_1_1_0_a" });
+    const drafts = () => telegram.calls("sendMessageDraft").map(({ fields }) => fields["text"]);
+    await expect.poll(() => drafts().slice(0, 2)).toEqual(["One moment", "One moment"]);
   });
 
   test.for([
