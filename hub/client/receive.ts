@@ -7,12 +7,13 @@ import { NEXT_DEFAULTS, TURN_LIMITS, TURN_RULES } from "../delivery/turn-limits.
 import { onAbort } from "../history/client/remote-attempt.ts";
 import { pauseMs } from "../history/client/remote-connection.ts";
 import type { Hub } from "./hub.ts";
-import { Attempt, type Turn } from "./turn.ts";
+import { type AnswerOptions, Attempt, type Turn } from "./turn.ts";
 
 /** The turn is finished when the result has settled. It is retried if the handler throws. */
 export type TurnHandler = (turn: Turn) => unknown;
 
-export interface ReceiveOptions extends Omit<NextRequest, "limit" | "waitMs">, Pick<EndpointRequest, "conversations"> {
+export interface ReceiveOptions
+  extends AnswerOptions, Omit<NextRequest, "limit" | "waitMs">, Pick<EndpointRequest, "conversations"> {
   /** Stops the worker. Running turns get 5 seconds to finish, and then go to another worker. */
   readonly signal?: AbortSignal | undefined;
   /** The most turns that this worker runs at once. @default 100 */
@@ -31,7 +32,7 @@ interface Runtime {
 
 /** The options that are passed on to the hub. */
 const TERMS = ["quietMs", "timeoutMs", "attempts", "leaseMs", ...TURN_RULES] as const;
-const OPTIONS = ["signal", "concurrency", ...TERMS, "conversations", "onError"];
+const OPTIONS = ["signal", "concurrency", ...TERMS, "wholeAnswers", "repeatTools", "conversations", "onError"];
 const CONCURRENCY = 100;
 /** How long confirmations are gathered. It delays only a next turn of the same person. */
 const CONFIRM_MS = 25;
@@ -140,7 +141,7 @@ class Worker {
 
   #start(leased: LeasedTurn): void {
     const { timeoutMs = NEXT_DEFAULTS.timeoutMs, leaseMs = NEXT_DEFAULTS.leaseMs } = this.#terms;
-    const attempt = new Attempt(this.#hub, this.#name, leased, (error) => this.#report(error, turn));
+    const attempt = new Attempt(this.#hub, this.#name, leased, (error) => this.#report(error, turn), this.#options);
     const turn: Turn = attempt.turn;
     // The hub offers a person's turn only when the last lease has ended, which this worker may not have noticed yet.
     this.#running.get(turn.person)?.abort(lostLease());

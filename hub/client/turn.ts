@@ -3,21 +3,22 @@ import { ConcordError, invalidArgument } from "../../common/errors.ts";
 import type { ContextRequest, LeasedTurn, ReplyRequest } from "../delivery/turn-schema.ts";
 import { pumpChunks } from "../history/client/stream.ts";
 import type { Message } from "../history/model/schema.ts";
+import { Answer } from "./answer.ts";
 import type { Hub } from "./hub.ts";
 
 /** The fields of a send request that a reply can have. */
 export type ReplyOptions = Omit<ReplyRequest, "lease" | "index" | "status" | "delta" | "offset">;
 
-/** A part of the AI SDK's full stream. */
-interface StreamPart {
-  readonly type: string;
-  readonly text?: unknown;
-  readonly error?: unknown;
-  readonly finishReason?: unknown;
-}
+/** Chunks of text, or the stream of a model: the AI SDK's full stream, LangChain's, or that of OpenAI's SDK. */
+export type ReplyStream = AsyncIterable<string | object> | (Iterable<string | object> & object);
 
-/** Chunks of text, or the AI SDK's full stream. */
-export type ReplyStream = AsyncIterable<string | StreamPart> | (Iterable<string | StreamPart> & object);
+/** The options of `receive` that concern a model's stream. */
+export interface AnswerOptions {
+  /** Sets a turn aside if its stream stops at the limit of tokens or at a tool call. Otherwise, its text is sent. */
+  readonly wholeAnswers?: boolean | undefined;
+  /** With false, a turn whose stream has shown a tool call is set aside instead of being retried. @default true */
+  readonly repeatTools?: boolean | undefined;
+}
 
 /** A text, a stream, or a send request, whose `account` and `to` are those of the turn. */
 export type Reply =
@@ -61,10 +62,10 @@ const isStream = (value: unknown): value is ReplyStream =>
 /** One attempt at a turn in this process. */
 export class Attempt {
   readonly turn: Turn;
-  /** If the attempt fails, the turn is set aside without a retry. */
+  /** If this attempt fails, the turn is set aside at once. */
   isFinal = false;
-  /** Reports a problem that does not fail the turn. */
-  readonly onError: (error: unknown) => void;
+  readonly #onError: (error: unknown) => void;
+  readonly #options: AnswerOptions;
   readonly #hub: Hub;
   readonly #endpoint: string;
   readonly #controller = new AbortController();
@@ -73,8 +74,15 @@ export class Attempt {
   /** The newest reply. Replies run in the order of their calls. */
   #last: Promise<unknown> | undefined;
 
-  constructor(hub: Hub, endpoint: string, leased: LeasedTurn, onError: (error: unknown) => void) {
-    this.onError = onError;
+  constructor(
+    hub: Hub,
+    endpoint: string,
+    leased: LeasedTurn,
+    onError: (error: unknown) => void,
+    options: AnswerOptions,
+  ) {
+    this.#onError = onError;
+    this.#options = options;
     this.#hub = hub;
     this.#endpoint = endpoint;
     this.turn = {
@@ -117,6 +125,10 @@ export class Attempt {
 
   async #reply(content: Reply, options: ReplyOptions | undefined): Promise<Message | undefined> {
     const isText = typeof content === "string" || isStream(content);
+    if ((content as unknown) === undefined)
+      throw invalidArgument(
+        "The reply is undefined. Before version 7, the AI SDK has no stream. Install ai@7, or pass fullStream",
+      );
     if (!isText && Object.prototype.toString.call(content) !== "[object Object]")
       throw invalidArgument("The reply is not a string, a send request or a stream. If it is a promise, await it");
     if (!isText && "fullStream" in content) throw invalidArgument("The reply is a model's result. Pass its stream");
@@ -139,8 +151,14 @@ export class Attempt {
    * that has ended by then is sent as a whole.
    */
   async #stream(stream: ReplyStream, fields: ReplyOptions): Promise<Message> {
+    const answer = new Answer({
+      mustBeWhole: this.#options.wholeAnswers === true,
+      toolCalled: () => this.#toolCalled(),
+      failedForGood: () => (this.isFinal = true),
+    });
     let stored: Message | undefined;
     const write = async (delta: string, offset: number, isLast: boolean): Promise<void> => {
+      if (answer.isRewritten) return;
       const status = isLast ? "complete" : "open";
       stored = await this.#post(
         offset === 0 ? { ...fields, text: delta, status } : { delta, offset, ...(isLast && { status }) },
@@ -148,13 +166,23 @@ export class Attempt {
       if (!isLast && stored.status !== "open") throw ANSWERED;
     };
     try {
-      await pumpChunks(textOf(stream), write, { intervalMs: DELTA_MS });
+      await pumpChunks(answer.read(stream), write, { intervalMs: DELTA_MS });
     } catch (error) {
       if (stored === undefined || stored.status === "open") throw error;
+      return stored;
     }
-    if (stored === undefined)
-      throw invalidArgument("The model's stream ended without text. Check the model's settings");
-    return stored.status === "open" ? this.#post({ status: "complete" }) : stored;
+    // Opening a reply again replaces its text.
+    if (answer.isRewritten) stored = await this.#post({ ...fields, text: wellFormed(answer.text), status: "open" });
+    if (stored === undefined || stored.status === "open") stored = await this.#post({ status: "complete" });
+    if (answer.flaw !== undefined) this.#onError(answer.flaw);
+    return stored;
+  }
+
+  /** The hub must know too, because a worker that crashes or runs out of time reports nothing. */
+  #toolCalled(): void {
+    if (this.#options.repeatTools !== false || this.isFinal) return;
+    this.isFinal = true;
+    this.#hub.extend(this.#endpoint, { leases: [this.turn.lease], final: true }).catch(this.#onError);
   }
 
   #post(request: Omit<ReplyRequest, "lease">): Promise<Message> {
@@ -173,24 +201,3 @@ export class Attempt {
 }
 
 const wellFormed = (text: string): string => (typeof text === "string" ? text.toWellFormed() : text);
-
-/** Yields the text of a stream from its first word on, and throws the errors that the AI SDK reports as parts. */
-async function* textOf(stream: ReplyStream): AsyncGenerator<string> {
-  let [hasText, pending] = [false, ""];
-  for await (const part of stream) {
-    const { type, text, error, finishReason } =
-      typeof part === "string" ? { type: "text-delta", text: part } : (Object(part) as Partial<StreamPart>);
-    if (type === "error") throw error;
-    if (type === "abort" || finishReason === "error") throw new Error("The model's stream was aborted or has failed");
-    if (type === undefined)
-      throw invalidArgument("A chunk is neither a string nor a part of the AI SDK's stream. Pass text");
-    // The texts before and after a tool call are separate paragraphs.
-    if (type === "finish-step" && hasText) pending = "\n\n";
-    if (type !== "text-delta" || typeof text !== "string" || text === "") continue;
-    pending += text;
-    hasText ||= text.trim() !== "";
-    if (!hasText) continue;
-    yield pending;
-    pending = "";
-  }
-}

@@ -78,7 +78,13 @@ export type LeasedTurn = Static<typeof LeasedTurn>;
 export const TurnPage = Type.Object({ items: Type.Array(LeasedTurn, { description: "Empty after `waitMs`." }) });
 export type TurnPage = Static<typeof TurnPage>;
 
-export const LeasesRequest = Type.Object({ leases: Type.Array(lease, { maxItems: TURN_LIMITS.batch }) }, CLOSED);
+export const LeasesRequest = Type.Object(
+  {
+    leases: Type.Array(lease, { maxItems: TURN_LIMITS.batch }),
+    final: optional(Type.Boolean({ description: "With `extend`: sets these turns aside unless they are confirmed." })),
+  },
+  CLOSED,
+);
 export type LeasesRequest = Static<typeof LeasesRequest>;
 
 export const LeasesReport = Type.Object({

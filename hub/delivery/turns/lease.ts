@@ -42,6 +42,8 @@ export class Lease {
   readonly streams = new Set<string>();
   /** The hub has refused the last reply or the context, for a reason that is not the worker's. */
   isRefused = false;
+  /** The attempt has had an effect that must not be repeated, so the turn is set aside unless it is confirmed. */
+  isFinal = false;
   hasEnded = false;
   readonly #events: LeaseEvents;
   #expiry: NodeJS.Timeout | undefined;

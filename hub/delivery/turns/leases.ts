@@ -131,7 +131,10 @@ export class Leases {
   }
 
   /** Without a fault, the turn is offered again at once. Only a fault that the hub has not caused uses an attempt. */
-  fail(lease: Lease, fault?: Fault): void {
+  fail(lease: Lease, given?: Fault): void {
+    const fault = lease.isFinal
+      ? { problem: "The worker has stopped after a tool call", ...given, isFinal: true }
+      : given;
     const { offer, group, terms } = lease;
     const attempts = this.#attempts.get(offer.task);
     if (fault === undefined || attempts === undefined) {
@@ -140,7 +143,7 @@ export class Leases {
     }
     const ageMs = performance.now() - lease.startedMs;
     attempts.isExcused = lease.isRefused || this.#context.refusals.msSince("writes", "workers") <= ageMs;
-    if (attempts.isExcused) {
+    if (attempts.isExcused && !lease.isFinal) {
       this.#end(lease, () => REFUSED);
       return;
     }

@@ -110,11 +110,11 @@ export class Turns implements PulledStep {
 
   /** Extends or confirms leases. Those of a hub that does not respond are left to expire. */
   async settle(name: string, action: Batch["action"], given: unknown): Promise<schema.LeasesReport> {
-    const { leases: all } = checked("request", schema.LeasesRequest, given);
+    const { leases: all, final } = checked("request", schema.LeasesRequest, given);
     const { hubs } = this.#context.engine;
     const groups = [...Map.groupBy(all, partitionIn)].map(async ([partition, leases]) => {
       if (!(partition < hubs.ownership.partitions)) return leases;
-      const settling = this.#settle(partition, { name, action, leases });
+      const settling = this.#settle(partition, { name, action, leases, ...(final === true && { final }) });
       return hubs.owns(partition) ? settling : ((await within(OTHER_HUBS_MS, settling).catch(ignore)) ?? []);
     });
     return { lost: (await Promise.all(groups)).flat() };
@@ -206,10 +206,11 @@ export class Turns implements PulledStep {
     return hasRoom;
   }
 
-  #settleHere({ name, action, leases: ids }: Batch): string[] {
+  #settleHere({ name, action, leases: ids, final }: Batch): string[] {
     const leases = this.#leases.get(name);
     return ids.filter((id) => {
       const lease = leases?.find(id);
+      if (lease !== undefined && final === true) lease.isFinal = true;
       if (lease !== undefined && action === "confirm") leases?.confirm(lease);
       else lease?.extend();
       return lease === undefined;

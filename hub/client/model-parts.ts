@@ -1,0 +1,65 @@
+// Translates the chunks of OpenAI's SDK and of LangChain into the parts of the AI SDK's full stream.
+
+/** The fields of the AI SDK's parts that decide what an answer says, and whether it is whole. */
+export interface ModelPart {
+  readonly type?: string;
+  readonly id?: string;
+  readonly text?: unknown;
+  readonly error?: unknown;
+  readonly finishReason?: string;
+  readonly rawFinishReason?: string;
+  readonly performance?: { readonly responseTimeMs?: number };
+}
+
+/** A response of OpenAI's Responses API, or the metadata of LangChain's message. */
+type Outcome = Partial<Record<string, string>> & { incomplete_details?: { reason?: string }; error?: Error };
+type Delta = { content?: unknown; refusal?: string | undefined; tool_calls?: unknown[] | undefined };
+interface Chunk extends ModelPart, Delta {
+  readonly choices?: { index?: number; delta?: Delta; finish_reason?: string }[];
+  readonly delta?: string;
+  readonly message?: string;
+  readonly item?: { type: string };
+  readonly response?: Outcome;
+  readonly response_metadata?: Outcome;
+  readonly additional_kwargs?: Outcome;
+}
+
+/** Each of LangChain's providers has its own name for the finish reason. */
+const REASONS = "normalized_finish_reason finish_reason stop_reason finishReason stopReason done_reason".split(" ");
+
+const reasonOf = ({ status, incomplete_details: details }: Outcome): string | undefined =>
+  status === "incomplete" ? (details?.reason ?? "interrupted") : status === "completed" ? "stop" : undefined;
+
+/** @param mustFinish - whether the library ends every whole answer with a reason */
+function* partsOfDelta(delta: Delta, reason: string | undefined, mustFinish: boolean): Generator<ModelPart> {
+  const isTool = (delta.tool_calls?.length ?? 0) > 0;
+  const finishReason = (delta.refusal ?? "") === "" ? (reason ?? "") : "refusal";
+  if (mustFinish && (isTool || (delta.content ?? "") !== "")) yield { type: "start-step" };
+  yield { type: "text-delta", text: delta.content };
+  if (isTool) yield { type: "tool-call" };
+  if (finishReason !== "") yield { type: finishReason.startsWith("tool") ? "finish-step" : "finish", finishReason };
+}
+
+export function partsOf(given: unknown): Iterable<ModelPart> {
+  if (typeof given === "string") return [{ type: "text-delta", text: given }];
+  const chunk = Object(given) as Chunk;
+  const { type = "", choices, item, response = {} } = chunk;
+  if (Array.isArray(choices)) {
+    const { delta = {}, finish_reason: reason } = choices.find(({ index = 0 }) => index === 0) ?? {};
+    return partsOfDelta(delta, reason, true);
+  }
+  if (type === "ai") {
+    const signs = { ...chunk.additional_kwargs, ...chunk.response_metadata } as Outcome;
+    const reason = REASONS.map((name) => signs[name]).find(Boolean) ?? reasonOf(signs);
+    const delta = { content: chunk.text, refusal: signs["refusal"], tool_calls: chunk.tool_calls };
+    return partsOfDelta(delta, reason, /^(openai|anthropic)$/.test(signs["model_provider"] ?? ""));
+  }
+  if (type === "response.failed" || (type === "error" && !("error" in chunk)))
+    return [{ type: "error", error: new Error(chunk.message ?? response.error?.message ?? "The model has failed") }];
+  if (type === "response.created" || type === "response.output_item.done")
+    return [{ type: "finish-step" }, { type: "start-step" }];
+  if (type === "response.output_text.delta") return partsOfDelta({ content: chunk.delta }, undefined, true);
+  if (type === "response.refusal.delta") return partsOfDelta({}, "refusal", true);
+  if (!type.startsWith("response.")) return [chunk];
+  return partsOfDelta({ tool_calls: item?.type.endsWith("_call") === true ? [item] : [] }, reasonOf(response), true);
+}
