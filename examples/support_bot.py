@@ -7,6 +7,14 @@ from urllib.error import HTTPError
 from urllib.request import Request, urlopen
 
 ENDPOINT = os.environ.get("HUB_URL", "http://127.0.0.1:8480") + "/v1/endpoints/support-bot/"
+RULES = {
+    "groups": "addressed",
+    "silenceMs": 30 * 60_000,
+    "loopLimit": 10,
+    "outageMs": 10 * 60_000,
+    "handOver": True,
+    "fallbackText": "Sorry, I cannot answer that right now. A colleague will reply here.",
+}
 
 
 def post(url: str, token: str, body: dict) -> dict:
@@ -23,16 +31,20 @@ def answer(lease: str) -> None:
     messages = [{"role": m["role"], "content": m["text"]} for m in hub("context", lease=lease, limit=20)["items"]]
     request = {"model": os.environ["MODEL"], "messages": messages}
     completion = post(os.environ["MODEL_URL"] + "/chat/completions", os.environ.get("MODEL_KEY", ""), request)
-    hub("reply", lease=lease, text=completion["choices"][0]["message"]["content"], format="markdown")
+    choice = completion["choices"][0]
+    if choice.get("finish_reason") in ("length", "content_filter"):
+        hub("fail", lease=lease, problem=f"The answer ended with {choice['finish_reason']}", final=True)
+        return
+    hub("reply", lease=lease, text=choice["message"]["content"], format="markdown")
+    hub("confirm", leases=[lease])
 
 
 while True:
     try:
         # The lease outlasts the model's timeout, so the bot need not extend it.
-        for turn in hub("next", leaseMs=90_000)["items"]:
+        for turn in hub("next", leaseMs=90_000, **RULES)["items"]:
             try:
                 answer(turn["lease"])
-                hub("confirm", leases=[turn["lease"]])
             except Exception as error:
                 hub("fail", lease=turn["lease"], problem=repr(error))
     except OSError as error:

@@ -171,13 +171,16 @@ export type IncomingFile = Pick<MessageFile, "channelId" | "url" | "name" | "typ
 
 type Author = Pick<Message, "sender" | "senderId" | "senderName" | "senderUsername" | "senderLanguage">;
 type Content = Author &
-  Pick<Message, "contacts" | "links" | "order" | "form" | "forwarded"> &
+  Pick<Message, "contacts" | "links" | "order" | "form" | "forwarded" | "mentioned" | "postedBy"> &
   Pick<Message, "text" | "choice" | "location" | "reaction" | "thread" | "album" | "native"> & {
     readonly files?: readonly IncomingFile[];
   };
 type Loose<Fields> = { readonly [Name in keyof Fields]?: Fields[Name] | undefined };
 
-/** Something that a person wrote or pressed, including a reaction. An `echo` was written by the account. */
+/**
+ * Something that a person wrote or pressed, including a reaction. An `echo` was written by the account: by a human, unless
+ * `postedBy` is `bot`. A `message` with `postedBy` is the account's own post, and starts no turn.
+ */
 export interface MessageReceived extends Addressed, Loose<Content> {
   readonly kind: "message" | "echo";
   readonly channelId?: string | undefined;

@@ -61,7 +61,7 @@ function messageOf(native: unknown, position: string | undefined): ChannelEvent 
   const { time, files, edited, deleted, ...unknown } = others;
   const channelId = idOf(id);
   // Release 0.2.0 accepted any value in these fields and kept them in `native`, where programs may read them.
-  const { senderUsername, senderLanguage, quote } = fieldsOf(unknown);
+  const { senderUsername, senderLanguage, quote, mentioned } = fieldsOf(unknown);
   const content = {
     address: String(from),
     text,
@@ -69,6 +69,7 @@ function messageOf(native: unknown, position: string | undefined): ChannelEvent 
     senderName,
     senderUsername: textOf(senderUsername),
     senderLanguage: textOf(senderLanguage),
+    mentioned: mentioned === true || undefined,
     choice,
     reaction,
     location,

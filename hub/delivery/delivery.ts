@@ -285,6 +285,9 @@ export class Delivery {
         });
       }),
       this.#repeat(times.checkpointMs, () => this.refusals.update()),
+      this.#repeat(times.checkpointMs, async () => {
+        await this.#logged("expiry of turns", () => this.turns.sweep());
+      }),
       // These jobs free space, so they must also run while checkpoints fail.
       this.#repeat(times.checkpointMs, async () => {
         await this.#logged("expiry of messages", () => this.#sender.sweep());

@@ -30,7 +30,7 @@ const TurnRules = Type.Object({
     }),
   ),
   silenceMs: integer(1, 30 * DAY_MS, "After a human's reply, the person's messages start no turn for this long."),
-  loopLimit: integer(2, 100, "Hands a person over whose last this many messages look like those of a machine."),
+  loopLimit: integer(2, 50, "Hands a person over whose last this many messages look like those of a machine."),
   outageMs: integer(
     1,
     DAY_MS,

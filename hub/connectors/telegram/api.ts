@@ -14,9 +14,13 @@ export const Settings = Type.Object({
   businessChats: Type.Optional(
     Type.Boolean({ description: "Receives and answers the chats of business accounts that have connected the bot." }),
   ),
+  botUsername: Type.Optional(Type.String({ readOnly: true, description: "The name by which groups mention the bot." })),
   lastWebhook: Type.Optional(Type.String({ readOnly: true, description: "The webhook that this hub set last." })),
 });
 export type Bot = Account<Static<typeof Settings>>;
+
+/** A token begins with the id of its bot. */
+export const botIdOf = ({ token }: Bot["settings"]): string => token.split(":")[0] ?? token;
 
 export const urlOf = ({ settings }: Bot, prefix: "bot" | "file/bot", path: string): string =>
   `${settings.apiUrl}/${prefix}${settings.token}/${path}`;

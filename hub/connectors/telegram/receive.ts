@@ -1,7 +1,7 @@
 import type { ChannelEvent, MessageReceived, Notice, Received } from "../connector.ts";
 import { type Fields, fieldsOf, idOf, listOf, numberOf, textOf } from "../content.ts";
-import { businessAddress } from "./address.ts";
-import { type Bot, call } from "./api.ts";
+import { businessAddress, isGroup } from "./address.ts";
+import { type Bot, botIdOf, call } from "./api.ts";
 import { ephemeralId, isEphemeralMessage } from "./ephemeral.ts";
 import { contentOf, nameOf, originalOf, quoteOf } from "./message-content.ts";
 import { itemOf, messageIn, words } from "./updates.ts";
@@ -57,9 +57,10 @@ function eventsOf(native: unknown, { settings }: Bot): ChannelEvent[] {
   if (to ?? from) return [{ kind: "moved", address: from ?? address, to: to ?? address, timeMs }, notice];
   if (namesIn(item).some((name) => SERVICE.test(name))) return [notice];
 
-  const message = { ...base, ...contentOf(item), thread: threadOf(item) };
+  const message = { ...base, ...contentOf(item), thread: threadOf(item), postedBy: posterOf(item, chat) };
+  const mentioned = (isGroup(chat) && mentions(item, message.text ?? "", settings)) || undefined;
   const isComplete = (message.text ?? message.files ?? message.location) && !hasMore(item);
-  const content = { ...message, native: isComplete ? undefined : native, channelId: channelIdOf(item) };
+  const content = { ...message, mentioned, native: isComplete ? undefined : native, channelId: channelIdOf(item) };
   // In a business chat, whatever the customer has not written is from the owner or from one of their bots.
   const byAccount = connection !== undefined && base.sender !== chat;
   const { channelId } = content;
@@ -71,6 +72,28 @@ function eventsOf(native: unknown, { settings }: Bot): ChannelEvent[] {
 }
 
 const namesIn = (message: Fields): string[] => Object.keys(message).filter((name) => message[name] !== null);
+
+/** Tells who has written a message, if it is the shop's own. An anonymous administrator writes as the group itself. */
+function posterOf(message: Fields, chat: string): MessageReceived["postedBy"] {
+  const isByOwner = Boolean(message["business_connection_id"]) && idOf(fieldsOf(message["from"])["id"]) !== chat;
+  const isAutomatic = Boolean(message["sender_business_bot"] ?? message["is_from_offline"]);
+  if (message["is_automatic_forward"] === true || (isByOwner && isAutomatic)) return "bot";
+  const isOwn =
+    fieldsOf(message["chat"])["type"] === "channel" || idOf(fieldsOf(message["sender_chat"])["id"]) === chat;
+  return isOwn ? "human" : undefined;
+}
+
+/** Returns whether a message names or quotes the bot, or is a direct message to the channel that it serves. */
+function mentions(message: Fields, text: string, settings: Bot["settings"]): boolean {
+  const entities = listOf(message["entities"] ?? message["caption_entities"]);
+  const users = [originalOf(message)["from"], ...entities.map((entity) => fieldsOf(entity)["user"])];
+  if (message["direct_messages_topic"] || users.some((user) => idOf(fieldsOf(user)["id"]) === botIdOf(settings)))
+    return true;
+  // Until the first check has found the bot's name, that of any bot counts.
+  const own = settings.botUsername?.toLowerCase();
+  const names = text.toLowerCase().match(/(?<=@)\w+/g) ?? [];
+  return names.some((name) => (own === undefined ? name.endsWith("bot") : name === own));
+}
 
 function authorOf(
   item: Fields,

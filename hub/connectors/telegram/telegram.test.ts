@@ -542,3 +542,23 @@ describe("receiving", () => {
     expect(run(telegram.download?.("f", bot), ok({ file_path: "a", file_size })).result).toMatchObject({ bytes });
   });
 });
+
+test.each<[object, object]>([
+  [{ from: { id: 2 } }, { kind: "echo", postedBy: undefined }],
+  [
+    { from: { id: 2 }, sender_business_bot: { id: 3 } },
+    { kind: "echo", postedBy: "bot" },
+  ],
+  [
+    { from: { id: 2 }, is_from_offline: true },
+    { kind: "echo", postedBy: "bot" },
+  ],
+  [
+    { from: { id: 7 }, is_from_offline: true },
+    { kind: "message", postedBy: undefined },
+  ],
+])("a business chat tells the owner's programs from the owner: %j", (fields, event) => {
+  const json = { business_message: { message_id: 1, chat: { id: 7 }, business_connection_id: "c", ...fields } };
+  const business = { ...bot, settings: { ...bot.settings, businessChats: true } };
+  expect(telegram.receive({ json, headers: {}, body: new Uint8Array() }, business).events).toMatchObject([event]);
+});

@@ -1,8 +1,8 @@
 import { hash, timingSafeEqual } from "node:crypto";
 import type { Connector, Exchange, Polled, Retry } from "../connector.ts";
-import { fieldsOf, numberOf, textOf } from "../content.ts";
+import { fieldsOf, numberOf, present, textOf } from "../content.ts";
 import { address, chatFieldsOf, isGroup, ownerOf, topicOf } from "./address.ts";
-import { type Bot, call, descriptionOf, isOk, resultOf, Settings, urlOf } from "./api.ts";
+import { type Bot, botIdOf, call, descriptionOf, isOk, resultOf, Settings, urlOf } from "./api.ts";
 import { deletePart, edit, preview, sendOverPreview, validateChange } from "./changes.ts";
 import { diagnose, hostOf } from "./diagnosis.ts";
 import { isEphemeral } from "./ephemeral.ts";
@@ -26,8 +26,7 @@ export const telegram: Connector<Bot["settings"]> = {
   settings: Settings,
   limits: { perSecond: 30, perSecondInConversation: 1, burstInConversation: 1 },
   limitsFor: (message) => (isGroup(message.address) ? { perSecondInConversation: 20 / 60 } : {}),
-  // A token begins with the id of its bot.
-  idOf: ({ token }) => token.split(":")[0] ?? token,
+  idOf: botIdOf,
   address,
   isGroup,
   isStable: (given) => !given.startsWith("@"),
@@ -96,8 +95,8 @@ export const telegram: Connector<Bot["settings"]> = {
       : call(bot, "setWebhook", { url, secret_token: hookSecret, allowed_updates: UPDATE_TYPES });
     if (!isOk(response))
       return problemOf(response, url ? "--public-url must be HTTPS on port 443, 80, 88 or 8443" : "Check `apiUrl`");
-    const isNew = url !== undefined && url !== bot.settings.lastWebhook;
-    return { result: "checked", settings: isNew ? { lastWebhook: url } : undefined };
+    const me = resultOf(url === undefined ? response : yield call(bot, "getMe"));
+    return { result: "checked", settings: present({ lastWebhook: url, botUsername: textOf(me["username"]) }) };
   },
 };
 

@@ -223,6 +223,7 @@ export class Conversation {
       time,
       address,
       direction: type === "sent" ? "out" : "in",
+      ...(type === "sent" && synced !== true && { postedBy: "human" }),
       ...(await this.#contentOf(keepsQuote ? event : { ...event, quote: undefined })),
       ...(type === "sent" && { sent: time }),
       ...(event.kind === "edit" && { edited: time }),

@@ -21,10 +21,12 @@ export interface Group extends Span {
   readonly messages: readonly Message[];
   /** The size of the messages. */
   readonly bytes: number;
+  /** The messages are from a group, and none is addressed to the bot. */
+  readonly isOverheard?: boolean;
 }
 
 /** A task that was set aside and then retried has the `first` of its turn. */
-type TurnTask = Task & { readonly turn?: number };
+export type TurnTask = Task & { readonly turn?: number };
 
 /** A turn takes no further message once it has this many bytes. */
 export const TURN_BYTES = 512 * 1024;
@@ -34,7 +36,7 @@ const unanswered = new WeakSet<Task>();
 
 /** Returns whether a person wrote a message for the bot: on a channel, or with their own token. */
 export function startsTurn(message: Message, row: Pick<Row, "mark">): boolean {
-  if (message.status === "received") return message.reaction === undefined;
+  if (message.status === "received") return message.reaction === undefined && message.postedBy === undefined;
   return message.status === "complete" && isPersonsOwn(row) && (message.role ?? "user") === "user";
 }
 
@@ -89,9 +91,22 @@ function placeOf(context: Context, message: Message): string {
 export const isPrivate = ({ accounts }: Context, message: Message): boolean =>
   accounts.find(message.conversation)?.connector.isPrivate?.(message) === true;
 
+/** Returns whether a message is from a group. Without the connector's word, a `sender` tells that. */
+export function isInGroup(
+  { accounts }: Context,
+  message: Pick<Message, "conversation" | "address" | "sender">,
+): boolean {
+  const { conversation, address, sender = address } = message;
+  return address !== undefined && (accounts.find(conversation)?.connector.isGroup?.(address) ?? sender !== address);
+}
+
+/** Returns the last change that a human has dealt with: by holding the person, handing them back or marking them as done. */
+export const settledUpTo = ({ handledBy, handledSince = 0, handling }: PersonKey["profile"]): number =>
+  handledBy === "human" ? Infinity : Math.max(handledSince, handling?.doneAt ?? 0);
+
 /** Returns whether a task is from a time in which a human handled the person. A manual retry overrides a hand-back. */
-export const isLeftToHuman = ({ handledBy, handledSince = 0 }: PersonKey["profile"], task: TurnTask): boolean =>
-  handledBy === "human" || (task.order <= handledSince && task.turn === undefined);
+export const isLeftToHuman = (profile: PersonKey["profile"], task: TurnTask): boolean =>
+  profile.handledBy === "human" || (task.order <= settledUpTo(profile) && task.turn === undefined);
 
 async function messageFor(person: Person, task: Task): Promise<{ message?: Message; bytes?: number }> {
   // An endpoint that had a URL or `types` before can still have the tasks of other events.

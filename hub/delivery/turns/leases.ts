@@ -1,4 +1,5 @@
 import { ignore } from "../../../common/concurrency.ts";
+import { backoffMs } from "../../../common/timing.ts";
 import {
   commitPatch,
   findRow,
@@ -12,11 +13,13 @@ import type { Context } from "../context.ts";
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import { DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { DELIVERIES } from "../telemetry.ts";
-import type { LeasedTurn } from "../turn-schema.ts";
-import { type Group, groupOf, isLeftToHuman, TURN_BYTES } from "./grouping.ts";
+import type { LeasedTurn, TurnRules } from "../turn-schema.ts";
+import { handOver, hasFallback, isUnanswered, sendFallback } from "./fallback.ts";
+import { type Group, groupOf, isInGroup, isLeftToHuman, TURN_BYTES, type TurnTask } from "./grouping.ts";
 import { Lease, type Terms } from "./lease.ts";
 import { FILES_WAIT_MS, Offer, Offers } from "./offers.ts";
 import type { Span } from "./reply-ids.ts";
+import { isHumanReply, isOverheard, silenceFor } from "./silences.ts";
 
 /** A response takes no further turn once it has this many bytes. */
 const RESPONSE_BYTES = 2 * 1024 * 1024;
@@ -24,6 +27,12 @@ const RESPONSE_BYTES = 2 * 1024 * 1024;
 const OUTAGE_PEOPLE = 10;
 /** How long the endpoint's `problem` shows a failure, and how long turns may wait for a worker before it shows that. */
 const PROBLEM_MS = 60_000;
+/** The `outageMs` of a bot that has only `fallbackText` or `handOver`, whose customers must not wait for ever either. */
+const OUTAGE_MS = 600_000;
+/** In times `retryMs`: the longest pause between the attempts of an outage, and the silence of a bot that is not running. */
+const OUTAGE_PAUSES = 30;
+const ABSENCE_PAUSES = 60;
+const OUTAGE_HOLD = "outage";
 const AGAIN: Outcome = { result: "skipped", more: true };
 const REFUSED: Outcome = { result: "retry", cause: "conversation", detail: "The hub has refused a worker's request" };
 
@@ -35,6 +44,25 @@ export interface Fault {
   readonly detail?: string | undefined;
   /** The turn is not retried. */
   readonly isFinal?: boolean | undefined;
+}
+
+interface Screened extends Group {
+  readonly silence?: Awaited<ReturnType<typeof silenceFor>>;
+  /** The history has the turn's fixed text. */
+  readonly hasFailed?: boolean;
+}
+
+/** What this hub remembers of a turn that has been leased. */
+interface Attempts extends Span {
+  readonly startedMs: number;
+  failures: number;
+  /** The failures outside an outage. */
+  counted: number;
+  /** The endpoint's number of successes at the last failure. */
+  successes: number;
+  isExcused?: boolean;
+  /** The turn has failed for good. This repeats its last steps, if the hub could not store them. */
+  setAside?: () => Promise<Outcome>;
 }
 
 export interface LeaseHooks {
@@ -57,8 +85,9 @@ export class Leases {
   readonly #hooks: LeaseHooks;
   readonly #byId = new Map<string, Lease>();
   readonly #byOffer = new Map<Offer, Lease>();
-  /** The span and the failures of each turn that has been leased, by its first task. An outage is not counted. */
-  readonly #attempts = new WeakMap<Task, Span & { failures: number; counted: number; isExcused?: boolean }>();
+  /** The attempts of each turn, by its first task. */
+  readonly #attempts = new WeakMap<Task, Attempts>();
+  #successes = 0;
   /** The lanes that have failed since the last success. */
   readonly #failing = new Set<string>();
   #lastFailure: { readonly problem: string; readonly task: Task; readonly atMs: number } | undefined;
@@ -78,9 +107,11 @@ export class Leases {
 
   run(task: Task): Promise<Outcome> {
     const { engine, times } = this.#context;
+    const { isExcused, setAside } = this.#attempts.get(task) ?? {};
     // Another attempt would call the shop's model, only to be refused again.
-    if (this.#attempts.get(task)?.isExcused === true && engine.space.isRefusingWrites)
+    if ((isExcused === true || setAside !== undefined) && engine.space.isRefusingWrites)
       return Promise.resolve({ result: "skipped", more: true, hold: { id: "space", ms: times.retryMs } });
+    if (setAside !== undefined) return setAside();
     const hasTurns = this.#hooks.hasTurns();
     const newest = this.#queue.newestOf(task.lane) ?? task;
     const offer = new Offer(task, newest, hasTurns && !this.#attempts.has(task));
@@ -93,11 +124,11 @@ export class Leases {
     return offer.ended.promise;
   }
 
-  /** Leases the turns that are ready. */
-  async take(terms: Terms): Promise<LeasedTurn[]> {
+  /** Leases the turns that are ready, and have waited for at least `waitedMs`. */
+  async take(terms: Terms, waitedMs = 0): Promise<LeasedTurn[]> {
     let [count, expected] = [0, 0];
     const offers = this.offers.take(({ task }) => {
-      if (count++ === terms.limit || expected >= RESPONSE_BYTES) return false;
+      if (count++ === terms.limit || expected >= RESPONSE_BYTES || waitedMsOf(task) < waitedMs) return false;
       expected += Math.min(
         TURN_BYTES,
         this.#queue.tasksOf(task.lane).reduce((sum, { bytes }) => sum + bytes, 0),
@@ -117,6 +148,15 @@ export class Leases {
     return turns.filter((turn) => turn !== undefined);
   }
 
+  /** Sets the turns aside that have waited too long for a bot that is not running. */
+  async expire(terms: Terms): Promise<void> {
+    if (performance.now() - this.offers.askedMs < ABSENCE_PAUSES * this.#context.times.retryMs) return;
+    for (const turn of await this.take(terms, outageMsOf(terms))) {
+      const lease = this.find(turn.lease);
+      if (lease !== undefined) this.fail(lease, { problem: "No worker has taken the turn in time", isFinal: true });
+    }
+  }
+
   find(id: string): Lease | undefined {
     return this.#byId.get(id);
   }
@@ -126,8 +166,19 @@ export class Leases {
     if (this.#isOutage) this.#queue.reset();
     this.#failing.clear();
     if (this.#lastFailure?.task === lease.offer.task) this.#lastFailure = undefined;
+    this.#successes += 1;
     this.#report(lease, "ok");
-    this.#end(lease, () => this.#finish(lease.group.tasks, DONE));
+    const { offer, group, terms, source } = lease;
+    const needsAnswer = terms.handOver === true && this.#hooks.hasTurns() && !isInGroup(this.#context, source);
+    const lacksAnswer = (): Promise<boolean> =>
+      this.#context.engine.runner
+        .read(offer.task.pseudonym, (person) => isUnanswered(person, lease))
+        .catch(() => false);
+    this.#end(lease, async () =>
+      needsAnswer && (await lacksAnswer())
+        ? this.#setAside(lease, { problem: "The handler has ended without a reply" })
+        : this.#finish(group.tasks, DONE),
+    );
   }
 
   /** Without a fault, the turn is offered again at once. Only a fault that the hub has not caused uses an attempt. */
@@ -135,7 +186,7 @@ export class Leases {
     const fault = lease.isFinal
       ? { problem: "The worker has stopped after a tool call", ...given, isFinal: true }
       : given;
-    const { offer, group, terms } = lease;
+    const { offer, terms } = lease;
     const attempts = this.#attempts.get(offer.task);
     if (fault === undefined || attempts === undefined) {
       this.#end(lease, () => AGAIN);
@@ -143,23 +194,37 @@ export class Leases {
     }
     const ageMs = performance.now() - lease.startedMs;
     attempts.isExcused = lease.isRefused || this.#context.refusals.msSince("writes", "workers") <= ageMs;
-    if (attempts.isExcused && !lease.isFinal) {
+    const isOverdue = performance.now() - attempts.startedMs >= outageMsOf(terms);
+    const isFinal = fault.isFinal === true;
+    if (attempts.isExcused && !isOverdue && !isFinal) {
       this.#end(lease, () => REFUSED);
       return;
     }
-    if (!this.#isOutage) this.#failing.add(offer.task.lane);
+    if (!this.#isOutage && !isFinal) this.#failing.add(offer.task.lane);
+    // With `outageMs`, a turn is to blame only if another one has succeeded in the meantime.
+    const isOutage = terms.outageMs === undefined ? this.#isOutage : attempts.successes === this.#successes;
+    attempts.successes = this.#successes;
     attempts.failures += 1;
-    const isSetAside = fault.isFinal === true || (!this.#isOutage && (attempts.counted += 1) >= terms.attempts);
+    const isSetAside = isFinal || (isOutage || attempts.isExcused ? isOverdue : ++attempts.counted >= terms.attempts);
     this.#lastFailure = { problem: `${fault.problem}. Check the bot's log`, task: offer.task, atMs: performance.now() };
     this.#report(lease, isSetAside ? "failed" : "retry");
-    this.#end(lease, async () => {
-      if (!isSetAside) return { result: "retry", cause: "conversation", detail: fault.problem };
-      // In a group, the detail may quote other members, whose erasure would not find it.
-      const { sender, address } = lease.source;
-      const detail = (sender ?? address) === address ? fault.detail : undefined;
-      await this.#hooks.setAside(group.tasks, group.first, { problem: fault.problem, detail });
-      return this.#finish(group.tasks, SKIPPED);
+    this.#end(lease, () => {
+      if (isSetAside) return this.#setAside(lease, fault);
+      if (outageMsOf(terms) === Infinity) return { result: "retry", cause: "conversation", detail: fault.problem };
+      // The queue's own pauses grow to minutes, for which a model that is back would stay unused.
+      const { retryMs, retryMaxMs } = this.#context.times;
+      const ms = backoffMs(attempts.failures - 1, retryMs, Math.min(retryMaxMs, OUTAGE_PAUSES * retryMs));
+      return { result: "skipped", more: true, hold: { id: OUTAGE_HOLD, ms } };
     });
+  }
+
+  /** Ends the running turn of a person whom a human has just answered, so that the bot does not talk over them. */
+  noteMessage(lane: string, message: Message): void {
+    const offer = this.offers.all.get(lane);
+    const lease = offer && this.#byOffer.get(offer);
+    if (lease?.terms.silenceMs === undefined || message.position <= lease.group.last || !isHumanReply(message)) return;
+    if (message.conversation === lease.source.conversation && !isInGroup(this.#context, lease.source))
+      this.#end(lease, () => this.#finish(lease.group.tasks, SKIPPED));
   }
 
   /** Ends the turn of a person whom a human has taken over, unless that turn has asked for the takeover. */
@@ -167,6 +232,7 @@ export class Leases {
     if (!this.#hooks.hasTurns()) return;
     // A turn that waits for its retry would hold up the messages that come after the hand-back.
     for (const { order } of this.#queue.tasksOf(lane).reverse()) this.#queue.cancel(lane, order);
+    this.#queue.release(lane, OUTAGE_HOLD);
     const offer = this.offers.all.get(lane);
     const lease = offer && this.#byOffer.get(offer);
     if (offer === undefined || (lease !== undefined && lease.id === by)) return;
@@ -197,8 +263,8 @@ export class Leases {
     const { task, changes } = offer;
     const hasTurns = this.#hooks.hasTurns();
     const event = hasTurns ? undefined : await this.#hooks.eventOf(task);
-    const group = hasTurns
-      ? await this.#context.engine.runner.read(task.pseudonym, (person) => this.#groupOf(person, task))
+    const group: Screened = hasTurns
+      ? await this.#context.engine.runner.read(task.pseudonym, (person) => this.#groupOf(person, task, terms))
       : {
           first: task.order,
           last: task.order,
@@ -206,8 +272,11 @@ export class Leases {
           messages: event === undefined ? [] : [event.data],
           bytes: task.bytes,
         };
+    // A group is not handed over because of one member, whose loop ends when it gets no answer.
+    if (group.silence === "loop" && !isInGroup(this.#context, group.messages[0] as Message))
+      await handOver(this.#context, task, group.last, "loop");
     if (!this.offers.has(offer)) return undefined;
-    if (group.messages.length === 0) {
+    if (group.messages.length === 0 || group.silence !== undefined) {
       this.withdraw(offer, this.#finish(group.tasks, SKIPPED));
       return undefined;
     }
@@ -220,7 +289,8 @@ export class Leases {
       return undefined;
     }
     response.bytes += group.bytes;
-    const attempts = this.#attempts.get(task) ?? { first: group.first, last: group.last, failures: 0, counted: 0 };
+    const start = { startedMs: performance.now(), failures: 0, counted: 0, successes: this.#successes };
+    const attempts = this.#attempts.get(task) ?? { first: group.first, last: group.last, ...start };
     this.#attempts.set(task, attempts);
     const partition = this.#context.engine.hubs.partitionOf(task.pseudonym);
     const attempt = attempts.failures + 1;
@@ -231,6 +301,10 @@ export class Leases {
     const { conversation, account, address } = lease.source;
     this.#byId.set(lease.id, lease);
     this.#byOffer.set(offer, lease);
+    if (group.hasFailed === true) {
+      this.fail(lease, { problem: "The turn failed before the hub restarted", isFinal: true });
+      return undefined;
+    }
     if (hasTurns && account !== undefined) lease.startTyping();
     const messages = hasTurns ? group.messages.map(withoutPendingFiles).map(withRole) : [...group.messages];
     return {
@@ -247,13 +321,37 @@ export class Leases {
     };
   }
 
-  async #groupOf(person: Person, task: Task): Promise<Group> {
+  async #groupOf(person: Person, task: TurnTask, rules: TurnRules): Promise<Screened> {
     if (person.key?.id !== task.personId || isLeftToHuman(person.key.profile, task))
       return { first: task.order, last: task.order, tasks: [task], messages: [], bytes: 0 };
     // A message that is durable belongs to this turn, even if it has not become a task yet.
     await this.#context.backlogs.of(task.pseudonym).feed.caughtUp();
     const later = this.#queue.tasksOf(task.lane).filter(({ order }) => order > task.order);
-    return groupOf(this.#context, person, this.#name, [task, ...later], this.#attempts.get(task));
+    const found = await groupOf(this.#context, person, this.#name, [task, ...later], this.#attempts.get(task));
+    if (found.messages.length === 0) return found;
+    const group = { ...found, isOverheard: await isOverheard(this.#context, person, found.messages) };
+    // Whoever retries a turn by hand wants it to run.
+    if (task.turn !== undefined) return group;
+    if (rules.fallbackText !== undefined && (await hasFallback(person, this.#name, group)))
+      return { ...group, hasFailed: true };
+    return { ...group, silence: await silenceFor(this.#context, person, group, rules) };
+  }
+
+  /**
+   * Ends a turn that has failed for good. The fixed text comes first, because it tells the next owner to do the other
+   * steps. The handover comes last, because the turn does not come back after it.
+   */
+  async #setAside(lease: Lease, fault: Fault): Promise<Outcome> {
+    const { offer, group, terms, source } = lease;
+    const attempts = this.#attempts.get(offer.task);
+    if (attempts !== undefined) attempts.setAside = () => this.#setAside(lease, fault);
+    const isAsked = this.#hooks.hasTurns() && group.isOverheard !== true;
+    if (isAsked && terms.fallbackText !== undefined) await sendFallback(this.#context, lease, terms.fallbackText);
+    // In a group, the detail may quote other members, whose erasure would not find it.
+    const detail = (source.sender ?? source.address) === source.address ? fault.detail : undefined;
+    await this.#hooks.setAside(group.tasks, group.first, { problem: fault.problem, detail });
+    if (isAsked && terms.handOver === true) await handOver(this.#context, offer.task, group.last, "failed");
+    return this.#finish(group.tasks, SKIPPED);
   }
 
   /** Finishes the tasks of a turn after its first one, which the queue finishes when it gets the outcome. */
@@ -287,6 +385,9 @@ export class Leases {
     DELIVERIES.publish({ step: "webhook", target: this.#name, result, reason, durationMs, waitedMs });
   }
 }
+
+const outageMsOf = ({ outageMs, fallbackText, handOver }: TurnRules): number =>
+  outageMs ?? (fallbackText !== undefined || handOver === true ? OUTAGE_MS : Infinity);
 
 const hasPendingFile = ({ files }: Message): boolean => files?.some(({ pending }) => pending) === true;
 

@@ -15,7 +15,7 @@ import { TURN_LIMITS } from "../turn-limits.ts";
 import type { TurnContext } from "../turn-schema.ts";
 import { isPrivate } from "./grouping.ts";
 import { type Lease, lostLease } from "./lease.ts";
-import { covers, type Span, spanIn } from "./reply-ids.ts";
+import { covers, FALLBACK_SLOT, type Span, spanIn } from "./reply-ids.ts";
 
 // Turns the conversation of a turn into the input of a language model.
 
@@ -69,7 +69,7 @@ export async function selectMessages(
     const isPersons = row.status === "received" || isPersonsOwn(row);
     const isLater = isPersons ? row.position > group.first : span !== undefined && span.last >= group.first;
     if (isLater || own.has(row.position) || isUnseen(messageOf(row))) continue;
-    if (span !== undefined && !isPersons) answered.push(span);
+    if (span !== undefined && span.slot !== FALLBACK_SLOT && !isPersons) answered.push(span);
     // A picture that a model has rejected would fail every later turn, so one is shown again only after an answer.
     const showsPictures = isPersons && attempt === 1 && answered.some((each) => covers(each, row.position));
     // A person's token with `write` can choose any role, but must not write the model's instructions.

@@ -24,7 +24,7 @@ type Content = Omit<ReplyRequest, "lease" | "index" | "delta" | "offset">;
 /** A reply with one of these cannot take over an abandoned stream, of which only the text can change. */
 const FIXED_FIELDS = ["files", "choices", "location", "template", "reaction", "native"] as const;
 
-const isUnfinished = ({ status }: Row): boolean => status === "open" || status === "interrupted";
+export const isUnfinished = ({ status }: Row): boolean => status === "open" || status === "interrupted";
 
 /** Returns the stored reply, which is that of an earlier attempt if there is one. The caller holds `person.writing`. */
 export async function storeReply(
@@ -61,9 +61,11 @@ export async function storeReply(
   const isRepeat = status === "open" && lease.streams.has(id);
   if (row?.id === id && !isRepeat && !canTakeOver(messageOf(row), content)) {
     if (row.status === "open") commitPatch(person, row, { status: "interrupted" });
-    return add(context, person, lease, substitute, content, options);
+    return addReply(context, person, lease, substitute, content, options);
   }
-  return row === undefined ? add(context, person, lease, id, content, options) : takeOver(person, lease, row, content);
+  return row === undefined
+    ? addReply(context, person, lease, id, content, options)
+    : takeOver(person, lease, row, content);
 }
 
 const canTakeOver = (old: Message, content: Content): boolean =>
@@ -82,7 +84,8 @@ async function takeOver(person: Person, lease: Lease, row: Row, { text = "", sta
   return message;
 }
 
-async function add(
+/** Adds a message to the conversation of a turn. */
+export async function addReply(
   context: Context,
   person: Person,
   lease: Lease,

@@ -9,6 +9,9 @@ export interface Span {
   readonly last: number;
 }
 
+/** The slot of the fixed text that follows a failed turn. `sideOf` knows it too. */
+export const FALLBACK_SLOT = "fallback";
+
 const REPLY_ID = /^re_(\d+)_(\d+)_(\w+?)_/;
 
 /**

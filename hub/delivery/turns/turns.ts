@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { AtOwner } from "../../cluster/hubs.ts";
@@ -20,15 +21,17 @@ import type { SendOptions } from "../send/outbox.ts";
 import { storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { OTHER_HUBS_MS } from "../times.ts";
-import { NEXT_DEFAULTS, TURN_LIMITS } from "../turn-limits.ts";
+import { NEXT_DEFAULTS, TURN_LIMITS, TURN_RULES } from "../turn-limits.ts";
 import * as schema from "../turn-schema.ts";
 import type { Endpoint, Endpoints } from "../webhooks/endpoints.ts";
 import type { PulledStep, Webhooks } from "../webhooks/webhooks.ts";
+import { handOver } from "./fallback.ts";
 import { startsTurn } from "./grouping.ts";
 import { type Lease, lostLease, partitionIn, type Terms } from "./lease.ts";
 import { type LeaseHooks, Leases } from "./leases.ts";
 import { contextOf, type Selected, selectMessages, withLinked } from "./model-context.ts";
 import { storeReply } from "./replies.ts";
+import { FALLBACK_SLOT, spanIn } from "./reply-ids.ts";
 import { type HubUrl, Waiters } from "./waiters.ts";
 
 /** How long a hub holds the question whether it has a turn ready. */
@@ -38,6 +41,10 @@ const LEAST_SHARED_WAIT_MS = 200;
 /** If a hub takes longer to hand over its turns, the worker asks again, and their leases expire. */
 const TAKE_MS = 10_000;
 const DEFAULT_CONTEXT = 50;
+/** Workers that disagree about the rules replace them at most once in this many times `retryMs`. */
+const RULES_PAUSES = 10;
+/** A human could do nothing about a reply that has failed for one of these reasons. */
+const NOT_FOR_HUMANS = ["cancelled", "unreachable", "account_removed"];
 
 type Named<Request> = Request & { readonly name: string };
 type Batch = Named<schema.LeasesRequest & { readonly action: "extend" | "confirm" }>;
@@ -58,6 +65,8 @@ export class Turns implements PulledStep {
   readonly #select: AtOwner<Named<schema.ContextRequest>, Selected[]>;
   /** Notes that a damaged history has failed the running attempt, which is not the worker's fault. */
   readonly #excuse: AtOwner<Named<{ lease: string }>, void>;
+  /** When this hub has last saved the rules of each endpoint. */
+  readonly #savedMs = new WeakMap<Leases, number>();
   #isStopped = false;
 
   constructor(context: Context, endpoints: Endpoints, webhooks: Webhooks, showTyping: LeaseHooks["showTyping"]) {
@@ -95,6 +104,7 @@ export class Turns implements PulledStep {
   /** Waits for turns, and leases them. */
   async next(name: string, given: unknown, signal?: AbortSignal): Promise<schema.TurnPage> {
     const terms = { ...NEXT_DEFAULTS, ...checked("request", schema.NextRequest, given) };
+    this.#saveRules(this.#require(name), terms);
     const leastMs = this.#context.engine.hubs.isShared ? LEAST_SHARED_WAIT_MS : 0;
     const deadlineMs = performance.now() + Math.max(terms.waitMs, leastMs);
     for (;;) {
@@ -145,12 +155,27 @@ export class Turns implements PulledStep {
     return contextOf(this.#context.engine, selected);
   }
 
-  wants({ name, types }: Endpoint, { personId, change }: FeedItem): boolean {
+  wants({ name, types, rules }: Endpoint, item: FeedItem): boolean {
     if (types !== undefined) return true;
+    const { personId, change } = item;
     const { message } = change;
-    const isNew = message.changed === message.position && startsTurn(message, change);
-    this.#leases.get(name)?.offers.noteChange(personId, isNew);
-    return isNew && (message.account !== undefined || this.#admitsVisitor(name, personId));
+    const [leases, isAdded] = [this.#leases.get(name), message.changed === message.position];
+    const isNew = isAdded && startsTurn(message, change);
+    leases?.offers.noteChange(personId, isNew);
+    if (isAdded) leases?.noteMessage(personId, message);
+    if (isNew && (message.account !== undefined || this.#admitsVisitor(name, personId))) return true;
+    // If this handover fails, the person is still listed as waiting.
+    if (rules?.handOver === true && (isNew || (change.type === "failed" && isLostReply(message))))
+      handOver(this.#context, item, message.position, "failed").catch(ignore);
+    return false;
+  }
+
+  /** Applies the saved rules to the turns of bots that are not running. */
+  async sweep(): Promise<void> {
+    for (const [name, leases] of this.#leases) {
+      const { rules } = this.#endpoints.find(name) ?? {};
+      if (rules !== undefined) await leases.expire({ ...NEXT_DEFAULTS, limit: TURN_LIMITS.batch, ...rules });
+    }
   }
 
   run(name: string, task: Task): Promise<Outcome> {
@@ -192,6 +217,18 @@ export class Turns implements PulledStep {
     this.#isStopped = true;
     for (const { waiters } of this.#waiters.values()) waiters.release();
     this.withdraw(() => true);
+  }
+
+  /** Saves a worker's rules with its endpoint, for the times when no worker runs. The next request repeats a failed save. */
+  #saveRules({ name, rules: saved }: Endpoint, terms: Terms): void {
+    const given = TURN_RULES.filter((rule) => terms[rule] !== undefined);
+    if (given[0] !== undefined) this.#context.engine.hubs.requireUpgraded(given[0], "0.4.0");
+    const rules = given.length === 0 ? undefined : Object.fromEntries(given.map((rule) => [rule, terms[rule]]));
+    const [leases, nowMs] = [this.#of(name), performance.now()];
+    const isDue = nowMs - (this.#savedMs.get(leases) ?? -Infinity) >= RULES_PAUSES * this.#context.times.retryMs;
+    if (!isDue || isDeepStrictEqual(rules, saved)) return;
+    this.#savedMs.set(leases, nowMs);
+    this.#endpoints.saveRules(name, rules).catch(ignore);
   }
 
   /** Anybody can write in a web chat, and must not be able to fill the queue until the endpoint is disabled. */
@@ -303,6 +340,9 @@ export interface ReplyOptions extends Pick<SendOptions, "traceparent" | "caller"
   /** The accounts on which the caller may use `native`. The default is all. */
   readonly nativeAccounts?: readonly string[] | undefined;
 }
+
+const isLostReply = ({ id, error }: Message): boolean =>
+  (spanIn(id)?.slot ?? FALLBACK_SLOT) !== FALLBACK_SLOT && !NOT_FOR_HUMANS.includes(error?.reason ?? "");
 
 const FAILED = "A worker has failed a turn";
 /** Holds the whole queue, whose tasks are saved for the next owner. */

@@ -7,6 +7,7 @@ import { type Managed, Registry, type Scope } from "../registry/registry.ts";
 import { type EndpointInfo, EndpointRequest } from "../schema.ts";
 import { normalized, originOf, format } from "../registry/settings.ts";
 import type { StorageOptions } from "../registry/table.ts";
+import type { TurnRules } from "../turn-schema.ts";
 
 interface Row extends EndpointRequest, Managed {
   /** Empty for a pulled endpoint, as is the secret. */
@@ -17,6 +18,8 @@ interface Row extends EndpointRequest, Managed {
   readonly isDisabled: boolean;
   /** The endpoint has returned 410 for several people, so its events wait. Hubs of 0.2.0 keep calling it. */
   readonly isGone?: true;
+  /** The rules of the worker that has last asked for turns. */
+  readonly rules?: TurnRules | undefined;
 }
 
 export interface Endpoint extends Readonly<Row> {
@@ -76,6 +79,10 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     await this.change(name, (old) => old && { ...old, isDisabled: true });
   }
 
+  async saveRules(name: string, rules: TurnRules | undefined): Promise<void> {
+    await super.change(name, (old) => (old?.pull === true ? { ...old, rules } : old));
+  }
+
   /** Stops the calls to an endpoint, unless its URL has changed since the call that got the 410. */
   async suspend({ name, url }: Endpoint): Promise<void> {
     await super.change(name, (old) => (old?.url === url && old.isGone !== true ? { ...old, isGone: true } : old));
@@ -114,7 +121,7 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
         (each) => (request[each] ?? "") !== "",
       );
       if (field !== undefined) throw invalidArgument(`A pulled endpoint has no ${field}. Remove it, or remove pull`);
-      return { url: "", secret: "", pull, ...common };
+      return { url: "", secret: "", pull, ...common, ...(old && "rules" in old && { rules: old.rules }) };
     }
     if (url === undefined) throw invalidArgument('endpoint has no url. Give it one, or pass {"pull": true}');
     this.#options.http.checkUrl("url", url);

@@ -24,11 +24,11 @@ function isActive({ bulk, campaign, time, sendAt = time, reaction, direction, ro
 
 /** Returns who has spoken, if the message can start or end a wait. */
 export function sideOf(message: Message): "person" | "reply" | undefined {
-  const { direction, role, status, group, synced } = message;
+  const { direction, role, status, group, synced, postedBy } = message;
   if (!isActive(message) || group !== undefined || status === "failed" || status === "interrupted") return undefined;
   if (direction === undefined ? role === "assistant" : direction === "out")
     return FALLBACK.test(message.id) ? undefined : "reply";
-  return (direction === undefined ? role === "user" : synced !== true) ? "person" : undefined;
+  return (direction === undefined ? role === "user" : synced !== true && postedBy === undefined) ? "person" : undefined;
 }
 
 export const handoverOf = ({ profile }: PersonKey): number =>

@@ -13,6 +13,8 @@ const POSTS = ["share", "post", "ig_post", "reel", "ig_reel"];
 const STORIES = ["story_mention", "story", "ig_story"];
 /** The dashboard's test deliveries have the items of these fields in `changes`. */
 const MESSAGING_FIELDS = ["messages", "messaging_postbacks", "message_reactions", "message_edit", "message_edits"];
+/** The apps of Meta's own inboxes, in which humans write. An echo from any other app is a program's. */
+const INBOXES = ["263902037430900", "1217981644879628"];
 const PLAIN_TEXT = ["mid", "seq", "text", "is_echo"];
 
 function partiesOf(item: unknown, accountId: string | undefined) {
@@ -73,9 +75,11 @@ function contentOf(item: unknown, platform: Platform): Partial<Omit<MessageRecei
     { type: "story", id: textAt(story, "id"), url: textAt(story, "url") },
     ...referredBy(valueAt(message, "referral") ?? valueAt(item, "referral")),
   ]);
+  const app = textAt(message, "app_id");
   return {
     text,
     links,
+    postedBy: valueAt(message, "is_echo") === true && app !== undefined && !INBOXES.includes(app) ? "bot" : undefined,
     placeholder: (text === undefined && links === undefined && attachments.length === 0) || undefined,
     files: files.size > 0 ? [...files.values()] : undefined,
     location: locations.find(Boolean),

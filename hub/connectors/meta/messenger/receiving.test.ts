@@ -29,6 +29,12 @@ test.each<[Connector, object, object]>([
   [instagram, { message: { mid: "m", is_unsupported: true } }, { placeholder: true }],
   [instagram, { sender: { id: 2, username: "ann" }, message: { mid: "m", text: "a" } }, { senderUsername: "ann" }],
   [messenger, { referral: { ref: "ad" } }, notice],
+  [messenger, { ...fromAccount, message: { mid: "m", is_echo: true, app_id: 7 } }, { postedBy: "bot" }],
+  [
+    messenger,
+    { ...fromAccount, message: { mid: "m", is_echo: true, app_id: 263902037430900 } },
+    { postedBy: undefined },
+  ],
   [messenger, { optin: {} }, notice],
   [messenger, { policy_enforcement: { action: "block" } }, { problem: expect.stringContaining("blocked") }],
   [messenger, { ...fromAccount, reaction: { mid: "m", emoji: "👍" } }, { kind: "echo", address: "2", reaction: "👍" }],

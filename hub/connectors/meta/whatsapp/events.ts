@@ -119,7 +119,10 @@ function readMessage(item: unknown, change: Change, kind: "message" | "echo"): C
   const replyTo = valueAt(item, "context", "referred_product") ? undefined : textAt(item, "context", "id");
   const ownNumber = byAccount || textAt(item, "group_id") ? undefined : ownNumberIn(item);
   const aliases = ownNumber === undefined ? event.aliases : [...event.aliases, ownNumber];
-  return [{ ...message, aliases, replyTo, ...content, native, placeholder: isPlaceholder(item) || undefined }];
+  const mentions = textAt(item, "group_id") === undefined ? undefined : content.text?.match(/(?<=@)\d+/g);
+  const mentioned = mentions?.includes(digitsOf(change.business) ?? "") === true || undefined;
+  const placeholder = isPlaceholder(item) || undefined;
+  return [{ ...message, aliases, replyTo, ...content, mentioned, native, placeholder }];
 }
 
 /** The list `messages` of a sync has both directions. */

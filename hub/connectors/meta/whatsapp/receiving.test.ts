@@ -5,6 +5,10 @@ import { whatsapp } from "./whatsapp.ts";
 const read = (value: object, field = "messages") => eventsOf(whatsapp, { entry: [{ changes: [{ field, value }] }] });
 const message = (fields: object) => ({ messages: [{ from: 15555550101, id: "w", ...fields }] });
 const text = { type: "text", text: { body: "a" } };
+const mention = (body: string) => ({
+  metadata: { display_phone_number: "15555550100" },
+  ...message({ type: "text", text: { body }, group_id: "G" }),
+});
 const notice = { kind: "notice", address };
 
 test.each<[object, object]>([
@@ -21,6 +25,8 @@ test.each<[object, object]>([
   ],
   [message({ type: "location", location: { latitude: 91 } }), { location: undefined, native: { location: {} } }],
   [message({ type: "order", order: { text: "Quickly" } }), { text: "Quickly" }],
+  [mention("@15555550100"), { mentioned: true }],
+  [mention("@155555501007"), { mentioned: undefined }],
   [message({ type: "request_welcome" }), notice],
   [message({ type: "edit", edit: { original_message_id: "o" } }), notice],
   [message({ type: "revoke" }), notice],

@@ -1,0 +1,56 @@
+import { findRow, messageOf, newestRows, type Person, sideOf } from "../../history/internal.ts";
+import type { Context } from "../context.ts";
+import type { Task } from "../queue/backlog.ts";
+import { isHubsFault } from "../refusals.ts";
+import { settledUpTo } from "./grouping.ts";
+import type { Lease } from "./lease.ts";
+import { addReply, isUnfinished } from "./replies.ts";
+import { FALLBACK_SLOT, replyId, type Span, spanIn } from "./reply-ids.ts";
+import { ignoreUnreadable } from "./silences.ts";
+
+// What the hub does for a person whom the bot has not answered (ADR 57). Each step can be repeated.
+
+/** Returns whether a turn has got the fixed text. */
+export async function hasFallback(person: Person, endpoint: string, span: Span): Promise<boolean> {
+  if (span.last === person.tail.changed) return false;
+  const id = replyId(person.existingKey, endpoint, span, FALLBACK_SLOT);
+  return (await findRow(person, id).catch(ignoreUnreadable)) !== undefined;
+}
+
+/** Sends the fixed text, unless a human has dealt with the turn. A text that cannot be sent must not delay the handover. */
+export async function sendFallback(context: Context, lease: Lease, text: string): Promise<void> {
+  const { offer, endpoint, group } = lease;
+  const send = async (person: Person): Promise<void> => {
+    const { key } = person;
+    if (key?.id !== offer.task.personId || settledUpTo(key.profile) >= group.last) return;
+    if (await hasFallback(person, endpoint, group)) return;
+    await addReply(context, person, lease, replyId(key, endpoint, group, FALLBACK_SLOT), { text }, {});
+  };
+  await context.engine.runner.write(offer.task.pseudonym, send).catch((error: unknown) => {
+    if (isHubsFault(error)) throw error;
+  });
+}
+
+/** Hands a person over because of the message at this position, unless a human has had them since. */
+export async function handOver(
+  { engine }: Context,
+  { pseudonym, personId }: Pick<Task, "pseudonym" | "personId">,
+  position: number,
+  reason: "failed" | "loop",
+): Promise<void> {
+  const key = await engine.runner.read(pseudonym, (person) => person.key);
+  if (key?.id !== personId || settledUpTo(key.profile) >= position) return;
+  await engine.directory.update(pseudonym, { handledBy: "human", reason });
+}
+
+/** Returns whether a turn has neither an answer from anybody, nor was handed over or marked as done. */
+export async function isUnanswered(person: Person, { offer, group, source }: Lease): Promise<boolean> {
+  if (person.key?.id !== offer.task.personId || settledUpTo(person.key.profile) >= group.last) return false;
+  for await (const row of newestRows(person, person.tail.changed, source.conversation)) {
+    if (row.position <= group.last) break;
+    const span = spanIn(row.id);
+    if (span === undefined ? sideOf(messageOf(row)) === "reply" : span.last >= group.last && !isUnfinished(row))
+      return false;
+  }
+  return true;
+}

@@ -1,0 +1,203 @@
+import { describe, expect, test, vi } from "vitest";
+import { ConcordError } from "../../../common/errors.ts";
+import type { LeasedTurn, NextRequest } from "../../../hub/delivery/turn-schema.ts";
+import { NEVER_MS, TestDelivery } from "../../support/hub/delivery.ts";
+import { MockTelegram } from "../channels/telegram-mock.ts";
+import { Shop } from "./shop.ts";
+
+// A bot's silences, and what happens to a person whom it cannot answer.
+
+const SORRY = "Sorry, a colleague will reply";
+const SAFETY = { fallbackText: SORRY, handOver: true };
+const [ANN, GROUP] = ["shop:ann", "-1077"];
+
+async function open(rules: NextRequest, checkpointMs = 10) {
+  const rig = await TestDelivery.open({ checkpointMs });
+  await rig.delivery.endpoints.put("bot", { pull: true });
+  const take = async (waitMs: number) => (await rig.delivery.turns.next("bot", { quietMs: 0, waitMs, ...rules })).items;
+  const next = async () => (await take(20_000))[0]!;
+  const confirm = ({ lease }: LeasedTurn) => rig.delivery.turns.settle("bot", "confirm", { leases: [lease] });
+  const endpoint = () => rig.delivery.endpoints.get("bot");
+  /** Handles the turns that are offered until the queue is empty, and returns their texts. */
+  async function drain(handle: (turn: LeasedTurn) => Promise<unknown>): Promise<string[]> {
+    const texts = [];
+    do
+      for (const turn of await take(5)) {
+        texts.push(turn.text);
+        await handle(turn);
+      }
+    while ((await endpoint()).waiting > 0);
+    return texts;
+  }
+  return {
+    rig,
+    next,
+    confirm,
+    say: (text: string, fields?: object) =>
+      rig.receive(rig.channel.hook({ messages: [{ from: "ann", text, ...fields }] })),
+    fail: ({ lease }: LeasedTurn, final = false) => rig.delivery.turns.fail("bot", { lease, problem: "503", final }),
+    drain,
+    answerAll: () =>
+      drain((turn) => rig.delivery.turns.reply("bot", { lease: turn.lease, text: "Answer" }).then(() => confirm(turn))),
+    idle: () => expect.poll(async () => (await endpoint()).waiting, { interval: 5 }).toBe(0),
+    state: async (name = ANN) => {
+      const { handoverReason, waitingSince } = await rig.engine.getPerson(name);
+      const sent = (await rig.history(name)).flatMap(({ direction, text }) => (direction === "out" ? text : []));
+      return { sent, reason: handoverReason, waits: waitingSince !== undefined, failed: (await endpoint()).failed };
+    },
+  };
+}
+
+const HANDED_OVER = { sent: [SORRY], reason: "failed", waits: true, failed: 1 };
+
+describe("a turn that fails for good", () => {
+  test.each<[string, NextRequest]>([
+    ["throws", { attempts: 2 }],
+    ["final", {}],
+    ["timeouts", { attempts: 1, timeoutMs: 1 }],
+    ["an outage that does not end", { outageMs: 1 }],
+    ["a handler that does not reply", {}],
+  ])("by %s gets the fixed text and a human", async (cause, rules) => {
+    const { say, fail, confirm, drain, state } = await open({ ...SAFETY, ...rules });
+    await say("Hi");
+    await drain(async (turn) => {
+      if (cause.includes("handler")) await confirm(turn);
+      else if (cause !== "timeouts") await fail(turn, cause === "final");
+    });
+    expect(await state()).toEqual(HANDED_OVER);
+  });
+
+  test.each(["a crash", "a full disk"])("finishes its steps after %s, without its handler", async (fault) => {
+    const { rig, say, next, fail, answerAll, state } = await open(SAFETY, NEVER_MS);
+    await say("Hi");
+    const update = vi.spyOn(rig.engine.directory, "update");
+    update.mockRejectedValue(new ConcordError("CONCORD_NO_SPACE"));
+    await fail(await next(), true);
+    await expect.poll(() => update.mock.calls.length, { interval: 5 }).toBeGreaterThan(1);
+    if (fault === "a crash") await rig.crash();
+    update.mockRestore();
+    expect([await answerAll(), await state()]).toEqual([[], HANDED_OVER]);
+  });
+
+  test("gets neither again after a manual retry, and can still be answered", async () => {
+    const { rig, say, next, fail, idle, answerAll, state } = await open(SAFETY);
+    await say("Hi");
+    await fail(await next(), true).then(idle);
+    await rig.engine.updatePerson(ANN, { handledBy: "bot" });
+    await rig.delivery.webhooks.retry("bot", {});
+    await fail(await next(), true).then(idle);
+    expect(await state()).toEqual({ ...HANDED_OVER, reason: undefined });
+    await rig.delivery.webhooks.retry("bot", {});
+    await answerAll();
+    expect(await state()).toEqual({ sent: [SORRY, "Answer"], reason: undefined, waits: false, failed: 0 });
+  });
+
+  test("is handed over although the fixed text cannot be sent", async () => {
+    const { rig, say, next, fail, idle, state } = await open(SAFETY);
+    await say("Hi");
+    const turn = await next();
+    await rig.delivery.accounts.remove("shop");
+    await fail(turn, true).then(idle);
+    expect(await state()).toEqual({ ...HANDED_OVER, sent: [] });
+  });
+
+  test("includes one for which no bot runs, also after a restart", async () => {
+    const { rig, say, answerAll, idle, state } = await open({ ...SAFETY, outageMs: 1 });
+    await answerAll();
+    await expect.poll(() => rig.delivery.endpoints.find("bot")?.rules, { interval: 5 }).toMatchObject(SAFETY);
+    await rig.delivery.endpoints.put("bot", { pull: true });
+    await rig.crash();
+    await say("Hi").then(idle);
+    expect(await state()).toEqual(HANDED_OVER);
+  });
+});
+
+test("an outage uses no attempts of a single customer, unless other turns succeed", async () => {
+  const { say, next, fail, confirm, idle, answerAll, state } = await open({ attempts: 1, outageMs: NEVER_MS });
+  await say("Hi");
+  for (let at = 0; at < 3; at++) await fail(await next());
+  expect(await answerAll()).toEqual(["Hi"]);
+  await say("Poison");
+  const poison = await next();
+  await say("Hi", { from: "bob" });
+  await confirm(await next());
+  await fail(poison).then(idle);
+  expect(await state()).toMatchObject({ sent: ["Answer"], failed: 1 });
+});
+
+test("a reply that the channel rejects hands the person over", async () => {
+  const { rig, say, answerAll, state } = await open(SAFETY);
+  await say("Hi").then(answerAll);
+  const { id } = (await rig.history(ANN))[1]!;
+  const receipt = { to: "ann", id, status: "failed", error: { reason: "window_closed" } };
+  await rig.drained();
+  await rig.receive(rig.channel.hook({ receipts: [receipt] }));
+  await expect
+    .poll(() => state(), { interval: 5 })
+    .toEqual({ sent: ["Answer"], reason: "failed", waits: true, failed: 0 });
+});
+
+test("a visitor whose message the flood limit keeps from the bot is handed over", async () => {
+  const shop = await Shop.open();
+  await shop.hub.next("bot", { waitMs: 0, handOver: true });
+  await expect.poll(() => shop.server.delivery.endpoints.find("bot")?.rules).toBeDefined();
+  vi.spyOn(shop.server.delivery.webhooks, "isHalfFull").mockReturnValue(true);
+  const { token } = await shop.hub.createToken("web:1", { verbs: ["read", "post"] });
+  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+  await fetch(`${shop.server.url}/v1/people/web:1/messages`, { method: "POST", headers, body: '{"text":"Hi"}' });
+  await expect.poll(async () => (await shop.hub.getPerson("web:1")).handoverReason).toBe("failed");
+});
+
+test("a human's reply ends the running turn, and silences the bot until its time is over or they are done", async () => {
+  const { rig, say, next, answerAll, state } = await open({ silenceMs: 60_000 });
+  await rig.send("ann", "Your parcel has left");
+  await rig.send("ann", "Sale", { sender: "Eve", bulk: true });
+  await say("Hi");
+  const { lease } = await next();
+  await rig.send("ann", "Let me look", { sender: "Eve" });
+  await say("Thanks");
+  expect([await answerAll(), (await state()).waits]).toEqual([[], true]);
+  await expect(rig.delivery.turns.reply("bot", { lease, text: "Hello" })).rejects.toThrow("lease has ended");
+  await say("Later", { time: new Date(Date.now() + 61_000).toISOString() });
+  expect(await answerAll()).toEqual(["Later"]);
+  await rig.engine.updatePerson(ANN, { done: true });
+  await say("More");
+  expect(await answerAll()).toEqual(["More"]);
+});
+
+test("a loop hands a person over, and silences only its member in a group", async () => {
+  const { say, answerAll, state } = await open({ loopLimit: 2 });
+  for (const fields of [{}, { from: "club", sender: "robot" }])
+    for (let at = 0; at < 3; at++) await say("We are closed", fields).then(answerAll);
+  expect(await state()).toEqual({ sent: ["Answer", "Answer"], reason: "loop", waits: true, failed: 0 });
+  await say("Hi", { from: "club", sender: "bob" });
+  expect([await answerAll(), (await state("shop:club")).sent.length]).toEqual([["Hi"], 3]);
+});
+
+test("in a group, only what addresses the bot starts a turn, and the shop's own posts never do", async () => {
+  const { rig, answerAll, state } = await open({ groups: "addressed" });
+  const telegram = await rig.addAccount("tg", new MockTelegram());
+  await expect.poll(() => rig.delivery.accounts.find("tg")?.settings["botUsername"], { interval: 5 }).toBe("mock_bot");
+  // This ends the poll that began before the name was known.
+  telegram.say("7", "Private");
+  await expect.poll(() => rig.history("telegram:7"), { interval: 5 }).toHaveLength(1);
+  const channel = { id: -5, type: "channel" };
+  telegram.emit({ channel_post: { message_id: 1, chat: channel, sender_chat: channel, text: "/new" } });
+  telegram.say(GROUP, { text: "/forwarded", sender_chat: channel, is_automatic_forward: true });
+  telegram.say(GROUP, { text: "/anonymous", sender_chat: { id: Number(GROUP) } });
+  const texts = ["Hello all", "Hi @Mock_Bot", "Hi @other_bot", "/help", "/help@other_bot", "/help@mock_bot"];
+  for (const [id, text] of texts.entries()) telegram.say(GROUP, { text, from: { id: id + 1 } });
+  telegram.say(GROUP, { text: "Why?", reply_to_message: { message_id: 99, from: { id: 123456 } } });
+  await expect.poll(() => rig.history(`telegram:${GROUP}`), { interval: 5 }).toHaveLength(9);
+  expect((await answerAll()).sort()).toEqual(["/help", "/help@mock_bot", "Hi @Mock_Bot", "Private", "Why?"]);
+  expect(await state("telegram:-5")).toMatchObject({ sent: [], waits: false });
+});
+
+test("a group gets the fixed text and a human only for a member who has asked the bot", async () => {
+  const { say, next, fail, idle, state } = await open(SAFETY);
+  for (const mentioned of [false, true]) {
+    await say("Hi", { from: "club", sender: "bob", mentioned });
+    await fail(await next(), true).then(idle);
+    expect(await state("shop:club")).toMatchObject(mentioned ? { ...HANDED_OVER, failed: 2 } : { sent: [], failed: 1 });
+  }
+});
