@@ -1,4 +1,4 @@
-// Serves a chat page, and gives each visitor a token for their own conversation. See docs/hub/web-chat.md.
+// Serves a page with the widget, and gives each visitor a token for their own conversation. See docs/hub/web-chat.md.
 import { createHash, randomBytes } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
@@ -9,7 +9,7 @@ const { HUB_URL = "http://127.0.0.1:8480", HUB_TOKEN, PORT = "3000", TOKEN_SECON
 const hub = await connect({ url: HUB_URL, token: HUB_TOKEN });
 
 const page = await readFile(new URL("index.html", import.meta.url), "utf8");
-// An application with a bundler imports "concord-kv/hub" in its page instead.
+// The widget does not need this. A page without a bundler imports it to build its own chat on `hub.chat`.
 const client = await readFile(new URL("hub.browser.js", import.meta.resolve("concord-kv/hub")));
 
 /** Returns the name of the visitor's history. Your application would use the user who has signed in. */
@@ -26,7 +26,8 @@ function personOf(request: IncomingMessage, response: ServerResponse): string {
 async function serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const send = (type: string, body: string | Buffer) => response.writeHead(200, { "Content-Type": type }).end(body);
   const route = `${request.method} ${request.url?.split("?")[0]}`;
-  if (route === "GET /") send("text/html; charset=utf-8", page.replace("{HUB_URL}", encodeURI(HUB_URL)));
+  if (route === "GET /")
+    send("text/html; charset=utf-8", page.replace("{HUB_URL}", encodeURI(HUB_URL.replace(/\/$/, ""))));
   else if (route === "GET /hub.js") send("text/javascript", client);
   else if (route === "POST /token" && request.headers["sec-fetch-site"] !== "cross-site") {
     const token = await hub.createToken(personOf(request, response), {

@@ -8,8 +8,14 @@ import type { PublicRoute } from "./route.ts";
 const files = new ConsoleFiles(packagePath("dist/hub-console"));
 /** Photos and voice notes are shown from blobs, which only the console's own script can create. */
 const POLICY = CONSOLE_HEADERS["content-security-policy"].replace("img-src", "media-src blob:; img-src blob:");
+/** Pages of other sites load the widget. Its URL never changes, so browsers check it again after ten minutes. */
+const WIDGET_HEADERS = {
+  "cross-origin-resource-policy": "cross-origin",
+  "access-control-allow-origin": "*",
+  "cache-control": "public, max-age=600, stale-while-revalidate=86400",
+};
 
-/** The routes of the console's files. They hold no data and need no token, and the OpenAPI document omits them. */
+/** The routes of the console and the widget. They hold no data and need no token, and the OpenAPI document omits them. */
 export const CONSOLE_ROUTES: readonly PublicRoute[] = Object.entries<PublicRoute["handle"]>({
   "/": redirect,
   "/console": redirect,
@@ -22,6 +28,7 @@ export const CONSOLE_ROUTES: readonly PublicRoute[] = Object.entries<PublicRoute
     ),
   }),
   "/console/{file}": ({ exchange, names }) => sendFile(exchange, names["file"] ?? ""),
+  "/widget.js": ({ exchange }) => sendFile(exchange, "widget.js", WIDGET_HEADERS),
 }).map(([path, handle]) => {
   const summary = "Serves the console";
   return { id: "console", method: "GET", path, permission: "public", priority: "probe", summary, status: 200, handle };
@@ -33,10 +40,10 @@ function redirect({ exchange }: { exchange: Exchange }): void {
   exchange.setHeader("Location", "console/");
 }
 
-async function sendFile({ request, response }: Exchange, name: string): Promise<void> {
+async function sendFile({ request, response }: Exchange, name: string, own: object = {}): Promise<void> {
   const { status, headers, body } = await files.respond(name, request.headers);
   response
-    .writeHead(status, { ...headers, "content-security-policy": POLICY, "content-length": body.length })
+    .writeHead(status, { ...headers, "content-security-policy": POLICY, ...own, "content-length": body.length })
     .end(body);
 }
 

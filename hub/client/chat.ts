@@ -32,7 +32,7 @@ export interface ChatSnapshot {
   readonly error?: ConcordError | undefined;
 }
 
-export interface ChatSendOptions extends Pick<NewMessage, "replyTo" | "metadata"> {
+export interface ChatSendOptions extends Pick<NewMessage, "id" | "replyTo" | "choice" | "metadata"> {
   /** Files to upload and attach, such as the `files` of an input element. */
   readonly files?: ArrayLike<Blob & { readonly name?: string }> | null | undefined;
 }
@@ -174,8 +174,8 @@ export function chat(hub: Hub, conversation: string, options: ChatOptions = {}):
     return outgoing?.shown.status === "unsent" ? deliver(outgoing) : undefined;
   }
 
-  function send(text: string, { files: given, ...fields }: ChatSendOptions = {}): Promise<ChatMessage> {
-    const id = randomKey().replace(/\W/g, "_");
+  function send(text: string, options: ChatSendOptions = {}): Promise<ChatMessage> {
+    const { id = randomKey().replace(/\W/g, "_"), files: given, ...fields } = options;
     const message = { id, conversation, role: "user", ...(text !== "" && { text }), ...fields };
     const local = Array.from(given ?? [], (blob) => ({ blob, file: files.describe(blob) }));
     const uploaded: FileInfo[] = [];

@@ -127,6 +127,7 @@ export class Engine implements Backend {
     const messages = checkedMessages(given);
     const { idempotencyKey, onConflict } = checked("options", schema.AppendOptions, options);
     if (idempotencyKey !== undefined) checkedName("idempotencyKey", idempotencyKey);
+    if (messages.some(({ choice }) => choice !== undefined)) this.hubs.requireUpgraded("choice", "0.4.0");
     if (messages.some(({ copyTo }) => copyTo?.includes(name)))
       throw invalidArgument(
         "copyTo includes the person whose history already stores the message. List only the other members",

@@ -5,16 +5,18 @@ import { allScenes, type Visitor, tour } from "./scenes/tour.ts";
 import { launchBrowser } from "./support/browser.ts";
 import { tourHub } from "./support/hub-tour.ts";
 import { Profile } from "./support/tabs.ts";
+import { tourWidget } from "./support/widget.ts";
 
 // `npm run console:pictures -- [--readme] [scene …]` takes screenshots of every view in both themes and at both widths,
 // for manual review. No test compares them. `--readme` also replaces the screenshots in the manual. The scene `hub` is
-// the hub's console.
+// the hub's console, and `widget` its chat widget.
 
 const ROOT = join(import.meta.dirname, "../..");
 const FOLDER = join(ROOT, "coverage/console");
 const IN_MANUAL: Record<string, string> = {
   "overview-member-down-1440-light.png": "docs/operate/console.png",
   "hub-inbox-1440-light.png": "docs/hub/console.png",
+  "widget-plain-390-light.png": "docs/hub/web-chat.png",
 };
 
 const { values, positionals } = parseArgs({ options: { readme: { type: "boolean" } }, allowPositionals: true });
@@ -38,4 +40,5 @@ const photograph: Visitor = async (page, name, { theme, width }) => {
 };
 await tour(profile, scenes, photograph);
 if (positionals.length === 0 || positionals.includes("hub")) await tourHub(profile, photograph);
+if (positionals.length === 0 || positionals.includes("widget")) await tourWidget(profile, photograph);
 if (profile.pageErrors.length > 0) throw new Error(profile.pageErrors.join("\n"));

@@ -143,7 +143,7 @@ describe("outside the checkout", () => {
     const argv = ["hub", "--listen=127.0.0.1:0", "--listen-grpc=127.0.0.1:0", "--log-level=error"];
     const hub = new Child("node_modules/.bin/concord", argv, { cwd: join(directory, folder) });
     const [, url] = await hub.printed(/ready at (.+)\n/);
-    expect((await fetch(`${url}/console/`)).status).toBe(200);
+    for (const path of ["console/", "widget.js"]) expect((await fetch(`${url}/${path}`)).status).toBe(200);
     const send = ["hub", "send", "sandbox", "ann", "Hello", "--wait", `--url=${url}`];
     expect(run(folder, "node_modules/.bin/concord", ...send)).toMatch(/sandbox:ann: (sent|read)/);
     await hub.stop("SIGTERM");

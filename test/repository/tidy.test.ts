@@ -196,6 +196,8 @@ test("every source file is used", () => {
     "operator/main.ts",
     "hub/main.ts",
     "hub/console/main.tsx",
+    "hub/widget/main.tsx",
+    "hub/widget/omitted.ts",
     "hub/history/index.ts",
     "hub/client/index.ts",
     "hub/client/browser.ts",

@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { build, type Plugin } from "vite";
 import { licenceTexts, packageFolders } from "./licences.ts";
+import { buildWidget } from "./widget.ts";
 
 // Builds the store's and the hub's console, each as one flat folder with a compressed copy of each file.
 
@@ -26,9 +27,10 @@ const licences = (modules: string[]): Plugin => ({
   },
 });
 
-/** Builds both consoles, and returns the modules in them. */
+/** Builds both consoles and the chat widget, and returns the modules in them. */
 export async function buildConsole(): Promise<string[]> {
-  const hub = await buildPages("hub/console", join(ROOT, "dist/hub-console"));
+  const hubFiles = join(ROOT, "dist/hub-console");
+  const hub = [...(await buildPages("hub/console", hubFiles)), ...(await buildWidget(hubFiles))];
   return [...hub, ...(await buildPages("node/console", CONSOLE_FILES))];
 }
 

@@ -12,6 +12,9 @@ const HANDSHAKE_MS = 10_000;
 /** `fetch` reports no progress of an upload, so the timeout allows for a connection as slow as this. */
 const UPLOAD_BYTES_PER_MS = 10;
 
+/** The types of browsers exclude a view of shared memory. */
+type Bytes = Uint8Array<ArrayBuffer>;
+
 export function fetchConnection(options: ConnectOptions): RemoteConnection {
   const { url = "", token, timeoutMs = TIMEOUT_MS, ...others } = { ...options } as Partial<ConnectOptions>;
   const [unknown] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
@@ -38,7 +41,10 @@ function fetchTransport(origin: string, page: string | undefined): Transport {
       const { signal } = controller;
       // With a cache, a browser would also make identical requests of several tabs wait for each other.
       const settings = { method, headers, signal, cache: "no-store", redirect: "manual" } as const;
-      const response = await fetch(origin + target, { ...settings, body: blob ?? body ?? null });
+      const response = await fetch(origin + target, {
+        ...settings,
+        body: blob ?? (body as Bytes | string | undefined) ?? null,
+      });
       const header = (name: string): string | undefined => response.headers.get(name) ?? undefined;
       return { status: response.status, header, body: chunksIn(response.body) };
     },
@@ -49,7 +55,7 @@ function fetchTransport(origin: string, page: string | undefined): Transport {
 
 /** Collects the content, because most browsers cannot stream a request. A `File` stays on its disk. */
 async function blobOf(content: Content, attempt: Attempt): Promise<Blob> {
-  const parts = content.whole === undefined ? [] : [content.whole];
+  const parts = content.whole === undefined ? [] : [content.whole as Bytes | Blob];
   attempt.isSpent = content.whole === undefined;
   attempt.rest();
   try {
@@ -57,7 +63,8 @@ async function blobOf(content: Content, attempt: Attempt): Promise<Blob> {
       for await (const chunk of content) {
         if (attempt.failure !== undefined) break;
         // A source may reuse its buffer.
-        parts.push(new Blob([checkedChunk(chunk)]));
+        const bytes = checkedChunk(chunk) as Bytes;
+        parts.push(new Blob([bytes]));
       }
   } catch (error) {
     attempt.abort(error);

@@ -86,6 +86,9 @@ export const NewMessage = Type.Object(
       }),
     ),
     ...callerFields,
+    choice: optional(
+      Type.String({ maxLength: 1000, description: "The id of the button of the message `replyTo` that was pressed." }),
+    ),
   },
   CLOSED,
 );

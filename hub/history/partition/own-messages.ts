@@ -12,7 +12,7 @@ import { consistently, findRows, newestRows, rowAt, summaryOf } from "./reads.ts
 // The rules for additions and changes by a person's token. The caller of a change holds `person.writing`.
 
 /** The fields that `post` permits. `content` is not one, because sessions and models read roles and tool calls in it. */
-const POSTED_FIELDS = ["id", "conversation", "text", "files", "replyTo", "metadata", "role", "status"];
+const POSTED_FIELDS = ["id", "conversation", "text", "files", "replyTo", "choice", "metadata", "role", "status"];
 const POSTED_CHANGES = ["text", "metadata", "attach"];
 /** A conversation counts as a channel's if one of this many newest messages has an account. */
 const RECENT_MESSAGES = 100;
@@ -71,6 +71,17 @@ async function checkNoChannelIn(person: Person, conversation: string): Promise<v
       throw channelDenial(`The conversation "${conversation}"`, "post to");
     if (++count === RECENT_MESSAGES) return;
   }
+}
+
+/** Rejects a `choice` that no button has offered, because a bot acts on it. The text becomes the button's label. */
+export async function withOfferedChoice(person: Person, input: MessageInput): Promise<MessageInput> {
+  const { choice, replyTo = "", conversation = DEFAULT_CONVERSATION } = input;
+  if (choice === undefined) return input;
+  const row = (await findRows(person, [replyTo])).get(replyTo);
+  const offered = row?.conversation === conversation && row.status === "complete" ? messageOf(row).choices : undefined;
+  const button = offered?.find(({ id, url }) => id === choice && url === undefined);
+  if (button !== undefined) return { ...input, text: button.text };
+  throw denial("The choice was not offered. Set replyTo to a message of this conversation that has its button");
 }
 
 export async function checkChangeable(person: Person, row: Row, patch: MessagePatch, by: Acting): Promise<void> {

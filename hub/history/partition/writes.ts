@@ -22,6 +22,7 @@ import {
   checkNotOfChannel,
   permittedInputs,
   placeOf,
+  withOfferedChoice,
 } from "./own-messages.ts";
 import type { Person } from "./person.ts";
 import { attachmentsInUse, findRow, findRows } from "./reads.ts";
@@ -173,8 +174,9 @@ const storedWith = ({ id, origin, tag }: Keyed, rows: ReadonlyMap<string, Row>):
   rows.get(id)?.origin === origin ? rows.get(id) : rows.get(tag);
 
 async function checkedAgainst(person: Person, input: MessageInput, by: Acting): Promise<MessageInput> {
-  if (by.isByPerson === true) await checkNoDotSegments(person, input);
-  return withAttachments(person, input, by);
+  if (by.isByPerson !== true) return withAttachments(person, input, by);
+  await checkNoDotSegments(person, input);
+  return withAttachments(person, await withOfferedChoice(person, input), by);
 }
 
 /** Completes each reference to an attachment with its name, type and size. */

@@ -15,7 +15,7 @@ import { sees, useBrowser } from "../support/journey.ts";
 const conversation = "support";
 const openProfile = useBrowser();
 const log = (page: Page) => page.getByRole("log");
-const lines = (page: Page) => log(page).locator("p").allTextContents();
+const lines = (page: Page) => log(page).locator("article p").allTextContents();
 const state = (page: Page) => page.getByRole("status");
 
 async function say(page: Page, text: string): Promise<void> {
@@ -43,10 +43,12 @@ async function startExample(tokenSeconds: number) {
   const tab = async () => {
     const page = await context.newPage();
     await page.goto(url);
-    await sees(state(page), /^connected$/);
+    await log(page).waitFor();
     return page;
   };
   const page = await tab();
+  // The first token has set the visitor's cookie by then.
+  await expect.poll(() => server.engine.status().followers).toBe(1);
   const newToken = async () => ((await (await context.request.post(`${url}/token`)).json()) as { token: string }).token;
   const person = String((await send(server.url, await newToken(), "GET /v1/me")).json["person"]);
   return { server, proxy, hub, context, tab, page, person, newToken };
@@ -64,8 +66,6 @@ test("web chat: an answer grows through a reload, a lost connection and an expir
   await page.reload();
   await grow("Oslo 📦 ");
   await sees(log(page), "It léft Oslo 📦");
-  // The text can come from the first list, and a page that has never been connected does not say "reconnecting".
-  await sees(state(page), /^connected$/);
 
   await server.restartApi(async () => {
     proxy.cut();
@@ -75,7 +75,7 @@ test("web chat: an answer grows through a reload, a lost connection and an expir
     await sees(page.locator(".sending"), "Thanks");
   });
   await sees(log(page), "📦 today,");
-  await sees(state(page), /^connected$/);
+  await sees(state(page), /^$/);
 
   await context.route("**/token", (route) => route.abort());
   const newest = await newToken();
@@ -103,7 +103,9 @@ test("web chat: an upload, older messages, ten tabs, and what the token cannot d
   await button(page, "Show older messages").click();
   await expect.poll(async () => (await lines(page)).length).toBe(60);
 
-  await field(page, "Files").setInputFiles({ name: "<i>.html", mimeType: "text/html", buffer: Buffer.from("<p>10 €") });
+  await page
+    .locator("[type=file]")
+    .setInputFiles({ name: "<i>.html", mimeType: "text/html", buffer: Buffer.from("<p>10 €") });
   await say(page, "My receipt");
   const [download] = await Promise.all([
     page.waitForEvent("download"),
@@ -115,7 +117,7 @@ test("web chat: an upload, older messages, ten tabs, and what the token cannot d
   for (const [at, each] of tabs.entries()) await say(each, `tab ${at}`);
   const texts = tabs.map((_, at) => `tab ${at}`);
   for (const each of tabs) await expect.poll(async () => (await lines(each)).slice(-10).sort()).toEqual(texts);
-  expect(server.engine.status().followers).toBe(10);
+  await expect.poll(() => server.engine.status().followers).toBe(10);
   console.log(`${tabs.length} tabs have each sent one message and received all ${texts.length}, over HTTP/1.1`);
 
   const file = await hub.upload(person, new Blob(["internal"]), { name: "note.txt" });
@@ -127,6 +129,7 @@ test("web chat: an upload, older messages, ten tabs, and what the token cannot d
     "write as the assistant": post({ role: "assistant" }),
     "write a system message": post({ role: "system" }),
     "name a sender": post({ sender: "Support" }),
+    "press a button that was not offered": post({ choice: "refund", replyTo: "answer" }),
     "backdate a message": post({ time: "2020-01-01T00:00:00Z" }),
     "store a tool call": post({ content: { agentItem: { type: "function_call" } } }),
     "write to another conversation": post({ conversation: "notes" }),
@@ -146,7 +149,7 @@ test("web chat: an upload, older messages, ten tabs, and what the token cannot d
   for (const [what, [line, body]] of Object.entries(attempts)) {
     const { status, code } = await send(server.url, token, line, body);
     expect([403, 404], what).toContain(status);
-    report.push(`  ${what.padEnd(30)} ${status} ${String(code)}`);
+    report.push(`  ${what.padEnd(36)} ${status} ${String(code)}`);
   }
   console.log(report.join("\n"));
 });

@@ -24,3 +24,18 @@ test("the hub serves its console without a token, and reveals no default of a co
   expect(about).toContain('"own":[{"name":"key"');
   expect(about).not.toMatch(/"private"|"name":"state"/);
 });
+
+test("any site can load and cache the widget, which is below 60 KB compressed", async () => {
+  await using hub = await startTestHub({ auth: "off" });
+  const { headers } = await fetch(`${hub.url}/widget.js`);
+  expect(Object.fromEntries(headers)).toMatchObject({
+    "content-type": "text/javascript; charset=utf-8",
+    "content-encoding": "gzip",
+    "cross-origin-resource-policy": "cross-origin",
+    "cache-control": expect.stringContaining("public, max-age=600"),
+  });
+  expect(Number(headers.get("content-length"))).toBeLessThan(60_000);
+  expect((await fetch(`${hub.url}/widget.js`, { headers: { "if-none-match": headers.get("etag")! } })).status).toBe(
+    304,
+  );
+});

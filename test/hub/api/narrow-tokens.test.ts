@@ -3,6 +3,7 @@ import { jwtVerify } from "jose";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { ROUTES } from "../../../hub/api/routes.ts";
+import { connect } from "../../../hub/client/index.ts";
 import { OVERFLOW_TYPE } from "../../../hub/history/model/row.ts";
 import type { HistoryEvent, Message } from "../../../hub/history/model/schema.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
@@ -36,6 +37,33 @@ async function visitor(person: string, request: object, at = hub) {
   const stored = async () => (await root("GET /messages")).json["items"] as Message[];
   return { token, own: as(token), root, stored };
 }
+
+test.each([
+  ["post", POST],
+  ["write", LIMITED],
+])("a token with %s can post only a choice that was offered", async (verb, request) => {
+  const person = `chooser-${verb}`;
+  const { own, root } = await visitor(person, request);
+  const press = (fields: object) => own("POST /messages", { conversation: "support", text: "x", ...fields });
+  expect((await press({ choice: "yes" })).status).toBe(403);
+  await using bot = await connect({ url: hub.url, token: hub.token });
+  await bot.putEndpoint(person, { pull: true });
+  await press({ id: "q" });
+  const { lease } = (await bot.next(person, { quietMs: 0 })).items[0]!;
+  const choices = [
+    { id: "yes", text: "Yes" },
+    { id: "link", text: "Terms", url: "https://shop.example" },
+  ];
+  const { id: replyTo } = await bot.reply(person, { lease, text: "Refund?", choices });
+  await bot.deleteEndpoint(person);
+  const valid = { id: "pressed", choice: "yes", replyTo };
+  for (const wrong of [{ choice: "no" }, { choice: "link" }, { replyTo: "q" }, { conversation: "sales" }])
+    expect((await press({ ...valid, ...wrong })).status, JSON.stringify(wrong)).toBe(403);
+  expect((await press(valid)).json).toMatchObject({ choice: "yes", text: "Yes" });
+  await root(`DELETE /messages/${replyTo}`);
+  expect((await press(valid)).headers.get("concord-replayed")).toBe("true");
+  expect((await press({ ...valid, id: "again" })).status).toBe(403);
+});
 
 describe("the verb post", () => {
   test("adds the person's words at the present time, once, and edits them", async () => {

@@ -290,6 +290,12 @@ export const HUB: readonly Module[] = [
     packages: ["preact", "@preact/signals", "eventsource-parser"],
   },
   {
+    folder: "hub/widget/",
+    purpose: "The chat widget, which a shop's page loads with one script tag. It is built on `chat`.",
+    imports: ["hub/client/browser.ts", "hub/connectors/text/inline-rules.ts", ...history("client/remote.ts")],
+    packages: ["preact", "@preact/signals", "markdown-it"],
+  },
+  {
     folder: "hub/store.ts",
     purpose: "Opens the hub's embedded store, or connects to a cluster.",
     imports: [

@@ -32,7 +32,9 @@ const TIMES = [
   "date",
 ];
 const STORED = ["person", "position", "changed", "edited", "group"];
-const KNOWN = new Map([...Object.keys(NewMessage.properties), ...STORED].map((name) => [normalize(name), name]));
+/** In a log, `choice` can mean anything, so it stays among the unknown fields. */
+const IMPORTED = Object.keys(NewMessage.properties).filter((name) => name !== "choice");
+const KNOWN = new Map([...IMPORTED, ...STORED].map((name) => [normalize(name), name]));
 
 /** Returns the fields of a line, or the reason why it has none. */
 export function parseLine(line: string): Fields | string {

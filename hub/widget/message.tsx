@@ -1,0 +1,76 @@
+import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { ChatMessage, MessageFile } from "../client/browser.ts";
+import { Icon } from "./icon.tsx";
+import { Link, Text } from "./markdown.tsx";
+import { chat, isOffline, isRejected, loadedAt, messages, notice, send, takeBack } from "./session.ts";
+import { say } from "./settings.ts";
+
+const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+/** A message shows its time after a pause as long as this. */
+const PAUSE_MS = 15 * 60_000;
+
+export const reportFailure = (): void => void (notice.value = say("failed"));
+
+function Attachment({ file }: { file: MessageFile }): VNode {
+  const [src, setSrc] = useState("");
+  const name = file.name ?? say("file");
+  useEffect(() => {
+    if (/^image\/(png|jpeg|gif|webp|avif)/.test(file.type ?? ""))
+      chat.value?.fileUrl(file).then(setSrc, () => setSrc(""));
+  }, [file.id, chat.value, isOffline.value]);
+  const save = (href: string): void => Object.assign(document.createElement("a"), { href, download: name }).click();
+  const picture = src !== "" && <img src={src} alt={name} referrerpolicy="no-referrer" onError={() => setSrc("")} />;
+  if (file.url !== undefined) return <Link url={file.url}>{picture || name}</Link>;
+  return (
+    <button class={picture ? "" : "chip"} onClick={() => void chat.value?.fileUrl(file).then(save, reportFailure)}>
+      {picture || [<Icon name="file" />, <bdi>{name}</bdi>]}
+    </button>
+  );
+}
+
+function Choices({ message: { id: replyTo, choices = [] } }: { message: ChatMessage }): VNode {
+  const isAnswered = messages.value.some((each) => each.replyTo === replyTo && each.choice !== undefined);
+  const buttons = choices.map(({ id, text, url }) => {
+    const pick = isAnswered ? undefined : (): void => send(text, [], { choice: id, replyTo });
+    if (url !== undefined) return <Link url={url}>{text}</Link>;
+    return <button dir="auto" aria-disabled={isAnswered} onClick={pick} children={text} />;
+  });
+  return <div class="choices">{buttons}</div>;
+}
+
+/** The log is a live region. Only a finished answer that is new takes part in it, so that it is announced once. */
+export function Message({ message, before }: { message: ChatMessage; before: ChatMessage | undefined }): VNode {
+  const { id, role, sender, status, text, format, files, location: place, time, problem } = message;
+  const isOwn = role === "user";
+  const isNews = !isOwn && status !== "open" && message.changed > loadedAt.value;
+  const isAfterPause = !(Date.parse(time) - Date.parse(before?.time ?? "") < PAUSE_MS);
+  const isNamed = !isOwn && sender !== undefined && (isAfterPause || sender !== before?.sender);
+  const map = place && `https://www.openstreetmap.org/?mlat=${place.latitude}&mlon=${place.longitude}`;
+  return (
+    <article class={`${isOwn ? "own" : "answer"} ${status}`} aria-live={isNews ? undefined : "off"}>
+      {isAfterPause && <time dateTime={time} dir="auto" aria-hidden={isNews} children={TIME.format(new Date(time))} />}
+      <bdi class={isNamed ? "note" : "unseen"}>{isOwn ? say("you") : (sender ?? say("title"))}</bdi>
+      {(Boolean(text) || status === "open" || map) && (
+        <div class="bubble">
+          {text && <Text text={text} isMarkdown={format === "markdown"} />}
+          {map && <p dir="auto" children={<Link url={map}>{place.name ?? place.address ?? say("location")}</Link>} />}
+          {status === "open" && <div class="dots" role="img" aria-label={say("writing")} children="•••" />}
+        </div>
+      )}
+      {files?.map((file) => (
+        <Attachment file={file} />
+      ))}
+      {status === "complete" && message.choices && <Choices message={message} />}
+      {status === "interrupted" && <bdi class="note problem">{say("interrupted")}</bdi>}
+      {message.position === 0 && !isRejected(message) && <bdi class="note">{say("sending")}</bdi>}
+      {isRejected(message) && <bdi class="note problem" role="alert" children={say("rejected")} />}
+      {problem && (
+        <div class="choices">
+          <button onClick={() => void chat.value?.retry(id)}>{say("retry")}</button>
+          <button onClick={() => takeBack(id)}>{say("edit")}</button>
+        </div>
+      )}
+    </article>
+  );
+}

@@ -1,0 +1,170 @@
+import type { ServerResponse } from "node:http";
+import type { Page } from "playwright-core";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { findings } from "../support/axe.ts";
+import { button, field } from "../support/hub.ts";
+import { sees, useBrowser } from "../support/journey.ts";
+import { conversation, type Shops, startShops, tourWidget, write } from "../support/widget.ts";
+
+const openProfile = useBrowser();
+let shops: Shops;
+beforeAll(async () => {
+  shops = await startShops();
+});
+afterAll(() => shops[Symbol.asyncDispose]());
+
+const log = (page: Page) => page.getByRole("log");
+const notice = (page: Page) => page.getByRole("status");
+const hasFocus = (page: Page, name: string) => field(page, name).and(page.locator(":focus")).waitFor();
+const storedTexts = async (person: string) => (await shops.hub.list(person)).items.map(({ text }) => text).reverse();
+const answer = (person: string, fields: object) =>
+  shops.hub.append(person, { conversation, role: "assistant", ...fields });
+
+async function opened(person: string): Promise<Page> {
+  const page = await shops.tab(await openProfile(), "plain", person);
+  await button(page, "Open the chat").click();
+  return page;
+}
+
+test("widget: three shops have no violation in either theme, and their styles do not reach it", async () => {
+  await tourWidget(await openProfile(), async (page, name, { theme, width }) => {
+    expect(await findings(page, theme), `${name} ${theme} ${width}`).toEqual([]);
+    if (name === "widget-closed") return;
+    const panel = page.getByRole("dialog");
+    const font = await panel.evaluate((element) => getComputedStyle(element).font);
+    expect(font).toBe("15px / 21.75px system-ui, sans-serif");
+    const x = width === 390 ? 0 : name === "widget-arabic" ? 20 : 1037.5;
+    expect(await panel.boundingBox()).toMatchObject({ x, height: width === 390 ? 844 : 660 });
+  });
+});
+
+test("widget: a keyboard opens it, writes and presses a button, and an answer is announced once", async () => {
+  const page = await shops.tab(await openProfile(), "plain", "ann");
+  await button(page, "Open the chat").waitFor();
+  await page.keyboard.press("Tab");
+  expect(shops.route.calls).toBe(0);
+  await page.keyboard.press("Enter");
+  await hasFocus(page, "Message");
+  await page.keyboard.type("one");
+  for (const key of ["Enter", "Escape"])
+    await field(page, "Message").dispatchEvent("keydown", { key, isComposing: true });
+  for (const key of ["Shift+Enter", "2", "Enter"]) await page.keyboard.press(key);
+  const asked = await shops.answer("ann", { text: "Which?", choices: [{ id: "order", text: "My order" }] });
+  expect(asked.text).toBe("one\n2");
+  await button(page, "My order").press("Enter");
+  await page.keyboard.press("Enter");
+  const picked = await shops.answer("ann", { text: "One moment" });
+  expect(picked.messages).toMatchObject([{ choice: "order", text: "My order" }]);
+  await sees(log(page), "One moment");
+
+  // This records what a screen reader would announce: additions that are not in a silenced element.
+  const announced = await log(page).evaluateHandle((element) => {
+    const texts: unknown[] = [];
+    new MutationObserver((changes) => {
+      for (const node of changes.flatMap(({ addedNodes }) => [...addedNodes]))
+        if (!(node instanceof Element ? node : node.parentElement)?.closest("[aria-live=off]"))
+          texts.push(node.textContent);
+    }).observe(element, { childList: true, subtree: true });
+    return texts;
+  });
+  await answer("ann", { id: "a", sender: "Maria", status: "open", text: "It " });
+  await page.getByRole("img", { name: "Writing…" }).waitFor();
+  await shops.hub.update("ann", "a", { delta: "costs 12" });
+  await sees(log(page), "It costs 12");
+  await shops.hub.update("ann", "a", { status: "interrupted" });
+  await sees(log(page), "incomplete");
+  expect(await announced.jsonValue()).toEqual(["MariaIt costs 12This answer was interrupted and is incomplete."]);
+
+  await page.keyboard.press("Escape");
+  await hasFocus(page, "Open the chat");
+  await answer("ann", { text: "Still there?" });
+  await page.reload();
+  await button(page, "Open the chat New messages: 1").click();
+  await sees(log(page), "Still there?");
+  await button(page, "Close the chat").click();
+  await hasFocus(page, "Open the chat");
+});
+
+test("widget: hostile text stays text, and limits are sentences", async () => {
+  const page = await opened("bob");
+  const markup = '<img src=x onerror="alert(1)"><script>alert(2)</script>';
+  await write(page, `${markup} **mine**`);
+  await shops.answer("bob", {
+    text: `${markup}\n\n[a](javascript:alert(3)) [b](data:text/html,x) [c](ftp://x) ![chart](https://other.example/?q=secret) https://shop.example/a\n\n1. **重要：**请注意 ${"W".repeat(300)}`,
+    choices: [{ text: markup, url: "javascript:alert(4)" }],
+  });
+  await write(page, "Repeat this");
+  await shops.answer("bob", { text: `${"*".repeat(20_000)}deep${"*".repeat(20_000)}` });
+  await answer("bob", { role: "system", text: "A secret instruction" });
+  await answer("bob", { sender: markup, text: "The end" });
+  await sees(log(page), "The end");
+  const text = await log(page).innerText();
+  expect([text.split(markup).length - 1, text.includes("**mine**"), text.includes("secret")]).toEqual([4, true, false]);
+  expect(await log(page).locator("img, script").count()).toBe(0);
+  expect(await log(page).locator("ol[start='1'] strong").allTextContents()).toEqual(["重要："]);
+  const links = await page.getByRole("link").evaluateAll((all) => all.map((each) => each.getAttribute("href")));
+  expect(links).toEqual(["https://other.example/?q=secret", "https://shop.example/a"]);
+  expect(await log(page).evaluate((element) => element.scrollWidth - element.clientWidth)).toBe(0);
+
+  await write(page, "x".repeat(4001));
+  await sees(notice(page), "Please shorten it to 4000 characters.");
+  expect(await field(page, "Message").inputValue()).toHaveLength(4001);
+  await page.locator("[type=file]").evaluate((input) => {
+    const dataTransfer = new DataTransfer();
+    dataTransfer.items.add(new File([new Uint8Array(20_000_001)], "film.mp4"));
+    input.dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true }));
+  });
+  await sees(notice(page), "Please choose one below 20 MB.");
+  await page.locator("[type=file]").setInputFiles({ name: "n".repeat(300), mimeType: "a/b", buffer: Buffer.from("a") });
+  await write(page, "With a bad file");
+  await sees(page.getByRole("alert"), "This message could not be sent.");
+  await button(page, "Edit").click();
+  await hasFocus(page, "Message");
+  expect(await field(page, "Message").inputValue()).toBe("With a bad file");
+});
+
+test("widget: it recovers from failures of the token route and the network, and loses nothing", async () => {
+  const page = await shops.tab(await openProfile(), "plain", "cy");
+  // The widget's pauses end at once, and each failure is tried.
+  await page.clock.install();
+  const hurry = async <Result>(read: () => Result) => page.clock.runFor(2000).then(read);
+  const failures: ((response: ServerResponse) => unknown)[] = [
+    (response) => response.writeHead(500).end(),
+    (response) => response.end("<html>Sign in"),
+    (response) => response.end("null"),
+    (response) => response.end('{"token":"wrong"}'),
+    (response) => response.destroy(),
+  ];
+  shops.route.fail = failures[0];
+  await button(page, "Open the chat").click();
+  await write(page, "one");
+  await field(page, "Message").fill("two");
+  for (const fail of failures) {
+    Object.assign(shops.route, { fail, calls: 0 });
+    await expect.poll(() => hurry(() => shops.route.calls)).toBeGreaterThan(1);
+  }
+  await sees(notice(page), "The chat is reconnecting.");
+  await page.reload();
+  await sees(log(page), /one\s+Sending…/);
+  shops.route.fail = undefined;
+  await expect.poll(() => hurry(() => storedTexts("cy"))).toEqual(["one"]);
+
+  // The stream stays connected, so only the widget's own retries can send the message.
+  await page.route("**/messages", (route) => route.abort());
+  await field(page, "Message").press("Enter");
+  await expect.poll(() => hurry(() => button(page, "Try again").count())).toBe(1);
+  await page.unroute("**/messages");
+  await expect.poll(() => hurry(() => storedTexts("cy"))).toEqual(["one", "two"]);
+
+  // An erasure closes the chat, and revokes its token.
+  await shops.hub.erase("cy");
+  await expect.poll(() => page.getByRole("article").count()).toBe(0);
+  await write(page, "three");
+  await expect.poll(() => hurry(() => storedTexts("cy"))).toEqual(["three"]);
+  await sees(notice(page), /^$/);
+
+  await field(page, "Message").fill("My card number is");
+  shops.route.person = "dee";
+  await page.reload();
+  await expect.poll(() => field(page, "Message").inputValue()).toBe("");
+});

@@ -1,0 +1,36 @@
+// Builds the chat widget as one classic script that includes its styles.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
+import { build, type Rolldown } from "vite";
+import { licenceTexts, packageFolders } from "./licences.ts";
+
+const SOURCE = fileURLToPath(new URL("../../hub/widget", import.meta.url));
+
+/** A shop does not choose its visitors' browsers, so these are older than those of the consoles. */
+const BROWSERS = ["chrome111", "edge111", "firefox119", "safari16.4"];
+
+/** Adds `widget.js` and its compressed copy to a folder, and returns the modules in it. */
+export async function buildWidget(folder: string): Promise<string[]> {
+  const { output } = (await build({
+    configFile: false,
+    root: SOURCE,
+    mode: "production",
+    logLevel: "warn",
+    oxc: { jsx: { development: false } },
+    resolve: { alias: { entities: join(SOURCE, "omitted.ts"), "linkify-it": join(SOURCE, "omitted.ts") } },
+    build: {
+      write: false,
+      target: BROWSERS,
+      modulePreload: false,
+      rolldownOptions: { input: join(SOURCE, "main.tsx"), output: { format: "iife" } },
+    },
+  })) as Rolldown.RolldownOutput;
+  const [{ code, moduleIds }] = output;
+  const licences = ["Concord's chat widget, under the Apache License 2.0.", ...licenceTexts(packageFolders(moduleIds))];
+  const script = `${code}\n/*!\n${licences.join("\n\n").replaceAll("*/", "* /")}\n*/\n`;
+  writeFileSync(join(folder, "widget.js"), script);
+  writeFileSync(join(folder, "widget.js.gz"), gzipSync(script, { level: 9 }));
+  return moduleIds;
+}
