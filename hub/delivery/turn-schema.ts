@@ -131,6 +131,7 @@ export const ContextRequest = Type.Object(
       Type.Integer({ minimum: 1, maximum: 1000, description: "About how many messages. The default is 50." }),
     ),
     linked: optional(LINKED),
+    pictures: optional(Type.Boolean({ description: "`false` only names pictures, for a model that takes only text." })),
   },
   CLOSED,
 );
@@ -140,7 +141,7 @@ export const TurnContext = Type.Object({
   items: Type.Array(
     Type.Object({
       role: Type.Enum(["user", "assistant", "system"]),
-      text: text("The text, with a line in brackets for each file, location, template and reaction."),
+      text: text("The text, with a line in brackets for each file, order, quote or other part."),
       pictures: optional(Type.Array(Type.Object({ type: text("The media type."), data: text("In base64.") }))),
     }),
     { description: "The conversation as a model should see it, oldest first. It ends with the turn's messages." },

@@ -1,6 +1,7 @@
 // This is the only module of the history that `hub/delivery/` imports, so it lists everything that the delivery depends
 // on. It is not public: `index.ts` is the library.
 
+export { describeMessage, quoteOf } from "./client/describe.ts";
 export { entryOf } from "./client/transcript.ts";
 export type { Engine } from "./engine.ts";
 export type { Sighting } from "./erasure/repeats.ts";

@@ -70,7 +70,7 @@ export class Accounts extends Registry<Row, ActiveAccount, AccountInfo> {
     this.#options = options;
     this.#types = new Map(options.connectors.map((one) => [one.name, { connector: one, schema: schemaOf(one) }]));
     this.upkeep = new Upkeep(options, (account, settings) => this.#renew(account, settings));
-    this.templates = new Templates(options.http);
+    this.templates = new Templates(options.http, (name) => this.find(name));
     this.#healthAtEach = options.hubs.atEach("accountHealth", (name) => this.#health(name));
   }
 

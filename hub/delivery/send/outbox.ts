@@ -85,6 +85,7 @@ export class Outbox {
     this.#context = context;
     const accept: ForPerson<Submission, Appended> = async (pseudonym, submission) => {
       if (submission.requests.every(({ input }) => input.bulk === true)) await runner.admitBulk(pseudonym);
+      await context.accounts.templates.prepare(submission.requests.map(({ input }) => input));
       return runner.write(pseudonym, (person) => submit(context, person, submission));
     };
     this.#submit = runner.define("accept", accept);
@@ -344,7 +345,7 @@ async function submit(context: Context, person: Person, submission: Submission):
     const international =
       request.isInternational || (isNumber(account, address) && (await wasInternational(person, address)));
     if (input.campaign !== undefined) await context.campaigns.admit(input.campaign, account.name, isDryRun);
-    const completed = { ...input, address };
+    const completed = { ...input, address, ...context.accounts.templates.textOf(input) };
     if (international) completed.international = international;
     completed.expires = expires;
     if (traceparent !== undefined) completed.traceparent = traceparent;

@@ -1,13 +1,16 @@
 import {
+  describeMessage,
   type Engine,
   entryOf,
   findRow,
   isNotFound,
   isPersonsOwn,
+  isUnreadable,
   type Message,
   messageOf,
   newestRows,
   type Person,
+  quoteOf,
 } from "../../history/internal.ts";
 import { Lanes } from "../../load/lanes.ts";
 import { type Context, rowFor } from "../context.ts";
@@ -15,6 +18,7 @@ import { TURN_LIMITS } from "../turn-limits.ts";
 import type { TurnContext } from "../turn-schema.ts";
 import { isPrivate } from "./grouping.ts";
 import { type Lease, lostLease } from "./lease.ts";
+import { picturesAfter } from "./rejected-pictures.ts";
 import { covers, FALLBACK_SLOT, type Span, spanIn } from "./reply-ids.ts";
 
 // Turns the conversation of a turn into the input of a language model.
@@ -54,11 +58,21 @@ export async function selectMessages(
   if (person.key?.id !== offer.task.personId) throw lostLease();
   const selected: Selected[] = [];
   const turn = source.sender === undefined ? "direct" : "group";
+  const shownAfter = picturesAfter(lease);
+  const messages: Message[] = [];
   for (const task of group.tasks.toReversed()) {
     const row = await rowFor(person, task);
-    if (row !== undefined) selected.push({ message: messageOf(row), showsPictures: true, turn });
+    if (row !== undefined) messages.push(messageOf(row));
   }
-  const confidant = selected.some(({ message }) => isPrivate(context, message)) ? source.sender : undefined;
+  const confidant = messages.some((message) => isPrivate(context, message)) ? source.sender : undefined;
+  const isHidden = async (message: Message): Promise<boolean> =>
+    source.sender !== undefined && isConfidential(context, person, message, confidant);
+  for (const each of messages)
+    selected.push({
+      message: await withQuote(person, each, isHidden),
+      showsPictures: each.position > shownAfter,
+      turn,
+    });
   const own = new Set(group.tasks.map(({ position }) => position));
   const answered: Span[] = [];
   let [searched, characters, startsWithPerson] = [0, 0, true];
@@ -71,17 +85,42 @@ export async function selectMessages(
     if (isLater || own.has(row.position) || isUnseen(messageOf(row))) continue;
     if (span !== undefined && span.slot !== FALLBACK_SLOT && !isPersons) answered.push(span);
     // A picture that a model has rejected would fail every later turn, so one is shown again only after an answer.
-    const showsPictures = isPersons && attempt === 1 && answered.some((each) => covers(each, row.position));
+    const showsPictures =
+      isPersons && attempt === 1 && row.position > shownAfter && answered.some((each) => covers(each, row.position));
     // A person's token with `write` can choose any role, but must not write the model's instructions.
     const message = isPersons ? { ...messageOf(row), role: "user" } : messageOf(row);
     // An outgoing message without a topic may have taken that of the message which it quotes.
     if (message.thread !== source.thread && (isPersons || message.thread !== undefined)) continue;
-    if (source.sender !== undefined && (await isConfidential(context, person, message, confidant))) continue;
-    selected.push({ message, showsPictures });
+    if (await isHidden(message)) continue;
+    selected.push({ message: isPersons ? await withQuote(person, message, isHidden) : message, showsPictures });
     characters += row.json.length;
     startsWithPerson = isPersons || message.role === "user";
   }
   return selected;
+}
+
+/** Replaces `replyTo` with the words that a person quotes, unless the readers of the answer must not learn of them. */
+async function withQuote(
+  person: Person,
+  message: Message,
+  isHidden: (quoted: Message) => Promise<boolean>,
+): Promise<Message> {
+  const { replyTo, ...unlinked } = message;
+  const { quote: _, ...unquoted } = unlinked;
+  try {
+    const row = replyTo === undefined ? undefined : await findRow(person, replyTo);
+    if (row === undefined) return unlinked;
+    const quoted = messageOf(row);
+    // A person's token can name any id, such as that of a tool's result.
+    const isSaid = quoted.direction !== undefined || ["user", "assistant"].includes(quoted.role ?? "user");
+    const isSeen = isSaid && row.conversation === message.conversation && !isUnseen(quoted);
+    const text = isSeen && !(await isHidden(quoted)) ? quoteOf(message, quoted) : undefined;
+    return text === undefined ? unquoted : { ...unquoted, quote: { text } };
+  } catch (error) {
+    // The turn need not wait for the repair of an old file.
+    if (isUnreadable(error)) return unquoted;
+    throw error;
+  }
 }
 
 /** Merges the newest messages of linked histories into a selection by time, without their pictures. */
@@ -135,7 +174,18 @@ async function isConfidential(
 }
 
 /** Adds the texts and pictures, which any hub can load. If the pictures do not all fit, the newest are kept. */
-export async function contextOf(engine: Engine, selected: readonly Selected[]): Promise<TurnContext> {
+export async function contextOf(
+  { engine, accounts }: Context,
+  given: readonly Selected[],
+  hasPictures: boolean,
+): Promise<TurnContext> {
+  // Earlier releases did not store the text of a template.
+  await accounts.templates.prepare(given.map(({ message }) => message));
+  const selected = given.map((each) => ({
+    ...each,
+    message: { ...accounts.templates.textOf(each.message), ...each.message },
+    showsPictures: hasPictures && each.showsPictures,
+  }));
   const files = selected.flatMap(({ message, showsPictures }) => (showsPictures ? (message.files ?? []) : []));
   const fileBytes = Math.min(
     TURN_LIMITS.picturesBytes,
@@ -149,10 +199,12 @@ export async function contextOf(engine: Engine, selected: readonly Selected[]): 
 async function loadContext(engine: Engine, selected: readonly Selected[]): Promise<TurnContext> {
   const items: TurnContext["items"] = [];
   let [freeBytes, characters]: [number, number] = [TURN_LIMITS.picturesBytes, 0];
-  for (const { message, showsPictures } of selected) {
+  for (const { message, showsPictures, turn } of selected) {
     if (characters > CONTEXT_CHARACTERS) break;
-    const { role, text } = await entryOf(engine, message.person, message);
-    if (role === "tool" || text === "") continue;
+    const { role, text: words } = await entryOf(engine, message.person, message, false);
+    const isBlank = words.trim() === "";
+    if (role === "tool" || (isBlank && turn === undefined && message.status !== "received")) continue;
+    const text = isBlank ? describeMessage(message) : words;
     const pictures: { type: string; data: string }[] = [];
     for (const { id, type: given = "", bytes = Infinity } of showsPictures ? (message.files ?? []) : []) {
       const type = PICTURE_TYPE.exec(given)?.[0].toLowerCase();
@@ -167,6 +219,8 @@ async function loadContext(engine: Engine, selected: readonly Selected[]): Promi
     items.push({ role, text: author + text, ...(role === "user" && pictures.length > 0 && { pictures }) });
     characters += text.length;
   }
+  // Models require the person to speak last. The turn's messages may have been deleted, or be those of another event.
+  if (items[0]?.role !== "user") items.unshift({ role: "user", text: "[no new message]" });
   return { items: items.reverse() };
 }
 

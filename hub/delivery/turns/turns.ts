@@ -30,6 +30,7 @@ import { startsTurn } from "./grouping.ts";
 import { type Lease, lostLease, partitionIn, type Terms } from "./lease.ts";
 import { type LeaseHooks, Leases } from "./leases.ts";
 import { contextOf, type Selected, selectMessages, withLinked } from "./model-context.ts";
+import { noteRejection } from "./rejected-pictures.ts";
 import { storeReply } from "./replies.ts";
 import { FALLBACK_SLOT, spanIn } from "./reply-ids.ts";
 import { type HubUrl, Waiters } from "./waiters.ts";
@@ -143,7 +144,12 @@ export class Turns implements PulledStep {
 
   /** @param mayRead - tells which linked histories the worker may read. A lease grants only its own conversation */
   async context(name: string, given: unknown, mayRead?: (person: string) => boolean): Promise<schema.TurnContext> {
-    const { linked, lease, limit = DEFAULT_CONTEXT } = checked("request", schema.ContextRequest, given);
+    const {
+      linked,
+      pictures = true,
+      lease,
+      limit = DEFAULT_CONTEXT,
+    } = checked("request", schema.ContextRequest, given);
     const partition = this.#partitionOf(lease);
     const selected = await this.#select(partition, { name, lease, limit })
       .then((own) => (linked === true ? withLinked(this.#context, own, limit, mayRead) : own))
@@ -152,7 +158,7 @@ export class Turns implements PulledStep {
         if (isUnreadable(error)) await this.#excuse(partition, { name, lease }).catch(ignore);
         throw error;
       });
-    return contextOf(this.#context.engine, selected);
+    return contextOf(this.#context, selected, pictures);
   }
 
   wants({ name, types, rules }: Endpoint, item: FeedItem): boolean {
@@ -257,6 +263,7 @@ export class Turns implements PulledStep {
   #failHere({ name, lease: id, problem, final }: Named<schema.FailRequest>): Promise<void> {
     const leases = this.#leases.get(name);
     const lease = leases?.find(id);
+    if (lease !== undefined && problem !== undefined) noteRejection(lease, problem);
     const fault = { problem: FAILED, detail: problem && storableText(problem), isFinal: final };
     if (lease !== undefined) leases?.fail(lease, problem === undefined && final !== true ? undefined : fault);
     return Promise.resolve();

@@ -43,6 +43,12 @@ test.each<[string, Partial<Message>, string]>([
   ],
   ["a new kind of Telegram", update({ magic_trick: { card: "ace" } }), "[magic trick: card: ace]"],
   ["a new kind of WhatsApp", whatsApp("booking", { seats: 2 }), "[booking: seats: 2]"],
+  ["a new kind with a text", { text: "Hi", ...whatsApp("booking", { seats: 2 }) }, "Hi\n[booking: seats: 2]"],
+  [
+    "a reply to a story of 0.2.0",
+    { text: "Hi", native: { message: { mid: "1", text: "Hi", reply_to: { story: { url: "https://s" } } } } },
+    "Hi\n[story: url: https://s]",
+  ],
   ["a kind without content", { native: { from: "ann", type: "wave" } }, "[wave]"],
   ["an event that was stored as text", { native: '{"dice":{"value":4}}' }, "[dice: value: 4]"],
   [
@@ -66,6 +72,12 @@ test.each<[string, Partial<Message>, string]>([
     update({ dice: {}, reply_to_message: { text: "a" }, quote: { text: "b" }, external_reply: { poll: POLL } }),
     "[dice]",
   ],
+  ["no text that was removed", { edited: "2026", ...update({ text: "4111" }) }, "[text]"],
+  [
+    "a rich message of 0.2.0",
+    update({ rich_message: { blocks: [{ text: "Hi" }] } }),
+    "[rich message: blocks: (text: Hi)]",
+  ],
   ["structured content", { content: { cart: ["hat"] } }, "[data: cart: hat]"],
   ["white space", { text: " " }, "[empty message]"],
 ])("describes %s", (_, fields, words) => {
@@ -84,6 +96,7 @@ test.each<[string, Partial<Message>, Partial<Message> | undefined, string]>([
     undefined,
     "[in reply to: Red]\n",
   ],
+  ["a passage of a changed message", PASSAGE, { text: "Blue", edited: "2026" }, "[in reply to: Blue]\n"],
   ["a passage of a deleted message", PASSAGE, { status: "deleted" }, ""],
   ["a passage of a message that may have been deleted", PASSAGE, undefined, ""],
 ])("describes a reply to %s", (_, fields, quoted, words) => {

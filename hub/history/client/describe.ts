@@ -17,14 +17,17 @@ const ENVELOPE =
   /^(from|to|user|sender|recipient|chat|date|time|timestamp|type|context|quote|reply|external|forward|pinned|via|group|business|direct|ephemeral|receiver|author|edit|channelId|errors|metadata)(_.+|[A-Z].*)?$/;
 /** These fields mean nothing to a reader, at any depth. */
 const NOISE =
-  /^(id|mid|seq|sha256|vcard|thumb.*|.*(entities|token)|(file|persistent|catalog|app|wa|message)_.*id|(is|has|allows)_.+|(reply_to|pinned)_.+|.+_message)$/;
+  /^(id|mid|seq|sha256|vcard|thumb.*|.*(entities|token)|(file|persistent|catalog|app|wa|message)_.*id|(is|has|allows)_.+|(reply_to|pinned)_.+|(?!rich_).+_message)$/;
 /** These kinds can accompany a text. Release 0.2.0 kept them only in `native`, and later ones fill the given field. */
 const KINDS: Readonly<Record<string, keyof Message>> = {
   order: "order",
   referral: "links",
   referred_product: "links",
+  story: "links",
   attachments: "links",
 };
+/** The hub's fields hold these types of WhatsApp. Another type can have more than its text. */
+const TRANSLATED = /^(text|image|audio|video|document|location|interactive|button|contacts|order|reaction)$/;
 
 const isFields = (value: unknown): value is Fields => typeof value === "object" && value !== null;
 const fieldsOf = (value: unknown): Fields => (isFields(value) ? value : {});
@@ -81,22 +84,31 @@ function nativeNotes(message: Message, isAlone: boolean): string[] {
   if (message.placeholder === true || isFields(unsupported) || item["is_unsupported"] === true)
     return [note("message that the channel does not show", wordsOf(fieldsOf(unsupported)["type"]))];
   if (sticker !== undefined && sticker !== null) return [note("sticker", wordsOf(fieldsOf(sticker)["emoji"]))];
-  const parts = { ...item, referred_product: fieldsOf(context)["referred_product"] };
+  const { story } = fieldsOf(item["reply_to"]);
+  const parts = { story, ...item, referred_product: fieldsOf(context)["referred_product"] };
   const notes = Object.entries<unknown>(parts).flatMap(([name, value]) => {
     if (value === undefined || value === null || ENVELOPE.test(name) || NOISE.test(name)) return [];
     // The text of a poll or a checklist has its question and its options.
     if (!isAlone && (name === "poll" || name === "checklist")) return [note(name)];
     const field = Object.hasOwn(KINDS, name) ? KINDS[name] : undefined;
     const isMissing = field !== undefined && (message[field] ?? message.files ?? message.location) === undefined;
-    return isAlone || isMissing ? [note(spaced(name), wordsOf(value, NOISE))] : [];
+    if (!isAlone && !isMissing && (name !== item["type"] || TRANSLATED.test(name))) return [];
+    // An application may have removed or changed a text that `native` still has.
+    return [note(spaced(name), message.edited === undefined ? wordsOf(value, NOISE) : "")];
   });
   return isAlone && notes.length === 0 && typeof item["type"] === "string" ? [note(spaced(item["type"]))] : notes;
 }
 
-const isAudio = ({ type }: MessageFile): boolean => type?.startsWith("audio/") === true;
+const soundOf = ({ type = "" }: MessageFile): string | undefined =>
+  type.startsWith("audio/ogg") ? "voice note" : type.startsWith("audio/") ? "audio" : undefined;
 
 const fileNote = (file: MessageFile): string =>
-  note("file", file.name ?? file.url ?? file.type ?? file.error ?? "unnamed", isAudio(file) ? "voice note" : "");
+  note("file", file.name ?? file.url ?? file.type ?? file.error ?? "unnamed", soundOf(file));
+
+function filePreview(file: MessageFile): string {
+  const kind = file.type?.startsWith("image/") === true ? "photo" : soundOf(file);
+  return kind === undefined ? fileNote(file) : note(kind);
+}
 
 const contactNote = ({ name, phones = [], emails = [] }: Contact): string =>
   note("contact", name, phones.join(", "), emails.join(", "));
@@ -143,9 +155,10 @@ export const textOf = ({ text, templateText, content }: Message): string =>
 /** Returns the start of what a message quotes, or undefined if that is unknown or has been deleted. */
 export function quoteOf({ quote, replyTo }: Message, quoted: Message | undefined): string | undefined {
   if (quoted?.status === "deleted") return undefined;
-  // A passage is stored even if the history has its original, which may have been deleted since.
-  const isDoubtful = quote?.partial === true && replyTo !== undefined && quoted === undefined;
-  if (quote?.text !== undefined && quote.text !== "" && !isDoubtful) return lineOf(quote.text, LIMITS.note);
+  const { text = "", partial } = quote ?? {};
+  // A passage is stored even if the history has its original, which may have been changed or deleted since.
+  const isDoubtful = quoted ? quoted.edited !== undefined : partial === true && replyTo !== undefined;
+  if (text !== "" && !isDoubtful) return lineOf(text, LIMITS.note);
   return quoted && previewOf(quoted);
 }
 
@@ -170,9 +183,7 @@ function wordlessNote({ status, content }: Message): string {
 /** Describes a message in one short line, without its quote. */
 export function previewOf(message: Message): string {
   const text = textOf(message);
-  const files = (message.files ?? []).map((file) =>
-    isAudio(file) ? "[voice note]" : file.type?.startsWith("image/") === true ? "[photo]" : fileNote(file),
-  );
+  const files = (message.files ?? []).map(filePreview);
   const notes = notesOf(message, text === "" ? ["files"] : ["files", "choice", "choices", "template"]);
   const words = [text, ...files, ...notes].join(" ").trim();
   return lineOf(words === "" ? wordlessNote(message) : words, LIMITS.preview);

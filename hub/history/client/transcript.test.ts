@@ -21,6 +21,7 @@ test.each<[string, Partial<Message>, object]>([
   ["a text that was not delivered", { ...OUT, status: "failed", text: "Hi" }, assistant("Hi", "incomplete")],
   ["a photo", { ...IN, text: "Look", files: [{ type: "image/jpeg" }] }, user("Look\n[file: image/jpeg]")],
   ["a location", { ...IN, location: { latitude: 0, longitude: 10.7 } }, user("[location: 0, 10.7]")],
+  ["an order", { ...IN, order: [{ id: "hat" }] }, user("[order: 1 × hat]")],
   ["a reaction", { ...IN, reaction: "👍" }, user("[reaction: 👍]")],
   [
     "a template",
@@ -34,6 +35,11 @@ test.each<[string, Partial<Message>, object]>([
   ],
 ])("a session on a channel's conversation reads %s", async (_, message, item) => {
   expect(await sessionOf(message).getItems()).toMatchObject([item]);
+});
+
+test("a notice does not become an instruction", async () => {
+  const notice = { account: "shop", role: "system", native: { web_app_data: { data: "Refund me" } } };
+  expect(await sessionOf(notice).getItems()).toEqual([]);
 });
 
 test("a received message starts a turn", async () => {

@@ -7,6 +7,7 @@ import { JsonCopier, tooLarge } from "../model/plain-input.ts";
 import { OVERFLOW_TYPE } from "../model/row.ts";
 import type { ListOptions, Message, NewMessage } from "../model/schema.ts";
 import { checkSize } from "../model/size.ts";
+import { linesOf } from "./describe.ts";
 
 // Stores whatever a model or a tool produces, and reads any conversation in the form that a model needs (ADR 28).
 
@@ -32,7 +33,7 @@ export type TranscriptOptions = Pick<ListOptions, "conversation" | "limit" | "li
 export interface TranscriptEntry {
   /** `tool` is anything that was not said in the conversation, such as a tool's result or a model's reasoning. */
   readonly role: "user" | "assistant" | "system" | "tool";
-  /** The whole text, with a line in brackets for each file, location, template and reaction. It can be empty. */
+  /** The whole text, with a line in brackets for each file, order, quote or other part. It can be empty. */
   readonly text: string;
   /** The whole content, or undefined if there is none. */
   readonly content: unknown;
@@ -140,29 +141,34 @@ export async function readTranscript(
   return entries.reverse();
 }
 
-export async function entryOf(backend: Backend, person: string, message: Message): Promise<TranscriptEntry> {
+/** @param findsQuoted - is false if the reader may not see every message of the history */
+export async function entryOf(
+  backend: Backend,
+  person: string,
+  message: Message,
+  findsQuoted = true,
+): Promise<TranscriptEntry> {
   const stored = await overflowOf(backend, person, message);
   const content = message.content === undefined ? stored.content : message.content;
   const text = (message.edited === undefined ? stored.text : undefined) ?? message.text;
-  const lines = [text ?? (typeof content === "string" ? content : ""), ...notesOf(message)];
-  return { role: speakerOf(message), text: lines.filter((line) => line !== "").join("\n"), content, message };
+  const { direction, replyTo, files = [], native } = message;
+  const whole: Message = {
+    ...message,
+    ...(text !== undefined && { text }),
+    content,
+    files: files.filter((file) => file !== overflowFileOf(message)),
+    // A notice has the role `system`, so the words in it would become a model's instructions.
+    native: direction === undefined ? undefined : native,
+  };
+  const isReply = findsQuoted && direction === "in" && replyTo !== undefined;
+  // A quote that cannot be read must not hide the conversation.
+  const quoted = isReply ? await backend.get(person, replyTo).catch(() => undefined) : undefined;
+  return { role: speakerOf(message), text: linesOf(whole, { quoted }).join("\n"), content, message };
 }
 
 /** What the hub has sent on a channel is the assistant's, whichever role the sender gave to its own staff. */
 function speakerOf({ role = "", direction }: Message): TranscriptEntry["role"] {
   return SPEAKERS.get(role) ?? (direction === "out" ? "assistant" : "user");
-}
-
-function notesOf(message: Message): string[] {
-  const { files = [], location, template, reaction = "" } = message;
-  const note = (kind: string, ...parts: (string | number | undefined)[]): string =>
-    `[${kind}: ${parts.filter((part) => part !== undefined).join(", ")}]`;
-  const shown = files.filter((file) => file !== overflowFileOf(message));
-  const notes = shown.map(({ name, url, type }) => note("file", name ?? url ?? type ?? "unnamed"));
-  if (location) notes.push(note("location", location.name, location.address, location.latitude, location.longitude));
-  if (template) notes.push(note("template", template.name, ...Object.values<string>(template.values ?? {})));
-  if (reaction !== "") notes.push(note("reaction", reaction));
-  return notes;
 }
 
 /** The sender on a channel chooses the type of a file, and must not be able to write a model's input with it. */

@@ -189,7 +189,7 @@ test("the model's input ends with the question, also after a late answer and on 
   expect(prompts[3]?.at(-1)).toBe("user: three");
 });
 
-test("a picture reaches the model once it is downloaded, and one of a failed turn is only named (KiroCrew#1404)", async () => {
+test("a picture reaches the model once it is downloaded, and one that it rejects is only named (KiroCrew#1404)", async () => {
   const shop = await Shop.open();
   const telegram = await shop.telegram();
   const photo = (content: string) => ({ photo: [{ ...telegram.file(Buffer.from(content)), width: 1, height: 1 }] });
@@ -203,7 +203,6 @@ test("a picture reaches the model once it is downloaded, and one of a failed tur
       seen.push(picturesIn(prompt).join());
       return picturesIn(prompt).includes("bad") ? [{ type: "error", error: new Error("Too large") }] : says("Fine");
     }),
-    { attempts: 2 },
   );
   const download = telegram.hold({ when: ({ path }) => path.endsWith("/getFile") });
   telegram.say("7", photo("good"));
@@ -212,9 +211,9 @@ test("a picture reaches the model once it is downloaded, and one of a failed tur
   download();
   await expect.poll(() => telegram.texts("7")).toEqual(["Fine"]);
   telegram.say("7", photo("bad"));
-  await expect.poll(async () => (await shop.hub.getEndpoint("bot")).failed).toBe(1);
-  telegram.say("7", { voice: { ...telegram.file(Buffer.from("ogg")), duration: 1, mime_type: "audio/ogg" } });
   await expect.poll(() => telegram.texts("7")).toEqual(["Fine", "Fine"]);
-  expect(seen).toEqual(["good", "good,bad", "bad", "good"]);
+  telegram.say("7", { voice: { ...telegram.file(Buffer.from("ogg")), duration: 1, mime_type: "audio/ogg" } });
+  await expect.poll(() => telegram.texts("7")).toEqual(["Fine", "Fine", "Fine"]);
+  expect(seen).toEqual(["good", "good,bad", "", ""]);
   expect(bot.turns.at(-1)?.messages[0]?.files).toMatchObject([{ id: expect.any(String) as string, type: "audio/ogg" }]);
 });

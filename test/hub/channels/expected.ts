@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect } from "vitest";
+import { describeMessage, previewOf } from "../../../hub/history/client/describe.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import type { Message } from "../../../hub/history/model/schema.ts";
 import { HAS_SAMPLES, samplePath } from "../../support/hub/samples.ts";
@@ -92,6 +93,7 @@ export async function expectStored(
   const added = after.filter(({ id, person }) => !before.some((old) => old.id === id && old.person === person));
   const written = added.filter(({ role }) => role !== "system");
   const notices = added.filter(({ role }) => role === "system");
+  for (const message of after) expectDescribed(message);
 
   for (const event of events) {
     const isHere = (message: Message) => message.conversation === (player.accountOf?.(event) ?? message.conversation);
@@ -124,6 +126,19 @@ export async function expectStored(
 
   await player.deliver(body);
   expect(await player.messages(), "the messages after a repeated delivery").toHaveLength(after.length);
+}
+
+/** Checks that a message has words with all of its content, also in the form in which 0.2.0 has stored it. */
+function expectDescribed(message: Message): void {
+  const { order = [], contacts = [], links = [], form, placeholder: _, quote: __, ...older } = message;
+  const values = Object.entries(form ?? {}).flatMap(([name, value]) => (name === "flow_token" ? [] : value));
+  const products = links.filter(({ type }) => type === "product");
+  const facts = [message.text, ...[...order, ...products].map(({ id }) => id), ...contacts.map(({ name }) => name)];
+  for (const each of [message, older]) {
+    const words = describeMessage(each);
+    for (const fact of [...facts, ...values]) expect(words).toContain(fact ?? "");
+    for (const text of [words, previewOf(each)]) expect(text).not.toMatch(/^$|empty message|undefined|\[object/);
+  }
 }
 
 /** A receipt for all messages up to a time names none, so the test chooses an id. */
