@@ -40,7 +40,9 @@ function columnsOf({ types, parse }: Table, lines: readonly string[]): ColumnSou
   return Object.entries(types).map(([name, sqlType]) => {
     const [type, convert] = CONVERSIONS[sqlType] ?? AS_JSON;
     const data = rows.map(({ [name]: value = null }) => (value === null ? null : convert(value as never)));
-    return { name, type, data, nullable: true, statistics: type !== "STRING", offsetIndex: false };
+    // fastparquet cannot read run-length encoded booleans that have nulls among them.
+    const encoding = type === "BOOLEAN" && ({ encoding: "PLAIN" } as const);
+    return { name, type, data, nullable: true, statistics: type !== "STRING", offsetIndex: false, ...encoding };
   });
 }
 

@@ -17,8 +17,9 @@ export interface Encoding {
 }
 
 const OPAQUE = { statistics: false, offsetIndex: false, encoding: "PLAIN", codec: "UNCOMPRESSED" } as const;
-const DELTAS = { encoding: "DELTA_BINARY_PACKED" } as const;
 const ZSTD = { codec: "ZSTD" } as const;
+/** Delta encoding is slightly smaller, but fastparquet misreads it without an error. */
+const INTEGERS = { ...ZSTD, encoding: "PLAIN" } as const;
 /** Ids and origins are mostly random, so their statistics never let an engine skip a row group. */
 const RANDOM = { ...ZSTD, encoding: "PLAIN", statistics: false } as const;
 
@@ -26,9 +27,9 @@ const RANDOM = { ...ZSTD, encoding: "PLAIN", statistics: false } as const;
 const COMPACT: Readonly<Record<string, Partial<ColumnSource>>> = {
   id: RANDOM,
   conversation: ZSTD,
-  position: DELTAS,
-  changed: DELTAS,
-  time: DELTAS,
+  position: INTEGERS,
+  changed: INTEGERS,
+  time: INTEGERS,
   metadata: ZSTD,
   sender: ZSTD,
   text: ZSTD,
@@ -39,11 +40,14 @@ const COMPACT: Readonly<Record<string, Partial<ColumnSource>>> = {
 
 /** A call to zstd takes longer than the rest of a small column's encoding, so short columns stay uncompressed. */
 const COMPRESSED_CHARACTERS_MIN = 512;
+/** Integers compress so well that they count for more than their 8 bytes. */
+const INTEGER_CHARACTERS = 32;
 
 function compact(column: ColumnSource): ColumnSource {
   let characters = 0;
+  const otherLength = column.type === "JSON" ? COMPRESSED_CHARACTERS_MIN : INTEGER_CHARACTERS;
   const lengthOf = (value: unknown): number =>
-    typeof value === "string" ? value.length : value === null ? 0 : COMPRESSED_CHARACTERS_MIN;
+    typeof value === "string" ? value.length : value === null ? 0 : otherLength;
   const isLong = column.data.some((value) => (characters += lengthOf(value)) >= COMPRESSED_CHARACTERS_MIN);
   return { ...column, ...COMPACT[column.name], ...(!isLong && { codec: "UNCOMPRESSED" }) };
 }

@@ -35,6 +35,14 @@ async function read(file: Uint8Array, name = NAME): Promise<Row[]> {
   });
 }
 
+test("no column has delta encoding, which fastparquet misreads", () => {
+  const rows = Array.from({ length: 100 }, (_, at) => rowOf(message(at + 1), undefined));
+  const { metadata } = new ParquetFile(encodeFile(NAME, rows, { key, format: 2, isEncrypted: true }), NAME, key);
+  const encodings = metadata.row_groups.flatMap(({ columns }) => columns.flatMap((each) => each.meta_data!.encodings));
+  expect(encodings).toContain("PLAIN");
+  expect(encodings).not.toContain("DELTA_BINARY_PACKED");
+});
+
 const UNUSUAL: readonly object[] = [
   {},
   { text: "", sender: "" },
