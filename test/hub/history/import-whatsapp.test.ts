@@ -45,6 +45,9 @@ test.each([
   "[R5/06/20 15:04:00] ",
   "[令和5年6月20日 午後3:04:00] ",
   "[6/20/5 R, 3:04:00 PM] ",
+  "[6/20/R5, 15:04:00] ",
+  "[20.06.R 5, 15:04:00] ",
+  "[Reiwa 5-06-20 15:04:00] ",
   "[民國112/6/20 下午3:04:00] ",
   "۱۴۰۲/۳/۳۰،\u200f ۱۵:۰۴ - ",
   "[3/30/1402 AP, 3:04:00 PM] ",
@@ -289,4 +292,24 @@ test("a forwarded export is an attachment in any language, and other files are c
     "application/pdf",
     undefined,
   ]);
+});
+
+test.each([
+  ["Bob added you to a group in the community: Parents", true],
+  ["Te uniste a un grupo mediante invitación en la comunidad: Padres", true],
+  ["Bob from the community: Hello", false],
+  ["Ann who lives on the second floor: Hello", false],
+])("%j is a notice: %s", async (body, isNotice) => {
+  const ann = person();
+  await ann.import(chat(`10:00 - ${body}`));
+  const [{ role, sender, text } = {}] = await ann.messages();
+  const [name, rest] = body.split(": ");
+  expect([role, sender, text]).toEqual(isNotice ? ["notice", undefined, body] : [undefined, name, rest]);
+});
+
+test("a community's notice keeps the id and the chat that it had as a message", async () => {
+  const [ann, body] = [person(), "Bob added you to a group in the community: Parents"];
+  await ann.import(`[13/01/2024, 10:00:00] ${body}\n[13/01/2024, 10:01:00] Bob: Hi`);
+  expect(await ann.messages()).toMatchObject([{ text: "Parents" }, { text: "Hi" }]);
+  expect(await ann.import(chat(`10:00 - ${body}`, "10:01 - Bob: Hi"))).toMatchObject({ added: 0, known: 2 });
 });

@@ -69,7 +69,9 @@ const hoursInAnyLanguage: HoursOf = (word) => {
   return rarePeriods.get(word) ?? [];
 };
 
-const JAPANESE_ERA = /^(R|H|令和|平成) ?(\d\d?|元)(?=[./年-])|(?<=\d[./-] ?)(\d\d?) (R|H|Reiwa|Heisei)(?=[, ])/u;
+/** The year is the first or the last number of a date, and its era stands before or after it. */
+const JAPANESE_ERA =
+  /(?<=^|[./-] ?\d\d?[./-] ?)(R|H|令和|平成|Reiwa|Heisei) ?(\d\d?|元)(?=[.,/年 -])|(?<=\d[./-] ?)(\d\d?) (R|H|Reiwa|Heisei)(?=[, ])/u;
 const WORD = String.raw`[\p{L}\p{M}][\p{L}\p{M}.]{0,11}`;
 const DATE = String.raw`\d{1,4}[./-] ?\d\d?[./-] ?`;
 /** An era may be written before the date, before its last number, or after it. */

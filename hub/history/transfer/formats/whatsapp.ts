@@ -8,7 +8,13 @@ export interface Entry extends Media {
   readonly sender: string | undefined;
   readonly text: string;
   readonly isNotice: boolean;
+  /** The whole text of a notice that only looks like a message. Its id stays that of the message, as in the releases. */
+  readonly notice?: string;
 }
+
+/** On Android, the notices of a community have a colon before its name, so their first half looks like a sender. */
+const COMMUNITY = /comm?uni(?:ty|dad|tà|tat|té)|communauté|komunit|topluluk|сообществ|społeczno/iu;
+const SENTENCE_WORDS = 6;
 
 export function entryOf(
   { header, body }: Block,
@@ -18,6 +24,8 @@ export function entryOf(
   const { sender, text } = splitBody(body, senders);
   if (sender === undefined) return { sender, text, isNotice: true, isMedia: false, names: [], caption: text };
   const media = mediaOf(text, hasFile);
+  if (header?.end === "-" && sender.split(" ").length >= SENTENCE_WORDS && COMMUNITY.test(sender))
+    return { sender, text, isNotice: false, notice: body, ...media };
   // An iPhone writes notices under a name, after U+200E. So it does with media, places and polls, which people send.
   const isSent = header?.isMarked === true || media.names.length > 0 || /:\/\/|\n.|<.*>/.test(text);
   return { sender, text, isNotice: header?.end !== "-" && text.startsWith("\u200e") && !isSent, ...media };
@@ -56,7 +64,8 @@ export interface Placement {
 }
 
 export function draftOf(entry: Entry, { where, id, conversation, wallClock, zone }: Placement): Item {
-  const text = textOf(entry.text.replace(/^\u200e+/, "").trimEnd());
+  const { notice } = entry;
+  const text = textOf((notice ?? entry.text).replace(/^\u200e+/, "").trimEnd());
   return {
     where,
     paths: entry.names,
@@ -65,8 +74,8 @@ export function draftOf(entry: Entry, { where, id, conversation, wallClock, zone
       id,
       conversation,
       time: isoOf(zone?.(wallClock) ?? wallClock),
-      role: entry.isNotice ? "notice" : undefined,
-      sender: entry.sender,
+      role: entry.isNotice || notice !== undefined ? "notice" : undefined,
+      sender: notice === undefined ? entry.sender : undefined,
       text,
       // An empty message, such as a photo that could be viewed once, needs a field to be stored.
       content: text === undefined ? { empty: true } : undefined,
