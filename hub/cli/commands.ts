@@ -11,7 +11,8 @@ import { DATE_ORDERS } from "../history/transfer/formats/whatsapp-time.ts";
 import type { ImportOptions } from "../history/transfer/import.ts";
 import { type AllFlags, exportAllTo, partialOf, sqlAll, subjectOf, withAllOptions } from "./across/commands.ts";
 import { clientCommand, type ClientFlags, connectOptions, withHub } from "./client.ts";
-import { formatErasure, formatMatches, formatReport, formatResult, oneLine, warnOfMissing } from "./format.ts";
+import { printResult, withCsvOutput } from "./csv.ts";
+import { formatErasure, formatMatches, formatReport, oneLine } from "./format.ts";
 import { quoted, registerLinks } from "./links.ts";
 import { option, switchOption, TEXT } from "./options.ts";
 
@@ -43,7 +44,8 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
   const linked = (): Option =>
     switchOption("--linked", "also follow the unconfirmed links that the hub has made").conflicts("alone");
   registerLinks(hub, io);
-  withAllOptions(command("sql [person] [sql]", "run one SELECT over the messages of a person, or of all people"))
+  const query = command("sql [person] [sql]", "run one SELECT over the messages of a person, or of all people");
+  withAllOptions(withCsvOutput(query))
     .addOption(switchOption("--linked", "include the histories that are linked to this one"))
     .addOption(partial())
     .action(async (first: Argument, second: Argument, flags: AllFlags & { readonly linked?: boolean }) => {
@@ -56,8 +58,7 @@ export function registerCommands(hub: Command, io: StreamingIo): void {
         ...(flags.linked === true && { linked: true }),
         ...partialOf(flags),
       });
-      print(io, flags.output, result, () => formatResult(result));
-      warnOfMissing(io, result);
+      await printResult(io, result, flags);
     });
   command("export [person] [path]", "save a person's messages and attachments, decrypted, in a ZIP file")
     .addOption(alone())

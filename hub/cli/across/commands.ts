@@ -4,7 +4,8 @@ import { durationMs } from "../../../common/text/units.ts";
 import { print } from "../../../node/cli/output.ts";
 import type { StreamingIo } from "../../../node/cli/program.ts";
 import { type ClientFlags, withHub } from "../client.ts";
-import { formatResult, warnOfMissing } from "../format.ts";
+import { printResult } from "../csv.ts";
+import { warnOfMissing } from "../format.ts";
 import { option, type Parser, switchOption } from "../options.ts";
 import type { ExportReport } from "./export-all.ts";
 
@@ -52,8 +53,7 @@ export function subjectOf(
 export async function sqlAll(sql: string, flags: AllFlags, io: StreamingIo): Promise<void> {
   const options = { since: flags.since, until: flags.until, ...partialOf(flags) };
   const result = await withHub(flags, (hub) => hub.sqlAll(sql, undefined, options));
-  print(io, flags.output, result, () => formatResult(result));
-  warnOfMissing(io, result);
+  await printResult(io, result, flags);
 }
 
 export async function exportAllTo(folder: string, flags: AllFlags, io: StreamingIo): Promise<void> {

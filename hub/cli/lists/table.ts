@@ -3,6 +3,7 @@ import { createReadStream } from "node:fs";
 import { CsvError, type Options, parse } from "csv-parse/sync";
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { decodeText, encodingOf } from "../../../common/text/file-text.ts";
+import { needsApostrophe } from "../csv.ts";
 
 // Reads a CSV file as spreadsheets save it.
 
@@ -58,7 +59,7 @@ const unwrapped = (cell: string): string =>
   cell
     .trim()
     .replace(/^="([^"]*)"$/, "$1")
-    .replace(/^['’](?=[-+=@(\d])/, "");
+    .replace(/^['’](.*)/s, (whole, rest: string) => (/^[(\d]/.test(rest) || needsApostrophe(rest) ? rest : whole));
 
 /** Passes on the rows that are not empty. */
 function eachRow(text: string, delimiter: string, visit: (row: Row) => void, options: Options = {}): void {

@@ -101,3 +101,27 @@ test("the export is audited without names", async () => {
   await expect.poll(audit).toMatch(/"exportMessages".*"people":3/);
   expect(audit()).not.toContain(ANN);
 });
+
+test("the queries of the manual count the web chat, and a result can be CSV", async () => {
+  const messages = [
+    { role: "user", text: "=refund()" },
+    { role: "assistant", text: "No refund" },
+  ].map((message) => ({ ...message, conversation: "support" }));
+  const median = async (): Promise<unknown> => (await ask(manual("median("), "--since=7d"))[0]?.["answered"];
+  const answered = Number(await median());
+  await shop.root("POST /v1/people/visitor/messages", { messages });
+  expect(await median()).toBe(answered + 1);
+  expect(await ask(manual("%refund%"), "--since=7d")).toContainEqual({
+    person: "visitor",
+    displayName: null,
+    mentions: 1,
+  });
+  expect(await ask(manual("as conversations"))).toContainEqual(
+    expect.objectContaining({ channel: "support", conversations: 1 }),
+  );
+  const sql = "select text, 1 as n from messages where conversation = 'support' and role = 'user'";
+  for (const subject of ["--all", "visitor"])
+    expect((await shop.command("sql", subject, sql, "-ocsv", "--delimiter=;")).out).toBe(
+      `\xef\xbb\xbf"text";"n"\r\n"'=refund()";1\r\n`,
+    );
+});
