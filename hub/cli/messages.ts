@@ -13,12 +13,14 @@ import { formatEvent, formatOutcome, oneLine } from "./format.ts";
 import type { Pattern } from "./lists/recipients.ts";
 import type { ListFlags } from "./lists/send-list.ts";
 import { integer, option, type Parser, repeatable, switchOption, TEXT } from "./options.ts";
-import { type TemplateFlags, templateOf } from "./templates.ts";
+import { confirmSend, warningsOfTime } from "./send-warnings.ts";
+import { fittedTemplate, type TemplateFlags, templateOf } from "./templates.ts";
 
 interface SendFlags extends ListFlags, TemplateFlags {
   readonly csv?: string;
   readonly at?: string;
   readonly campaign?: string;
+  readonly transactional?: boolean;
   readonly file?: readonly string[];
   readonly person?: string;
   readonly choice?: readonly string[];
@@ -70,8 +72,10 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
     .addOption(option("--language <code>", "the template's language, such as en_US", TEXT))
     .addOption(repeatable("--value <[name=]text>", "a value for the template's body", TEXT))
     .addOption(option("--header <[name=]text>", "the value for the template's header", TEXT))
+    .addOption(repeatable("--button <text>", "the value for the template's next link or code button", TEXT))
     .addOption(option("--at <time>", "when to send, with a time zone, such as 2027-03-01T09:00:00+01:00", TEXT))
     .addOption(option("--campaign <name>", "add the message to a campaign", TEXT))
+    .addOption(switchOption("--transactional", "not marketing: also send to those who have only switched off offers"))
     .addOption(
       option("--csv <path>", "send to each row of a file, instead of <to>; {{name}} is that column", TEXT).conflicts([
         "person",
@@ -81,11 +85,13 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
       ]),
     )
     .addOption(option("--column <name>", "the list's column of recipients", TEXT))
+    .addOption(repeatable("--name-column <name>", "a column of the list with names for the directory", TEXT))
     .addOption(option("--country <code>", "the country of the list's national numbers, such as DE", TEXT))
     .addOption(option("--encoding <name>", "the list's encoding, if it is neither Unicode nor Windows-1252", ENCODING))
     .addOption(option("--type <type>", "the account's type, for a list with a token that may only send", TEXT))
     .addOption(switchOption("--skip-invalid", "send to the valid rows of a list that has invalid ones"))
     .addOption(switchOption("--dry-run", "check the list, and send nothing"))
+    .addOption(switchOption("-y, --yes", "after a warning, send without asking at a terminal"))
     .addHelpText(
       "after",
       examples(
@@ -109,10 +115,13 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
         return;
       }
       if (to === undefined) throw usageError("The recipient is missing. Pass an address after the account, or --csv");
-      if (flags.dryRun === true || (flags.country ?? flags.column) !== undefined)
-        throw usageError("--dry-run, --country and --column apply to a list. Pass --csv, or remove them");
+      if (flags.dryRun === true || (flags.country ?? flags.column ?? flags.nameColumn) !== undefined)
+        throw usageError("--dry-run, --country and the columns apply to a list. Pass --csv, or remove them");
+      const request = { ...contentOf(account, text, flags), to };
+      await confirmSend(warningsOfTime(flags.at), flags, io);
       await withHub(flags, async (at) => {
-        const accepted = await send(at, { ...contentOf(account, text, flags), to }, flags);
+        if (request.template) request.template = await fittedTemplate(at, account, request.template);
+        const accepted = await send(at, request, flags);
         const message = flags.wait === true ? await outcomeOf(at, accepted, io.interrupted()) : accepted;
         print(io, flags.output, message, () => formatOutcome(message));
         if (message.status === "failed") setStatus(1);
@@ -138,7 +147,8 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
 function contentOf(account: string, text: string | undefined, flags: SendFlags): Pattern {
   const { choice, replyTo, format, split, at: sendAt, campaign } = flags;
   const choices = choice?.map((each) => ({ id: each.replace(/=.*/s, ""), text: each.replace(/^.*?=/s, "") }));
-  return { account, text, choices, replyTo, format, split, sendAt, campaign, template: templateOf(flags) } as Pattern;
+  const fields = { account, text, choices, replyTo, format, split, sendAt, campaign, template: templateOf(flags) };
+  return { ...fields, ...(flags.transactional === true && { transactional: true }) } as Pattern;
 }
 
 async function send(

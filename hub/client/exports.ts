@@ -2,7 +2,7 @@
 
 export { ConcordError, type ErrorCode } from "../../common/errors.ts";
 export type { Status } from "../delivery/status-schema.ts";
-export type { CampaignInfo, CampaignRetry } from "../delivery/campaign-schema.ts";
+export type { CampaignInfo, CampaignRetry, SendForecast } from "../delivery/campaign-schema.ts";
 export type {
   AccountInfo,
   AccountRequest,

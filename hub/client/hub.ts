@@ -1,5 +1,5 @@
 import type { Status } from "../delivery/status-schema.ts";
-import type { CampaignInfo, CampaignRetry } from "../delivery/campaign-schema.ts";
+import type { CampaignInfo, CampaignRetry, SendForecast } from "../delivery/campaign-schema.ts";
 import type * as delivery from "../delivery/schema.ts";
 import type * as turns from "../delivery/turn-schema.ts";
 import { HistoryMethods } from "../history/client/methods.ts";
@@ -87,6 +87,11 @@ export class Hub extends HistoryMethods {
   send(requests: readonly delivery.SendRequest[], options?: SendOptions): Promise<schema.Message[]>;
   send(given: Parameters<typeof send>[1], options?: SendOptions): Promise<unknown> {
     return send(this.#remote, given, options);
+  }
+
+  /** Tells what would become of up to 500 messages, and sends nothing. It rejects as `send` would. */
+  checkMessages(messages: readonly delivery.SendRequest[], options?: CallOptions): Promise<SendForecast> {
+    return this.#call("POST", "/v1/messages/check", {}, { messages }, "read", options);
   }
 
   /** Marks the person's last message as read and shows that the account is typing, if the channel supports it. */

@@ -306,6 +306,10 @@ export interface Connector<Settings = Record<string, unknown>> {
   readonly hasOwnAddresses?: boolean;
   /** The channel never gets a message's `metadata`, so editing it needs no permission on the account. */
   readonly ignoresMetadata?: boolean;
+  /** This long after a person's last message, the channel delivers only templates. A dry run reports that. */
+  readonly replyWindowMs?: number;
+  /** The channel's notices of opt-outs are only about marketing, so they stop no `transactional` message. */
+  readonly optsOutOfMarketing?: boolean;
   /** The limits for a message that has stricter ones, such as one to a group. */
   limitsFor?(message: Outgoing): Partial<Limits>;
   /** The channel's id of an account. One hook can have events for several accounts. */

@@ -18,6 +18,8 @@ const ADDED: Readonly<Partial<Record<keyof Connector, Release | `${Release} ${"s
   templates: "0.3.0 step",
   isStable: "0.4.0",
   ignoresMetadata: "0.4.0 boolean",
+  replyWindowMs: "0.4.0 number",
+  optsOutOfMarketing: "0.4.0 boolean",
 };
 
 /**

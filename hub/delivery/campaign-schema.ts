@@ -31,3 +31,11 @@ export const CampaignRetry = Type.Object(
   CLOSED,
 );
 export type CampaignRetry = Static<typeof CampaignRetry>;
+
+export const SendForecast = Type.Object({
+  outcomes: Type.Array(Type.Enum(["send", "known", "opted_out", "window_closed"]), {
+    description: "What would become of each message. `known` means that its id has been used for this person.",
+  }),
+  problems: Type.Array(Type.String(), { description: "A sentence for each account that is not active." }),
+});
+export type SendForecast = Static<typeof SendForecast>;

@@ -19,6 +19,7 @@ import { Outbox, type SendOptions } from "./send/outbox.ts";
 import { Accounts } from "./accounts/accounts.ts";
 import { Names } from "./accounts/names.ts";
 import { Campaigns } from "./campaigns/campaigns.ts";
+import { Forecasts } from "./campaigns/forecasts.ts";
 import { CampaignStates } from "./registry/campaign-states.ts";
 import type { Changed, Task } from "./queue/backlog.ts";
 import { Backlogs } from "./queue/backlogs.ts";
@@ -79,6 +80,7 @@ export class Delivery {
   readonly changes: Changes;
   readonly cancels: Cancels;
   readonly campaigns: Campaigns;
+  readonly forecasts: Forecasts;
   readonly refusals: Refusals;
   /** The reason why the queues cannot be saved, if the last attempt failed. */
   problem: string | undefined;
@@ -113,6 +115,7 @@ export class Delivery {
     context.engine.directory.onTakeover = (personId, lease) => this.turns.takeOver(personId, lease);
     this.#paces = new Paces(context.engine.hubs);
     this.#outbox = new Outbox(context);
+    this.forecasts = new Forecasts(context, this.#outbox);
     this.#sender = new Sender(context, this.#paces, (pseudonym) => this.#survey.before(pseudonym));
     this.changes = this.#sender.changes;
     this.cancels = this.#sender.cancels;

@@ -51,6 +51,10 @@ export const SendRequest = Type.Object(
       text("When to send, in RFC 3339 format with a time zone, up to a year ahead. The default is now."),
     ),
     campaign: optional(name("Adds the message to a campaign, which can be paused and cancelled. It implies `bulk`.")),
+    transactional: optional(
+      Type.Boolean({ description: "The message is not marketing, so WhatsApp's switch for offers does not stop it." }),
+    ),
+    recipientName: optional(name("Names the person in the directory, unless you or the channel have named them.")),
     ttlSeconds: optional(
       Type.Integer({
         minimum: 1,

@@ -114,7 +114,8 @@ export const ReplyRequest = Type.Object(
         description: "Numbers the replies of a turn from 0. Each is sent once, whatever a later attempt writes.",
       }),
     ),
-    ...Type.Omit(SendRequest, ["account", "to", "id", "status", "bulk", "campaign"]).properties,
+    ...Type.Omit(SendRequest, ["account", "to", "id", "status", "bulk", "campaign", "transactional", "recipientName"])
+      .properties,
     status: optional(
       Type.Enum(["open", "complete"], { description: "`open` starts a streamed reply, and `complete` ends it." }),
     ),

@@ -9,7 +9,7 @@ export { isNotFound, newAttachmentId } from "./storage/attachments.ts";
 export { changeIn, type Feed } from "./follow/feed.ts";
 export type { FeedItem } from "./partition/listeners.ts";
 export { decrypt, encrypt } from "./keys/cipher.ts";
-export type { Period, PersonKey, Profile } from "./keys/keys.ts";
+export { type Period, PersonKey, type Profile } from "./keys/keys.ts";
 export type { Appended, Download, UploadOptions } from "./model/backend.ts";
 export { FAILURE_REASONS } from "./model/channel-schema.ts";
 export {

@@ -95,6 +95,7 @@ QUERIES = {"upload": {"name": "map.png"}}
 BODIES = {
     "append": MESSAGE,
     "send": {**RECIPIENT, **MESSAGE},
+    "checkMessages": {"messages": [{**RECIPIENT, **MESSAGE}]},
     "typing": RECIPIENT,
     "update": {"metadata": {}},
     "sql": {"sql": "select * from messages"},
@@ -175,7 +176,7 @@ def seed(case: Case) -> None:
         case.query.update({"hub.mode": "subscribe", "hub.verify_token": META["verifyToken"], "hub.challenge": "1"})
     elif operation == "receiveHook" and isinstance(body, bytes):
         case.body = json.dumps({"messages": [{"from": "ann", "text": body.decode("latin-1")}]}).encode()
-    elif operation in ("append", "send", "typing"):
+    elif operation in ("append", "send", "checkMessages", "typing"):
         for message in messages_in(body):
             hooks.pin(message, "account", RECIPIENT["account"])
             hooks.pin(message, "id", new_name())

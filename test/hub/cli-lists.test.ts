@@ -1,6 +1,9 @@
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { ConcordError } from "../../common/errors.ts";
 import type { Message, Page, TemplateInfo } from "../../hub/history/model/schema.ts";
 import { runAtHub } from "../support/hub/command.ts";
@@ -16,6 +19,21 @@ const account = () => ({ ...meta.account, businessAccountId: meta.businessAccoun
 
 beforeAll(async () => {
   [hub, meta] = await Promise.all([startTestHub(), new MockWhatsApp().start()]);
+  const withParts = (name: string, ...parts: object[]) =>
+    mockTemplate(name, "", { components: [{ type: "BODY", text: "Hello" }, ...parts] });
+  const buttons = [
+    { type: "QUICK_REPLY", text: "Stop" },
+    { type: "URL", text: "Shop", url: "https://shop.example" },
+    { type: "URL", text: "Track", url: "https://shop.example/{{order}}" },
+    { type: "COPY_CODE", text: "Copy" },
+  ];
+  meta.templates.push(
+    withParts("parcel", { type: "HEADER", format: "TEXT", text: "To {{city}}" }, { type: "BUTTONS", buttons }),
+    withParts("photo", { type: "HEADER", format: "IMAGE" }),
+    withParts("map", { type: "HEADER", format: "LOCATION" }),
+    withParts("cards", { type: "CAROUSEL", cards: [] }),
+    mockTemplate("soon", "Soon", { status: "PENDING" }),
+  );
   await hub.delivery.accounts.put("shop", account());
 });
 afterAll(async () => {
@@ -142,6 +160,17 @@ test.each([
   ["--template=order_update --language=en_US --value={{name}}", "needs --value 1=… --value 2=…"],
   ["--template=order_update --language=en_US --value=name --value=7", 'For that column, write "{{name}}"'],
   ["{{nam}}", 'no column for {{nam}}: line 1 has "name", "phone"'],
+  ["--template=parcel --language=en_US --header=x", 'one --button for each of: url "Track", code "Copy"'],
+  ["--template=parcel --language=en_US --header=town=x", "needs --header city=…"],
+  ["--template=hello_world --language=en_US --button=x", "needs no --button"],
+  ["--template=photo --language=en_US --file=http://127.0.0.1/a.gif", "has the format document"],
+  ["--template=map --language=en_US", "location as its header"],
+  ["--template=cards --language=en_US --dry-run", "type carousel"],
+  ["--template=soon --language=en_US --at=2020-03-01T09:00Z", "is pending"],
+  ["--template=spring_sale --language=en_US --transactional", "is marketing"],
+  ["Hi --dry-run", "No recipient has an open reply window"],
+  ["Hi --at=2099-03-01T09:00Z --dry-run", "more than a year ahead"],
+  ["Hi --name-column=surname", "no column for --name-column surname"],
   ["Hi --country=Germany", "two letters"],
   ["Hi --at=2027-03-01T09:00", "time zone"],
   ["Hi --at=2027-03-01T09:00 --dry-run", "time zone"],
@@ -155,6 +184,184 @@ test.each([
   expect(err).toContain(cause);
   expect(status).not.toBe(0);
   expect(await historyOf("4915120000021")).toEqual([]);
+});
+
+test("the commands list and fill a template's named header and its buttons", async () => {
+  expect((await call("account", "templates", "shop")).out).toMatch(
+    /parcel .* text \{\{city}} +url "Track", code "Copy"/,
+  );
+  const parcel = ["--template=parcel", "--language=en_US"];
+  await call(
+    "send",
+    "shop",
+    list("Oslo;+4915120000041"),
+    ...parcel,
+    "--header={{name}}",
+    "--button=to/{{name}}",
+    "--button=MAY",
+  );
+  await call("send", "shop", "+4915120000042", ...parcel, "--header=Oslo", "--button=to/Oslo", "--button=MAY");
+  for (const number of ["4915120000041", "4915120000042"])
+    await expect
+      .poll(() => meta.seen(number)[0]?.request.fields["template"])
+      .toMatchObject({
+        components: [
+          { type: "header", parameters: [{ parameter_name: "city", text: "Oslo" }] },
+          { sub_type: "url", index: "2", parameters: [{ parameter_name: "order", text: "to/Oslo" }] },
+          { sub_type: "copy_code", index: "3", parameters: [{ coupon_code: "MAY" }] },
+        ],
+      });
+});
+
+test("a dry run checks the link of a file, and an image needs no extension", async () => {
+  const server = createServer(({ url }, response) =>
+    response.writeHead(url === "/gone" ? 404 : 200, { "content-length": url === "/large" ? 6e6 : 1 }).end("x"),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  const send = (path: string, ...flags: string[]) =>
+    call(
+      "send",
+      "shop",
+      list("Al;+4915120000043"),
+      "--template=photo",
+      "--language=en_US",
+      `--file=http://127.0.0.1:${(server.address() as AddressInfo).port}/${path}`,
+      ...flags,
+    );
+  expect(await send("gone", "--dry-run")).toMatchObject({ status: 64, err: expect.stringContaining("status 404") });
+  expect(await send("large", "--dry-run")).toMatchObject({ status: 1, err: expect.stringContaining("5 MB") });
+  expect(await send("small", "--dry-run")).toMatchObject({ status: 0, err: "" });
+  await send("small");
+  await expect
+    .poll(() => meta.seen("4915120000043")[0]?.request.fields)
+    .toHaveProperty("template.components.0.parameters.0.type", "image");
+});
+
+async function receive(delivery: object): Promise<void> {
+  const { body, headers } = meta.hook(delivery);
+  expect((await hub.call(undefined, "POST /v1/hooks/shop", body.toString(), headers)).status).toBe(200);
+}
+
+const stopOffers = (number: string): Promise<void> => {
+  const preference = {
+    wa_id: number,
+    category: "marketing_messages",
+    value: "stop",
+    timestamp: Math.floor(Date.now() / 1000),
+  };
+  return receive(meta.delivery({ contacts: [{ wa_id: number }], user_preferences: [preference] }, "user_preferences"));
+};
+
+test("a dry run changes nothing, and counts what the send then does", async () => {
+  const numbers = [
+    "4915120000051",
+    "4915120000052",
+    "4915120000053",
+    "5215512345678",
+    "4915120000055",
+    "4915120000056",
+  ];
+  const [open, out, erased, mexican, known, stranger] = numbers as [string, string, string, string, string, string];
+  for (const number of [open, out, known]) await receive(meta.message(number, "Hi"));
+  for (const number of [out, erased, mexican]) await stopOffers(number);
+  await hub.engine.erase(`whatsapp:${erased}`);
+  meta.closedWindows.add(stranger);
+  const send = (some: string[], ...flags: string[]) =>
+    call(
+      "send",
+      "shop",
+      list(...some.map((each) => `A;+${each.replace("521", "52")}`)),
+      "News",
+      "--campaign=truth",
+      ...flags,
+    );
+  await send([known]);
+  const { status, out: text, err } = await send(numbers, "--dry-run");
+  expect(status).toBe(0);
+  expect(text).toContain(
+    "To be sent: 1, opted out: 3, outside the reply window: 1, already in the campaign: 1\nTime: now",
+  );
+  expect(err).toContain("Line 3: The person has opted out");
+  expect(await hub.engine.keyOf(hub.engine.pseudonymOf(`whatsapp:${stranger}`))).toBeUndefined();
+  expect((await send([out, erased], "--dry-run")).status).toBe(1);
+  const later = new Date(Date.now() + 2 * 86_400_000).toISOString();
+  const scheduled = await send([open], "--dry-run", `--at=${later}`, "-ojson");
+  expect([scheduled.status, JSON.parse(scheduled.out)]).toMatchObject([
+    0,
+    { sendAt: later, sendable: 0, windowClosed: [2] },
+  ]);
+  await send(numbers);
+  await expect
+    .poll(() => hub.delivery.campaigns.get("truth"))
+    .toMatchObject({ counts: { sent: 2 }, reasons: { opted_out: 3, window_closed: 1 } });
+  await call("campaign", "cancel", "truth");
+  expect((await send(["4915120000057"], "--dry-run")).err).toContain("CONCORD_CONDITION_FAILED");
+});
+
+test("a transactional list reaches those who have only switched off offers", async () => {
+  await hub.delivery.accounts.put("shop", { ...account(), optOutWords: ["stop"] });
+  const [offers, word, request] = ["4915120000061", "4915120000062", "4915120000063"] as const;
+  await receive(meta.message(word, "Stop"));
+  for (const number of [offers, word, request]) await stopOffers(number);
+  await call("person", "set", `whatsapp:${request}`, "--opted-out");
+  const flags = [
+    list(...[offers, word, request].map((each) => `A;+${each}`)),
+    "--template=hello_world",
+    "--language=en_US",
+  ];
+  await call("send", "shop", ...flags, "--campaign=plain");
+  await call("send", "shop", ...flags, "--campaign=service", "--transactional");
+  await expect.poll(() => hub.delivery.campaigns.get("plain")).toMatchObject({ reasons: { opted_out: 3 } });
+  await expect.poll(() => hub.delivery.campaigns.get("service")).toMatchObject({ counts: { sent: 1, failed: 2 } });
+  expect(meta.seen(offers)).toHaveLength(1);
+});
+
+test("a dry run fails for an account that cannot send, and a send asks", async () => {
+  await hub.delivery.accounts.put("broken", { ...meta.account, phoneNumberId: "9", token: "expired" });
+  await expect.poll(() => hub.delivery.accounts.get("broken")).toMatchObject({ state: "attention" });
+  const argv = ["send", "broken", list("Al;+4915120000071"), ...SALE, "--value=name=x"];
+  expect(await call(...argv, "--dry-run")).toMatchObject({
+    status: 1,
+    err: expect.stringMatching(/needs attention.*new token/),
+  });
+  expect((await runAtHub(hub, argv, { typed: "n\n" })).err).toContain("nothing was sent");
+  expect(await historyOf("4915120000071")).toEqual([]);
+});
+
+test.each([
+  ["one", () => "late-one"],
+  ["list", () => `--csv=${file("late.csv", "to", "late-list")}`],
+])("a past time gets a warning, and a question at a terminal: %s", async (kind, recipient) => {
+  const argv = ["send", "sandbox", recipient(), "Sale", "--at=2020-01-05T09:00:00Z"];
+  const count = async () => (await hub.engine.list(`sandbox:late-${kind}`)).items.length;
+  expect((await runAtHub(hub, argv, { typed: "n\n" })).err).toMatch(/in the past.*\nSend anyway/);
+  expect(await count()).toBe(0);
+  expect(await call(...argv)).toMatchObject({ status: 0, err: expect.stringContaining("in the past") });
+  expect(await count()).toBe(1);
+  expect((await runAtHub(hub, argv, { typed: "y\n" })).status).toBe(0);
+  expect((await runAtHub(hub, [...argv, "--yes"], { typed: "n\n" })).status).toBe(0);
+});
+
+test("a list's names reach the directory, and replace no other name", async () => {
+  const numbers = [1, 2, 3, 4].map((end) => `491512000008${end}`);
+  const cells = ["Una;Zett", "Vic;Zett", "Wim;Zett", "#N/A;"];
+  const csv = `--csv=${file("named.csv", "phone;first;last", ...numbers.map((each, at) => `+${each};${cells[at]}`))}`;
+  const names = () =>
+    Promise.all(
+      numbers.map(async (each) => (await hub.call(hub.token, `GET /v1/people/whatsapp:${each}`)).json["displayName"]),
+    );
+  const flags = [csv, "--template=hello_world", "--language=en_US", "--campaign=named"];
+  await receive(meta.message(numbers[1]!, "Hi"));
+  await call("send", "shop", ...flags);
+  await call("person", "set", `whatsapp:${numbers[2]}`, "--name=Mine");
+  await call("send", "shop", ...flags, "--name-column=first", "--dry-run");
+  expect(await names()).toEqual([undefined, "Ann Example", "Mine", undefined]);
+  expect((await call("send", "shop", ...flags, "--name-column=first", "--name-column=last")).out).toContain(
+    "4 already",
+  );
+  expect(await names()).toEqual(["Una Zett", "Ann Example", "Mine", undefined]);
+  expect((await call("people", "--search=vic zett")).out).toContain(numbers[1]);
 });
 
 test("a list waits for a busy hub, and a repeat after a failure continues it", async () => {
@@ -197,6 +404,9 @@ test("a token that may only send can list its account's templates and send a lis
   const flags = [`--url=${secured.url}`, `--token-file=${file("token", token)}`, list("Ida;+4915120000031"), ...SALE];
   expect((await call("send", "shop", ...flags)).err).toContain("--type whatsapp");
   expect(await call("send", "shop", ...flags, "--type=whatsapp")).toMatchObject({ status: 0, err: "" });
+  expect((await call("send", "sandbox", ...flags.slice(0, 3), "Hi", "--type=sandbox", "--dry-run")).err).toContain(
+    "CONCORD_PERMISSION_DENIED",
+  );
   expect((await secured.call(token, "GET /v1/accounts/sandbox/templates")).status).toBe(403);
 });
 
@@ -207,6 +417,8 @@ test("a changed list that is repeated at another hub reaches nobody twice", asyn
   expect((await call("send", "sandbox", list(...rows("A", 8)), "{{name}}", `--url=${one.url}`)).out).toContain(
     "8 accepted",
   );
+  const dry = await call("send", "sandbox", list(...rows("A", 12)), "{{name}}", `--url=${other.url}`, "--dry-run");
+  expect(dry.out).toMatch(/To be sent: 4, .* already in the campaign: 8/);
   const repeated = await call("send", "sandbox", list(...rows("B", 12).reverse()), "{{name}}", `--url=${other.url}`);
   expect(repeated.out).toContain("4 accepted, 8 already");
 });

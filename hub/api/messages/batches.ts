@@ -67,7 +67,7 @@ export function namesIn(requests: readonly unknown[], field: string): string[] {
 }
 
 /** Returns undefined if the body is a single message. */
-function batchOf(body: unknown): unknown[] | undefined {
+export function batchOf(body: unknown): unknown[] | undefined {
   if (typeof body !== "object" || body === null || !("messages" in body)) return undefined;
   if (Array.isArray(body.messages) && Object.keys(body).length === 1) return body.messages as unknown[];
   throw invalidArgument('A batch must be {"messages": […]}, with a list and no other field');

@@ -1,10 +1,11 @@
-import { CampaignInfo, CampaignRetry } from "../../delivery/campaign-schema.ts";
-import { FailedOptions, RetryReport } from "../../delivery/schema.ts";
+import { invalidArgument } from "../../../common/errors.ts";
+import { CampaignInfo, CampaignRetry, SendForecast } from "../../delivery/campaign-schema.ts";
+import { FailedOptions, RetryReport, SendRequest } from "../../delivery/schema.ts";
 import { checkedName } from "../../history/model/input.ts";
 import { Message, pageOf, PageOptions, partialPageOf } from "../../history/model/schema.ts";
 import type { Admission } from "../access/access.ts";
 import { accountKey, ADMIN_KEY } from "../access/caller.ts";
-import { namesIn } from "../messages/batches.ts";
+import { batchOf, batchSchemaOf, namesIn } from "../messages/batches.ts";
 import { type Call, json, type Route, route } from "../route.ts";
 
 const CAMPAIGN = "/v1/campaigns/{name}";
@@ -47,6 +48,33 @@ const stateRoute = (verb: string, state: CampaignInfo["state"], summary: string)
 
 /** The operations that report and control campaigns. */
 export const CAMPAIGN_ROUTES: readonly Route[] = [
+  route({
+    id: "checkMessages",
+    path: "/v1/messages/check",
+    ...READS,
+    method: "POST",
+    summary: "Tells what would become of a batch of messages, and sends nothing. It fails as a send would",
+    body: batchSchemaOf(SendRequest),
+    response: json(SendForecast),
+    async handle(call): Promise<SendForecast> {
+      const { access, admission, delivery } = call;
+      const given = batchOf(call.body) ?? [];
+      const names = namesIn(given, "account");
+      access.checkAccounts(admission, names);
+      if (given.length === 0) throw invalidArgument('The request has no messages, expected {"messages": […]}');
+      await checkCampaigns(call, given);
+      const outcomes = await delivery.forecasts.of(given);
+      const accounts = await Promise.all([...new Set(names)].map((name) => delivery.accounts.get(name)));
+      const problems = accounts.flatMap(({ name, state, problem = "" }) => {
+        const cause = admission.caller.may("read", ADMIN_KEY) ? problem : "An administrator can see the cause";
+        const condition = state === "paused" ? "is paused" : "needs attention";
+        return state === "active"
+          ? []
+          : `The account "${name}" ${condition}, so messages may wait and expire. ${cause}`;
+      });
+      return { outcomes, problems };
+    },
+  }),
   route({
     id: "listCampaigns",
     path: "/v1/campaigns",

@@ -1,5 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 import { pauseMs, type RemoteConnection } from "../../history/client/remote-connection.ts";
+import type { SendForecast } from "../../delivery/campaign-schema.ts";
 import { LIMITS } from "../../history/model/limits.ts";
 import type { List, Recipient, Remark } from "./recipients.ts";
 
@@ -8,7 +9,18 @@ export interface Progress {
   /** The number of recipients who had a message of the campaign already. */
   known: number;
   readonly rejected: Remark[];
+  /** Present in a dry run. The lines that would fail are not among the accepted ones. */
+  readonly forecast?: Forecast;
 }
+
+interface Forecast {
+  readonly optedOut: number[];
+  readonly windowClosed: number[];
+  readonly problems: Set<string>;
+}
+
+export const doneOf = ({ accepted, known, rejected, forecast }: Progress): number =>
+  accepted + known + rejected.length + (forecast ? forecast.optedOut.length + forecast.windowClosed.length : 0);
 
 type Rejection = Readonly<{ index?: number; code: string; detail: string }>;
 
@@ -29,19 +41,36 @@ export async function submit(
   show: () => void,
   warn: (text: string) => void,
 ): Promise<void> {
+  const { forecast } = progress;
+
+  async function send(batch: readonly Recipient[], json: object): Promise<void> {
+    const call = { method: "POST", path: "/v1/messages", json, effect: "repeatable" } as const;
+    const added = await connection.call(call, (response) =>
+      response.text().then(() => Number(response.header("concord-added"))),
+    );
+    progress.accepted += added;
+    progress.known += batch.length - added;
+  }
+
+  async function check(batch: readonly Recipient[], json: object, into: Forecast): Promise<void> {
+    const call = { method: "POST", path: "/v1/messages/check", json, effect: "read" } as const;
+    const { outcomes, problems } = JSON.parse(await connection.call(call, (each) => each.text())) as SendForecast;
+    for (const problem of problems) into.problems.add(problem);
+    for (const [at, { line }] of batch.entries()) {
+      if (outcomes[at] === "opted_out") into.optedOut.push(line);
+      else if (outcomes[at] === "window_closed") into.windowClosed.push(line);
+      else progress[outcomes[at] === "known" ? "known" : "accepted"] += 1;
+    }
+  }
+
   async function post(batch: readonly Recipient[], retry = 0): Promise<void> {
     if (batch.length === 0) return;
     const json = { messages: batch.map((recipient) => list.requestOf(recipient)) };
     try {
-      const call = { method: "POST", path: "/v1/messages", json, effect: "repeatable" } as const;
-      const added = await connection.call(call, (response) =>
-        response.text().then(() => Number(response.header("concord-added"))),
-      );
-      progress.accepted += added;
-      progress.known += batch.length - added;
+      await (forecast ? check(batch, json, forecast) : send(batch, json));
     } catch (error) {
       if (ConcordError.is(error) && CODES_OF_ROWS.has(error.code)) return postValid(batch, error);
-      if (!ConcordError.is(error) || error.code !== "CONCORD_TOO_MANY_REQUESTS") throw error;
+      if (forecast || !ConcordError.is(error) || error.code !== "CONCORD_TOO_MANY_REQUESTS") throw error;
       // Some limits last until the user acts, and the connection has already retried.
       if (retry === 0) warn(`Waiting for the hub: ${error.message}`);
       await connection.pause(pauseMs(retry), undefined);
@@ -71,7 +100,7 @@ export async function submit(
     await post(list.recipients.slice(at, at + LIMITS.batchMessages));
     // If the whole first batch fails in one way, the cause is in the command and not in the rows.
     const [cause, another] = new Set(at === 0 ? progress.rejected.map((each) => each.cause) : []);
-    if (cause !== undefined && another === undefined && progress.accepted + progress.known === 0) {
+    if (cause !== undefined && another === undefined && doneOf(progress) === progress.rejected.length) {
       progress.rejected.length = 0;
       throw new ConcordError("CONCORD_INVALID_ARGUMENT", cause);
     }

@@ -2,7 +2,9 @@ import { invalidArgument, usageError } from "../../../common/errors.ts";
 import type { Account, Connector, Draft } from "../../connectors/connector.ts";
 import { isGroup, isUserId } from "../../connectors/meta/whatsapp/address.ts";
 import { otherFormOf } from "../../../common/text/phone-numbers.ts";
+import { truncateText } from "../../../common/text/truncate.ts";
 import type { SendRequest } from "../../delivery/schema.ts";
+import { LIMITS } from "../../history/model/limits.ts";
 import { checkCell, checkRounding, numberReader } from "./numbers.ts";
 import { keyOf, readTable, type Row } from "./table.ts";
 
@@ -29,6 +31,8 @@ export interface ListOptions {
   /** Undefined for a custom connector, whose rules only the hub knows. */
   readonly connector: Connector | undefined;
   readonly column?: string | undefined;
+  /** The columns whose cells together are the recipient's name. */
+  readonly nameColumn?: readonly string[] | undefined;
   readonly country?: string | undefined;
 }
 
@@ -43,7 +47,8 @@ const quoted = (text: string): string => `"${text.length > 40 ? `${text.slice(0,
 const isPhoneColumn = (name: string): boolean => PHONE_COLUMN.test(keyOf(name));
 
 /** Checks every row of a list, and keeps the first valid row of each recipient. */
-export function readList(text: string, pattern: Pattern, { connector, column, country }: ListOptions): List {
+export function readList(text: string, pattern: Pattern, options: ListOptions): List {
+  const { connector, column, country, nameColumn = [] } = options;
   const hasIds = CHANNELS_WITH_IDS.has(connector?.name ?? "");
   const isWanted = (name: string): boolean =>
     column === undefined
@@ -74,9 +79,13 @@ export function readList(text: string, pattern: Pattern, { connector, column, co
   };
 
   const columns = placeholderColumns(header, pattern);
+  const namesAt = nameColumn.map((name) =>
+    onlyColumn(header, (each) => keyOf(each) === keyOf(name), `--name-column ${name}`, "Give one column that name"),
+  );
   const requestOf = ({ to, cells }: Recipient): SendRequest => ({
     ...mapTexts(pattern, (each) => each.replace(PLACEHOLDER, (whole) => cells[columns.get(whole) ?? -1] ?? "")),
     to,
+    ...nameIn(namesAt.map((at) => cells[at] ?? "")),
   });
   function readCell({ cells }: Row, at: number, read: (cell: string) => string): string {
     const cell = cells[at] ?? "";
@@ -110,6 +119,13 @@ export function readList(text: string, pattern: Pattern, { connector, column, co
     }
   }
   return list;
+}
+
+/** A name is optional, so an empty cell or an error value such as `#N/A` does not make its row invalid. */
+function nameIn(cells: readonly string[]): Pick<SendRequest, "recipientName"> {
+  const words = cells.filter((cell) => !cell.startsWith("#")).join(" ");
+  const name = truncateText(words.replace(/[\s\p{Cc}]+/gu, " ").trim(), LIMITS.nameBytes);
+  return name === "" ? {} : { recipientName: name };
 }
 
 function checkShape({ cells }: Row, header: Row): void {
@@ -159,5 +175,9 @@ function mapTexts(pattern: Pattern, convert: (text: string) => string): Pattern 
       : Object.fromEntries(Object.entries(values).map(([name, value]) => [name, convert(value)]));
   if (template === undefined) return text === undefined ? pattern : { ...pattern, text: convert(text) };
   const header = template.header && { header: { ...template.header, values: all(template.header.values) } };
-  return { ...pattern, template: { ...template, values: all(template.values), ...header } };
+  const buttons = template.buttons?.map((button) => ({ ...button, value: convert(button.value) }));
+  return {
+    ...pattern,
+    template: { ...template, values: all(template.values), ...header, ...(buttons && { buttons }) },
+  };
 }

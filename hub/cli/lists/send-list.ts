@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError, invalidArgument, usageError } from "../../../common/errors.ts";
 import { print } from "../../../node/cli/output.ts";
 import type { StreamingIo } from "../../../node/cli/program.ts";
@@ -6,24 +7,32 @@ import { Hub } from "../../client/hub.ts";
 import { BUILT_IN } from "../../connectors/index.ts";
 import { SendRequest } from "../../delivery/schema.ts";
 import { checkedRemote } from "../../history/client/remote-checks.ts";
+import type { RemoteConnection } from "../../history/client/remote-connection.ts";
 import { checkedFields } from "../../history/model/input.ts";
 import { type ClientFlags, connectOptions } from "../client.ts";
 import { oneLine } from "../format.ts";
-import { completedTemplate } from "../templates.ts";
-import { type Progress, submit } from "./batches.ts";
-import { type Pattern, readList, type Remark } from "./recipients.ts";
+import { confirmSend, warningsOfTime } from "../send-warnings.ts";
+import { checkedTemplate } from "../templates.ts";
+import { doneOf, type Progress, submit } from "./batches.ts";
+import { headerFile, probed } from "./files.ts";
+import { type List, type Pattern, readList, type Remark } from "./recipients.ts";
 import { readText } from "./table.ts";
 
 export interface ListFlags extends ClientFlags {
   readonly column?: string;
+  readonly nameColumn?: readonly string[];
   readonly country?: string;
   readonly encoding?: string;
   readonly type?: string;
   readonly dryRun?: boolean;
   readonly skipInvalid?: boolean;
+  readonly yes?: boolean;
 }
 
+const CLOSED_WINDOW = "has an open reply window at that time, so the messages would fail. Send a template";
 const BAR_WIDTH = 20;
+/** A real send first checks this many recipients, to find what affects all of them. */
+const SAMPLE = 20;
 
 /** Sends a message to each recipient of a CSV file. Resolves with the exit status. */
 export async function sendList(path: string, given: Pattern, flags: ListFlags, io: StreamingIo): Promise<number> {
@@ -31,6 +40,7 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
   const name = (remarks: readonly Remark[]): void =>
     remarks.forEach(({ line, cause }) => warn(`Line ${line}: ${cause}`));
   checkedFields("message", SendRequest, { ...given, to: "anyone" });
+  const { dryRun = false } = flags;
   const text = await readText(path, flags.encoding, warn);
   const remote = checkedRemote(connectOptions(flags));
   const hub = new Hub(remote);
@@ -39,9 +49,11 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     // Accounts share the names of campaigns, and often those of templates.
     const campaign =
       given.campaign ?? `${given.account}-${given.template?.name ?? `text-${digestOf(given.text ?? "").slice(0, 8)}`}`;
-    const template = given.template && { template: await completedTemplate(hub, given, given.template, warn) };
+    const { template, found } = given.template ? await checkedTemplate(hub, given, given.template, warn) : {};
+    let files = given.files?.map((file) => (found ? headerFile(file, found) : file));
+    if (dryRun && files) files = await Promise.all(files.map((file) => probed(file, warn)));
     // All recipients get the same id, so a history accepts one message of a campaign, and the id reveals nothing.
-    const pattern = { ...given, ...template, campaign, id: `list_${digestOf(campaign)}` };
+    const pattern = { ...given, template, files, campaign, id: `list_${digestOf(campaign)}` } as Pattern;
     const list = readList(text, pattern, { ...flags, connector: BUILT_IN.find((each) => each.name === type) });
     const { recipients, invalid, duplicates } = list;
     name([...invalid, ...duplicates].sort((a, b) => a.line - b.line));
@@ -55,8 +67,24 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
         `The campaign "${campaign}" began on ${earlier.created.slice(0, 10)} and is ${earlier.state}. ` +
           "People who are in it get NO new message. To write to them again, pass --campaign with a new name",
       );
-    const progress: Progress = { accepted: 0, known: 0, rejected: [] };
-    if (flags.dryRun !== true && !isStopped)
+
+    const isLater = Date.parse(given.sendAt ?? "") > Date.now();
+    const expected = isStopped && !dryRun ? undefined : await forecastOf(remote.connection, list, dryRun, io);
+    const { optedOut = [], windowClosed = [], problems = new Set<string>() } = expected?.forecast ?? {};
+    if (found?.needsNative !== undefined)
+      problems.add(`The template has a part of the type ${found.needsNative}. Send it through the API, with native`);
+    const nobody = dryRun || recipients.length <= SAMPLE ? "No recipient" : `None of the first ${SAMPLE} recipients`;
+    const closed = windowClosed.length > 0 && expected?.accepted === 0 ? [`${nobody} ${CLOSED_WINDOW}`] : [];
+    if (dryRun || !isStopped) await confirmSend([...warningsOfTime(given.sendAt), ...problems, ...closed], flags, io);
+    // People can still write before a later time, and so open their window.
+    const failing = optedOut.length + (isLater ? 0 : windowClosed.length);
+    const isFutile = dryRun && (problems.size > 0 || failing === recipients.length);
+    const predicted = dryRun ? expected : undefined;
+    if (predicted)
+      name([...predicted.rejected, ...optedOut.map((line) => ({ line, cause: "The person has opted out" }))]);
+
+    const progress: Progress = { known: 0, rejected: [], ...predicted, accepted: 0 };
+    if (!dryRun && !isStopped)
       await submit(remote.connection, list, progress, () => io.progress(barOf(progress, recipients.length)), warn)
         .finally(() => {
           io.progress("");
@@ -71,7 +99,7 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
         });
 
     const { accepted, known, rejected } = progress;
-    const messages = flags.dryRun === true ? recipients.slice(0, flags.output === "json" ? undefined : 3) : undefined;
+    const messages = dryRun ? recipients.slice(0, flags.output === "json" ? undefined : 3) : undefined;
     const report = {
       campaign,
       recipients: recipients.length,
@@ -79,18 +107,34 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
       known,
       invalid: [...invalid, ...rejected],
       duplicates,
+      ...(dryRun && { sendAt: isLater ? given.sendAt : undefined }),
+      ...(predicted && { sendable: predicted.accepted, optedOut, windowClosed, problems: [...problems] }),
       messages: messages?.map((recipient) => {
-        const request = list.requestOf(recipient);
-        return { line: recipient.line, to: request.to, text: request.text, values: request.template?.values };
+        const { to, text, template: { values, header, buttons } = {} } = list.requestOf(recipient);
+        return {
+          line: recipient.line,
+          to,
+          text,
+          values,
+          header: header?.values,
+          buttons: buttons?.map(({ value }) => value),
+        };
       }),
     };
     const fix =
       recipients.length === 0 ? "The list has no valid row" : "Correct the invalid rows, or pass --skip-invalid";
     const lines = [
-      ...(report.messages ?? [])
-        .slice(0, 3)
-        .map(({ line, to, ...rest }) => `Line ${line} to ${to}: ${JSON.stringify(rest.values ?? rest.text ?? "")}`),
+      ...(report.messages ?? []).slice(0, 3).map(({ line, to, text = "", values = text, header, buttons }) => {
+        const content = (header ?? buttons) === undefined ? values : { header, values, buttons };
+        return `Line ${line} to ${to}: ${JSON.stringify(content)}`;
+      }),
       `Recipients: ${recipients.length}, invalid rows: ${report.invalid.length}, duplicates: ${duplicates.length}`,
+      ...(predicted
+        ? [
+            `To be sent: ${predicted.accepted}, opted out: ${optedOut.length}, outside the reply window: ${windowClosed.length}, already in the campaign: ${known}`,
+          ]
+        : []),
+      ...(dryRun || isLater ? [`Time: ${isLater ? timeOf(given.sendAt ?? "") : "now"}`] : []),
       isStopped || messages !== undefined
         ? `Nothing was sent. ${isStopped ? fix : `Without --dry-run, this is the campaign "${campaign}"`}`
         : `Campaign "${campaign}": ${accepted} accepted, ${known} already in it`,
@@ -99,14 +143,41 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
         : []),
     ];
     print(io, flags.output, report, () => lines.map((line) => `${oneLine(line)}\n`).join(""));
-    return isStopped || rejected.length > 0 ? 1 : 0;
+    return isStopped || isFutile || rejected.length > 0 ? 1 : 0;
   } finally {
     await hub.close();
   }
 }
 
 const digestOf = (text: string): string => hash("sha256", text.normalize()).slice(0, 24);
-const doneOf = ({ accepted, known, rejected }: Progress): number => accepted + known + rejected.length;
+
+/** Asks the hub what would become of the messages. Returns undefined if it cannot tell. */
+async function forecastOf(
+  connection: RemoteConnection,
+  list: List,
+  isDryRun: boolean,
+  io: StreamingIo,
+): Promise<Progress | undefined> {
+  const forecast = { optedOut: [], windowClosed: [], problems: new Set<string>() };
+  const progress: Progress = { accepted: 0, known: 0, rejected: [], forecast };
+  const recipients = isDryRun ? list.recipients : list.recipients.slice(0, SAMPLE);
+  const show = (): void => io.progress(barOf(progress, recipients.length));
+  try {
+    await submit(connection, { ...list, recipients }, progress, show, ignore).finally(() => io.progress(""));
+    return progress;
+  } catch (error) {
+    // A real send reports its own errors.
+    if (!isDryRun) return undefined;
+    if (!ConcordError.is(error)) throw error;
+    if (error.details["isUnknownRoute"] !== true && error.code !== "CONCORD_MEMBERS_TOO_OLD") throw error;
+    io.stderr("Warning: the account and the opt-outs are not checked. Upgrade every hub to 0.4.0\n");
+    return undefined;
+  }
+}
+
+/** Adds the weekday and the local time, which reveal a wrong date or time zone. */
+const timeOf = (time: string): string =>
+  `${time} (${new Date(time).toLocaleString("en-GB", { dateStyle: "full", timeStyle: "long" })})`;
 
 function barOf(progress: Progress, total: number): string {
   const bar = "#".repeat(Math.floor((BAR_WIDTH * doneOf(progress)) / total)).padEnd(BAR_WIDTH, "-");

@@ -10,10 +10,12 @@ import { call } from "../api.ts";
 import { readable } from "../text.ts";
 import { type Target, useSend } from "./reply.tsx";
 
-/** Lists the approved templates, except for those with a map, which the form cannot fill. */
+/** Lists the approved templates, except for those that the form cannot fill, such as a map or a carousel. */
 async function usableTemplates(name: string | undefined, cursor?: string): Promise<TemplateInfo[]> {
   const page = await call<Page<TemplateInfo>>("GET", "v1/accounts/-/templates", { query: { name, cursor } });
-  const usable = page.items.filter(({ status, header }) => status === "approved" && header !== "location");
+  const usable = page.items.filter(
+    ({ status, header, needsNative }) => status === "approved" && header !== "location" && needsNative === undefined,
+  );
   return page.cursor === undefined ? usable : [...usable, ...(await usableTemplates(name, page.cursor))];
 }
 
@@ -28,12 +30,18 @@ export function TemplateDialog({ target, onClose }: { target: Target; onClose: (
   const { saving, send } = useSend(target);
   const chosen = loaded.data?.find((each) => labelOf(each) === label) ?? loaded.data?.[0];
   const valueOf = (key: string): string => typed.get(key) ?? "";
-  const submit = async ({ name, language, placeholders, header: type }: TemplateInfo): Promise<void> => {
+  const submit = async (info: TemplateInfo): Promise<void> => {
+    const { name, language, placeholders, header: type, headerPlaceholder = "1" } = info;
     const byName = Object.fromEntries(placeholders.map((key) => [key, valueOf(key)]));
     // An object lists its integer keys in ascending order.
     const values = placeholders.every((key) => /^\d+$/.test(key)) ? Object.values(byName) : byName;
-    const header = type && { type, values: type === "text" ? [heading] : undefined };
-    const template = { name, language, header, values: placeholders[0] && values };
+    const headings = headerPlaceholder === "1" ? [heading] : { [headerPlaceholder]: heading };
+    const header = type && { type, values: type === "text" ? headings : undefined };
+    const buttons = info.buttons?.map(({ text: _, ...place }) => ({
+      ...place,
+      value: valueOf(`button ${place.index}`),
+    }));
+    const template = { name, language, header, buttons, values: placeholders[0] && values };
     if (await send({ template }, type === "file" ? files : [])) onClose();
   };
   const form = (all: TemplateInfo[]): VNode =>
@@ -54,9 +62,12 @@ export function TemplateDialog({ target, onClose }: { target: Target; onClose: (
             <input type="file" required onChange={(event) => setFiles([...(event.currentTarget.files ?? [])])} />
           </label>
         )}
-        {chosen.placeholders.map((key) => (
+        {[
+          ...chosen.placeholders.map((key) => [key, `{{${key}}}`] as const),
+          ...(chosen.buttons ?? []).map(({ index, text }) => [`button ${index}`, `Button "${text}"`] as const),
+        ].map(([key, name]) => (
           <Field
-            label={visible(`{{${key}}}`)}
+            label={visible(name)}
             value={valueOf(key)}
             onInput={(text) => setTyped(new Map(typed).set(key, text))}
             required

@@ -25,7 +25,7 @@ import { pagesBelow } from "../queue/rows.ts";
 import { DELIVERY_LIMITS, type FailedOptions, type RetryReport } from "../schema.ts";
 import { isCancellation } from "../send/cancels.ts";
 import { failedMessagesBelow, leavingOut } from "../send/failed-messages.ts";
-import { checkShelves } from "../send/outbox.ts";
+import { checkShelves } from "../send/space.ts";
 import { type Failed, KEEP_MS, KEEP_SENT_MS, Ledger } from "./ledger.ts";
 import { type Campaign, checkNotCancelled, quoted } from "../registry/campaign-states.ts";
 

@@ -27,7 +27,7 @@ import { type Outcome, SKIPPED } from "../queue/queue.ts";
 import { DELIVERY_LIMITS } from "../schema.ts";
 import { callChannel, failureOf, limitsOf, outgoingOf, persistently } from "./calls.ts";
 import { NUMBER_LOST, readdressed } from "./recipient.ts";
-import { checkQueue } from "./outbox.ts";
+import { checkQueue } from "./space.ts";
 
 /** A task in the queue of sends that brings a message on the channel up to date with the history. */
 type ChangeTask = Task & { readonly isChange?: true };

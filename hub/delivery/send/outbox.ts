@@ -21,10 +21,10 @@ import { personSlice } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import type { Context } from "../context.ts";
 import { type Destination, personAt } from "../accounts/address-resolver.ts";
-import type { Queue } from "../queue/queue.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
 import { isNumber, noteAccepted, wasInternational } from "./international.ts";
 import { isInvalid, type Rejection, rejectionsIn, throwIfRejected } from "./rejections.ts";
+import { checkQueue, checkShelves, queueOf } from "./space.ts";
 import { callTyping, lastReceived } from "./typing.ts";
 
 /** The lane in which batches wait for their time slices. */
@@ -39,6 +39,8 @@ export interface SendOptions {
   readonly caller?: string | undefined;
   /** The caller has sent a list, so its error has `errors` even if it has one entry. */
   readonly isBatch?: boolean;
+  /** Runs every check, but accepts nothing. */
+  readonly isDryRun?: boolean;
 }
 
 interface Recipient {
@@ -55,6 +57,7 @@ interface Checked extends Recipient {
   readonly ttlSeconds: number;
   /** The address is a number that was given with its country code. */
   readonly isInternational: boolean;
+  readonly recipientName: string | undefined;
 }
 
 /** The messages of a batch that go to one person. */
@@ -118,7 +121,8 @@ export class Outbox {
     if (options.idempotencyKey !== undefined) checkedName("idempotencyKey", options.idempotencyKey);
     const names = requests.map(({ account, address }) => personAt(account, address));
     const only = names[0];
-    if (only !== undefined && rejections.length === 0 && names.every((name) => name === only)) {
+    const needsChecks = rejections.length > 0 || options.isDryRun === true;
+    if (only !== undefined && !needsChecks && names.every((name) => name === only)) {
       const submission = submissionOf(only, requests, options, false);
       const appended = await this.#submitUnlessAlias(context.engine.pseudonymOf(only), submission);
       if (appended !== undefined) return appended;
@@ -144,7 +148,7 @@ export class Outbox {
       }
       return settled;
     };
-    const checks = groups.length > 1 || rejections.length > 0 ? await appendAll(true) : [];
+    const checks = groups.length > 1 || needsChecks ? await appendAll(true) : [];
     for (const [number, check] of checks.entries()) {
       const [entry, another] = groups[number]?.[1] ?? [];
       // An invalid entry is reported even if another one would have to wait.
@@ -152,6 +156,7 @@ export class Outbox {
         rejections.push(...rejectionsIn(check.reason, another === undefined ? entry?.at : undefined));
     }
     throwIfRejected(rejections);
+    if (options.isDryRun === true) return { messages: [], added: 0 };
     const outcomes = await appendAll(false);
     const messages = new Array<Message>(requests.length);
     let added = 0;
@@ -235,20 +240,21 @@ export async function acceptFor(
 }
 
 function submissionOf(name: string, group: readonly Checked[], options: SendOptions, isDryRun: boolean): Submission {
-  const requests = group.map(({ account, what, at, address, input, ttlSeconds, isInternational }) => ({
+  const requests = group.map(({ account, what, at, address, input, ttlSeconds, isInternational, recipientName }) => ({
     what,
     at,
     address,
     input,
     ttlSeconds,
     isInternational,
+    recipientName,
     account: account.name,
   }));
   const { idempotencyKey, traceparent, caller } = options;
   return { idempotencyKey, traceparent, caller, name, requests, isDryRun };
 }
 
-function recipientOf({ accounts }: Context, what: string, request: TypingRequest): Recipient {
+export function recipientOf({ accounts }: Context, what: string, request: TypingRequest): Recipient {
   const account = accounts.require(request.account);
   if (typeof request.to === "number" && !Number.isSafeInteger(request.to))
     throw invalidArgument(`${what}.to is too large for a JSON number, and may have been rounded. Pass it as a string`);
@@ -260,13 +266,19 @@ function recipientOf({ accounts }: Context, what: string, request: TypingRequest
 }
 
 function checkedRequest(context: Context, what: string, given: unknown, at: number): Checked {
-  const request = checkedFields(what, SendRequest, given);
+  const { recipientName, ...request } = checkedFields(what, SendRequest, given);
   const { account, to, ttlSeconds = DELIVERY_LIMITS.ttlSeconds, bulk, choices: buttons, ...fields } = request;
   const choices = buttons?.map((choice, index) => withId(`${what}.choices[${index}]`, choice));
   const { text = "", files, location, template, reaction, replyTo, native } = fields;
   const isOpen = request.status === "open";
   const feature = newFeatureIn(request);
   if (feature !== undefined) context.engine.hubs.requireUpgraded(`${what}.${feature}`);
+  if ((recipientName ?? request.transactional) !== undefined)
+    context.engine.hubs.requireUpgraded(
+      `${what}.${recipientName === undefined ? "transactional" : "recipientName"}`,
+      "0.4.0",
+    );
+  if (recipientName !== undefined) checkedName(`${what}.recipientName`, recipientName);
   if (isOpen && (reaction ?? template) !== undefined)
     throw invalidArgument(`${what} is open, but a reaction or a template cannot grow. Leave out status`);
   if (isOpen && (request.sendAt ?? request.campaign) !== undefined)
@@ -289,7 +301,7 @@ function checkedRequest(context: Context, what: string, given: unknown, at: numb
   if (bulk === true || request.campaign !== undefined) input.bulk = true;
   const recipient = recipientOf(context, what, { account, to });
   const isInternational = recipient.account.connector.isInternational?.(String(to)) === true;
-  return { what, at, input, ttlSeconds, isInternational, account: recipient.account, address: recipient.address };
+  return { what, at, input, ttlSeconds, isInternational, recipientName, ...recipient };
 }
 
 /** Names a field that a hub of 0.2.0 would ignore when it sends the message. */
@@ -358,6 +370,8 @@ async function submit(context: Context, person: Person, submission: Submission):
   try {
     const appended = await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun, caller });
     for (const message of appended.messages) noteAccepted(person, message);
+    const recipientName = requests.findLast((each) => each.recipientName !== undefined)?.recipientName;
+    if (!isDryRun && recipientName !== undefined) await saveName(person, recipientName);
     return appended;
   } catch (error) {
     if (requests.length > 1 && isInvalid(error)) {
@@ -374,6 +388,15 @@ async function submit(context: Context, person: Person, submission: Submission):
   }
 }
 
+/** The messages are committed by now, so a failure must not say that nothing has changed. */
+async function saveName(person: Person, recipientName: string): Promise<void> {
+  const { profile } = person.existingKey;
+  if (profile.recipientName === recipientName) return;
+  await person.partition.fileStates.saveProfile(person, { ...profile, recipientName }).catch((cause: unknown) => {
+    throw partlyAccepted(cause);
+  });
+}
+
 /** Adds the person to an error, because the caller gave an address, and may not know whose history it leads to. */
 const naming = (name: string, error: unknown): unknown =>
   isNotFound(error)
@@ -386,36 +409,6 @@ async function checkReply(person: Person, what: string, conversation: string, id
   throw new ConcordError(
     "CONCORD_NOT_FOUND",
     `${what}.replyTo is not a message in this conversation. Pass the id of a message, not its channelId`,
-  );
-}
-
-const queueOf = ({ queues }: Context, account: string): Queue => queues.get(`send/${account}`);
-
-export function checkQueue(context: Context, account: string, { key }: Person, earlier: number): void {
-  const queue = queueOf(context, account);
-  const { waitingInConversation, waitingForAccount } = DELIVERY_LIMITS;
-  const full = (what: string, limit: number): ConcordError =>
-    new ConcordError("CONCORD_TOO_MANY_REQUESTS", `At most ${limit} messages can wait ${what}. Try again later`);
-  if (queue.sizeOf(key?.id ?? "") + earlier >= waitingInConversation)
-    throw full("in a conversation", waitingInConversation);
-  if (queue.size + earlier >= context.engine.hubs.shareOf(waitingForAccount))
-    throw full(`for the account "${account}"`, waitingForAccount);
-  if (context.capacity.isFull(queue))
-    throw new ConcordError(
-      "CONCORD_TOO_MANY_REQUESTS",
-      `${queue.size} messages wait for the account "${account}", and the hub has no space for more. Try again later`,
-    );
-}
-
-export function checkShelves({ capacity, engine }: Context, account: string, earlier: number): void {
-  const isAtLimit = capacity.parkedFor(account) + earlier >= engine.hubs.shareOf(DELIVERY_LIMITS.parkedForAccount);
-  if (!isAtLimit && capacity.mayPark(account)) return;
-  const cause = isAtLimit
-    ? `an account can have at most ${DELIVERY_LIMITS.parkedForAccount}`
-    : "the store has no space for more";
-  throw new ConcordError(
-    "CONCORD_TOO_MANY_REQUESTS",
-    `Too many messages of the account "${account}" are scheduled or in campaigns: ${cause}. Cancel some, or try again later`,
   );
 }
 

@@ -10,6 +10,9 @@ import { isNumber } from "./international.ts";
 
 // Decides just before a call where a message goes, and whether its recipient has refused it.
 
+/** The fields of a message that decide whether an opt-out stops it. */
+export type Blockable = Pick<Message, "campaign" | "bulk" | "transactional">;
+
 export const NUMBER_LOST: Failure = {
   reason: "unreachable",
   detail: "The address belongs to someone else now, and the person has no other. Ask them for their new one",
@@ -36,18 +39,19 @@ export async function readdressed(
  */
 export function isBlocked(
   { optedOut }: Profile,
-  { campaign, bulk }: Pick<Message, "campaign" | "bulk">,
-  { optOutWords }: Pick<ActiveAccount, "optOutWords">,
+  { campaign, bulk, transactional }: Blockable,
+  { optOutWords, connector }: Pick<ActiveAccount, "optOutWords" | "connector">,
 ): boolean {
   if (optedOut === undefined) return false;
+  if (transactional === true && optedOut === "channel" && connector.optsOutOfMarketing === true) return false;
   return campaign !== undefined || (bulk === true && (optedOut === "request" || optOutWords.size > 0));
 }
 
 /** Like `isBlocked`, for the other histories that may be the recipient's, and for those that were erased. */
 export async function isBlockedElsewhere(
   context: Context,
-  { key, partition }: Person,
-  message: Outgoing,
+  { key, partition }: Pick<Person, "key" | "partition">,
+  message: Blockable & Pick<Outgoing, "address" | "part">,
   account: ActiveAccount,
 ): Promise<boolean> {
   if (key === undefined || message.bulk !== true || message.part > 0) return false;

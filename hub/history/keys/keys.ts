@@ -104,6 +104,8 @@ export interface Profile {
   readonly handledSince?: number;
   readonly handling?: Handling;
   readonly displayName?: string | undefined;
+  /** The name that came with the last send. The other names take precedence. */
+  readonly recipientName?: string | undefined;
   /** The other names under which channels know the person. */
   readonly aliases?: readonly string[] | undefined;
   /** Oldest first. It is absent while the person's only address is the one in their name. */

@@ -47,6 +47,7 @@ const TemplateButton = Type.Object(
     type: Type.Enum(["url", "reply", "code"]),
     value: name("The end of the link, the `choice` that comes back, or the code to copy."),
     index: optional(count("The button's place in the template, from 0. The default is its place in this list.")),
+    placeholder: optional(name("The name of a link's placeholder, if the template has named ones.")),
   },
   CLOSED,
 );
@@ -62,6 +63,13 @@ export const Template = Type.Object(
   CLOSED,
 );
 
+const TemplateButtonInfo = Type.Object({
+  type: Type.Enum(["url", "code"]),
+  index: count("The button's place in the template, from 0."),
+  placeholder: TemplateButton.properties.placeholder,
+  text: text("Its label."),
+});
+
 /** A template as its channel describes it. */
 export const TemplateInfo = Type.Object({
   name: name("The name of the template."),
@@ -71,6 +79,10 @@ export const TemplateInfo = Type.Object({
   text: optional(text("The body, with placeholders such as `{{1}}` or `{{name}}`.")),
   placeholders: Type.Array(Type.String(), { description: "The names or numbers of the body's placeholders." }),
   header: optional(Type.Enum(["text", "file", "location"], { description: "The header that a message must fill." })),
+  headerPlaceholder: optional(text("The name or number of the placeholder in a text header.")),
+  headerFormat: optional(text("The kind of file in the header: `image`, `video` or `document`.")),
+  buttons: optional(Type.Array(TemplateButtonInfo, { description: "The buttons that need a value." })),
+  needsNative: optional(text("A part that only `native` can fill, such as `carousel`.")),
 });
 export type TemplateInfo = Static<typeof TemplateInfo>;
 

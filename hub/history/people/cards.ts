@@ -35,7 +35,7 @@ export class Cards {
 
   put(given: string, key: PersonKey, activity: Activity, changed: number): void {
     const { author, active, firstMs = Infinity, lastMs = -Infinity, messages } = activity;
-    const { displayName, optedOut, handledBy } = key.profile;
+    const { displayName, recipientName, optedOut, handledBy } = key.profile;
     const aliases = addressesOf({ key, activity }).slice(1);
     const row = this.#rows.get(given) ?? this.all.length;
     // The given text may be a slice, which would keep a longer one in memory.
@@ -52,6 +52,7 @@ export class Cards {
     };
     const words = (this.#words[row] = searchTextOf(key.name, [
       displayName,
+      recipientName,
       author?.name,
       author?.username,
       ...aliases,

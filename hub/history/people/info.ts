@@ -12,7 +12,7 @@ export function infoFrom(key: PersonKey, activity: Activity, changed: number): P
   const { author, language, active } = activity;
   const waiting = waitOf(key, activity);
   const fields = {
-    displayName: profile.displayName ?? author?.name,
+    displayName: profile.displayName ?? author?.name ?? profile.recipientName,
     username: author?.username,
     language: language?.tag,
     addresses: addressesOf({ key, activity }),

@@ -10,8 +10,8 @@ const CLOCK_SKEW_MS = 86_400_000;
 /** @param timeMs - the time of the person's request, by the channel's clock */
 export async function optOut(person: Person, by: OptOutSource, timeMs?: number): Promise<void> {
   const { profile } = person.existingKey;
-  // An opt-out by request stops more messages, so no other replaces it.
-  const optedOut = profile.optedOut === "request" ? "request" : by;
+  // A request stops more messages than a word, and a word more than a channel's notice. The strongest stays.
+  const optedOut = profile.optedOut === "request" || by === "channel" ? (profile.optedOut ?? by) : by;
   const nowMs = Date.now();
   const givenMs = timeMs !== undefined && timeMs > nowMs + CLOCK_SKEW_MS ? nowMs : timeMs;
   const optedOutMs = givenMs === undefined ? profile.optedOutMs : Math.max(givenMs, profile.optedOutMs ?? 0);

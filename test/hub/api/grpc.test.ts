@@ -171,6 +171,7 @@ describe("delivery", () => {
     ];
     expect(await client.ok("Send", { messages })).toMatchObject({ messages: [{ reaction: "" }, { location }] });
     await client.ok("Typing", to);
+    expect(await client.ok("CheckMessages", { messages })).toMatchObject({ outcomes: ["send", "send"] });
     await until(() => all.events.filter(({ type }) => type === "message.read").length === 3);
     all.stream.cancel();
   });

@@ -98,6 +98,7 @@ test("the OpenAPI document is valid, and every route responds as documented", as
   await call("putEndpoint", {}, { json: { url: `${hub.url}/nowhere`, types: ["message.deleted"] } });
   await call("send", {}, { json: { account: "described", to: "ann", text: "a", choices: [{ id: "a", text: "A" }] } });
   await call("send", {}, { json: { messages: [{ account: "described", to: "unreachable", text: "a" }] } });
+  await call("checkMessages", {}, { json: { messages: [{ account: "described", to: "ann", text: "a" }] } });
   await call("typing", {}, { json: { account: "described", to: "ann" } });
   const bot = { name: "bot" };
   await call("putEndpoint", bot, { json: { pull: true } });

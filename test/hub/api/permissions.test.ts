@@ -16,7 +16,7 @@ const REQUIRED: Record<string, string[]> = {
   seeAccount: ["getCampaign", "listCampaignFailures", "listTemplates"],
   controlCampaign: ["pauseCampaign", "resumeCampaign", "cancelCampaign", "retryCampaign"],
   usersToken: ["listCampaigns"],
-  send: ["send", "typing", "receiveHook"],
+  send: ["send", "checkMessages", "typing", "receiveHook"],
   admin: ["status", "pseudonym", "getAccount", "listAccounts", "listFailedMessages", "getEndpoint"],
   seeBots: ["listEndpoints", "listFailed"],
   operate: [
@@ -44,7 +44,11 @@ const MET_BY: Record<string, string[]> = {
   seeAccount: ["admin", "send"],
   controlCampaign: ["operate", "send"],
 };
-const BODIES: Record<string, object> = { send: { account: "sandbox" }, link: { person: "x" } };
+const BODIES: Record<string, object> = {
+  send: { account: "sandbox" },
+  checkMessages: { messages: [{ account: "sandbox" }] },
+  link: { person: "x" },
+};
 const ALL = ["read", "write", "delete"];
 const DENIED = "CONCORD_PERMISSION_DENIED";
 
@@ -104,7 +108,11 @@ test.each(ROUTES.filter(({ id }) => id !== "verifyHook").map((route) => [route.i
       .replace(/\{account\}|\{name\}(?=\/templates)/, "sandbox")
       .replace(/\{\w+\}/g, "x")}`;
     const outcome = async (token: string | undefined) => {
-      const { status, code } = await hub.call(token, line, id === "unlink" ? undefined : BODIES[required]);
+      const { status, code } = await hub.call(
+        token,
+        line,
+        id === "unlink" ? undefined : (BODIES[id] ?? BODIES[required]),
+      );
       expect(status).toBeLessThan(500);
       return status === 401 || status === 403 ? `${status} ${String(code)}` : "admitted";
     };

@@ -69,6 +69,7 @@ describe.each(TRANSPORTS)("%s", (transport, connect) => {
       ]),
     ).toMatchObject([{ text: "One" }, { text: "Two" }]);
     await client.typing(to);
+    expect(await client.checkMessages([{ ...to, text: "Three" }])).toEqual({ outcomes: ["send"], problems: [] });
     const sendAt = new Date(Date.now() + 86_400_000).toISOString();
     const later = await client.send({ ...to, text: "Later", sendAt, campaign: name });
     expect(await client.pauseCampaign(name)).toMatchObject({ state: "paused", counts: { accepted: 1 } });

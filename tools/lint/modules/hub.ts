@@ -333,7 +333,7 @@ export const HUB: readonly Module[] = [
       "hub/",
       ...HUB_BASE,
       "common/objects/",
-      ...["access", "context", "output", "password-input", "program"].map((name) => `node/cli/${name}.ts`),
+      ...["access", "confirm", "context", "output", "password-input", "program"].map((name) => `node/cli/${name}.ts`),
       "node/config/service-variables.ts",
       "node/config/values.ts",
       "node/main.ts",

@@ -95,6 +95,7 @@ function sendApi<Settings extends GraphSettings>(platform: Platform, idOf: (sett
     ignoresMetadata: true,
     limits: { perSecond: 300, perSecondInConversation: 300, burstInConversation: 300 },
     typingMs: 20_000,
+    replyWindowMs: 86_400_000,
     ...graphMethods,
     limitsFor: ({ files = [] }) =>
       files.some((file) => /^(audio|video)$/.test(describeFile(file).kind)) ? { perSecond: 10 } : {},

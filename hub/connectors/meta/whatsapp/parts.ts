@@ -31,7 +31,7 @@ const LIST = { most: 10, label: 24, id: 200 };
 const DOCUMENT_TYPES =
   /^(application\/(pdf|msword|vnd\.ms-(excel|powerpoint)|vnd\.openxmlformats-officedocument\.\w+ml\.(document|sheet|presentation))|image\/webp)$/;
 
-function mediaOf(file: MessageFile): typeof DOCUMENT {
+export function mediaOf(file: MessageFile): typeof DOCUMENT {
   const { type, format } = describeFile(file);
   // WhatsApp plays Ogg only with Opus.
   if (format === "audio/ogg" && /codecs="?(?!opus)\w/i.test(file.type ?? "")) return DOCUMENT;

@@ -2,10 +2,12 @@ import { invalidArgument } from "../../../../common/errors.ts";
 import type { TemplateInfo } from "../../../history/model/schema.ts";
 import type { Exchange } from "../../connector.ts";
 import { isInvalidToken, problemOf, WHATSAPP_ERRORS } from "../errors.ts";
-import { listAt, textAt } from "../fields.ts";
+import { listAt, textAt, valueAt } from "../fields.ts";
 import { graph, type GraphSettings } from "../graph.ts";
 
 const QUERY = "fields=name,language,status,category,components&limit=200";
+/** The components, headers and buttons whose parameters have no field in `template`. */
+const NATIVE_PARTS = ["carousel", "product", "gif", "flow", "catalog", "mpm", "spm", "order_details"];
 
 /** Reads all templates of a business account. The hub's timeout ends a list that never does. */
 export function* listTemplates(settings: GraphSettings & { businessAccountId?: string }): Exchange<TemplateInfo[]> {
@@ -36,19 +38,47 @@ function placeholdersIn(text = ""): string[] {
   return names.sort((a, b) => Number(a) - Number(b) || 0);
 }
 
+const typeOf = (part: unknown): string => textAt(part, "type")?.toLowerCase() ?? "";
+
+/** Describes a button if a message must give it a value. A one-time code is sent as the value of a link. */
+function buttonOf(button: unknown, index: number): NonNullable<TemplateInfo["buttons"]> {
+  const [type, text = "", [placeholder]] = [
+    typeOf(button),
+    textAt(button, "text"),
+    placeholdersIn(textAt(button, "url")),
+  ];
+  if (type === "copy_code") return [{ type: "code", index, text }];
+  if (type !== "otp" && placeholder === undefined) return [];
+  return [{ type: "url", index, text, ...(placeholder && /\D/.test(placeholder) && { placeholder }) }];
+}
+
 function templateOf(given: unknown): TemplateInfo[] {
   const [name, language, category] = ["name", "language", "category"].map((field) => textAt(given, field));
   if (!name || !language) return [];
-  const component = (type: string, field: string): string | undefined =>
-    textAt(
-      listAt(given, "components").find((each) => textAt(each, "type")?.toLowerCase() === type),
-      field,
-    );
-  const text = component("body", "text");
-  const format = component("header", "format")?.toLowerCase() ?? "text";
+  const components = listAt(given, "components");
+  const component = (type: string): unknown => components.find((each) => typeOf(each) === type);
+  const text = textAt(component("body"), "text");
+  const format = textAt(component("header"), "format")?.toLowerCase() ?? "text";
   const header = format === "text" || format === "location" ? format : "file";
-  const isFixed = header === "text" && placeholdersIn(component("header", "text")).length === 0;
+  const [headerPlaceholder] = placeholdersIn(textAt(component("header"), "text"));
+  const allButtons = listAt(component("buttons"), "buttons");
+  const buttons = allButtons.flatMap(buttonOf);
+  const expires = valueAt(component("limited_time_offer"), "limited_time_offer", "has_expiration") === true;
+  const parts = [format, ...components.map(typeOf), ...allButtons.map(typeOf)];
+  const needsNative = expires ? "limited_time_offer" : parts.find((part) => NATIVE_PARTS.includes(part));
   const status = textAt(given, "status")?.toLowerCase() ?? "unknown";
-  const optional = { ...(category && { category: category.toLowerCase() }), ...(text && { text }) };
-  return [{ name, language, status, ...optional, placeholders: placeholdersIn(text), ...(!isFixed && { header }) }];
+  const template: TemplateInfo = {
+    name,
+    language,
+    status,
+    ...(category && { category: category.toLowerCase() }),
+    ...(text && { text }),
+    placeholders: placeholdersIn(text),
+    ...((header !== "text" || headerPlaceholder) && { header }),
+    ...(headerPlaceholder && { headerPlaceholder }),
+    ...(header === "file" && { headerFormat: format }),
+    ...(buttons.length > 0 && { buttons }),
+    ...(needsNative && { needsNative }),
+  };
+  return [template];
 }

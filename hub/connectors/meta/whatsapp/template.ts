@@ -36,7 +36,7 @@ function textComponent(type: "header" | "body", values: Template["values"] = [])
 function buttonComponents(buttons: Template["buttons"] = []): Fields[] {
   const taken = new Set<number>();
   return buttons.map((button, at) => {
-    const { type, value, index = at } = button;
+    const { type, value, index = at, placeholder } = button;
     const what = `template.buttons[${at}]`;
     if (index >= MOST_BUTTONS || taken.has(index))
       throw invalidArgument(
@@ -45,7 +45,8 @@ function buttonComponents(buttons: Template["buttons"] = []): Fields[] {
     taken.add(index);
     checkLine(`${what}.value`, value);
     const { sub_type, field } = BUTTONS[type];
-    return { type: "button", sub_type, index: String(index), parameters: [{ type: field, [field]: value }] };
+    const parameter = { type: field, [field]: value, ...(placeholder && { parameter_name: placeholder }) };
+    return { type: "button", sub_type, index: String(index), parameters: [parameter] };
   });
 }
 

@@ -36,6 +36,8 @@ export const whatsapp: Connector<Settings> = {
   ),
   limits: { perSecond: 80, perSecondInConversation: 1 / 6, burstInConversation: 45 },
   typingMs: 25_000,
+  replyWindowMs: 86_400_000,
+  optsOutOfMarketing: true,
   ...graphMethods,
   idOf: ({ phoneNumberId }) => phoneNumberId,
   address: whatsappAddress,

@@ -1,0 +1,68 @@
+import { mapInParallel } from "../../../common/concurrency.ts";
+import { checkedFields, findRow, type ForPerson, type Person, PersonKey } from "../../history/internal.ts";
+import type { SendForecast } from "../campaign-schema.ts";
+import type { Context } from "../context.ts";
+import { SendRequest } from "../schema.ts";
+import { type Outbox, recipientOf } from "../send/outbox.ts";
+import { type Blockable, isBlocked, isBlockedElsewhere } from "../send/recipient.ts";
+import { lastReceived } from "../send/typing.ts";
+
+type Outcome = SendForecast["outcomes"][number];
+
+interface Question extends Blockable {
+  readonly name: string;
+  readonly account: string;
+  readonly address: string;
+  readonly id: string | undefined;
+  /** The person must have written after this time. It is absent if the message needs no open window. */
+  readonly sinceMs: number | undefined;
+}
+
+/** Tells what would become of messages, by the rules of the outbox and the sender. It changes nothing. */
+export class Forecasts {
+  readonly #context: Context;
+  readonly #outbox: Outbox;
+  readonly #outcomeOf: ForPerson<Question, Outcome>;
+
+  constructor(context: Context, outbox: Outbox) {
+    this.#context = context;
+    this.#outbox = outbox;
+    this.#outcomeOf = context.engine.runner.defineRead("forecast", (person, question: Question) =>
+      outcomeOf(context, person, question),
+    );
+  }
+
+  /** Throws the error that a send of this batch would get. */
+  async of(given: readonly unknown[]): Promise<Outcome[]> {
+    const { engine, resolver } = this.#context;
+    engine.hubs.requireUpgraded("A dry run", "0.4.0");
+    await this.#outbox.accept(given, { isBatch: true, isDryRun: true });
+    return mapInParallel(given, async (each) => {
+      const request = checkedFields("message", SendRequest, each);
+      const { id, campaign, bulk, transactional = false, template, native, sendAt } = request;
+      const { account, address: typed } = recipientOf(this.#context, "message", request);
+      const { person: name, address } = await resolver.destinationOf(account, typed);
+      // `native` can have a tag that the channel accepts outside the window.
+      const windowMs = (template ?? native) === undefined ? account.connector.replyWindowMs : undefined;
+      const sinceMs = windowMs && Math.max(Date.now(), Date.parse(sendAt ?? "") || 0) - windowMs;
+      const kind = campaign === undefined ? { bulk: bulk === true } : { bulk: true, campaign };
+      const question = { name, account: account.name, address, id, sinceMs, transactional, ...kind };
+      return this.#outcomeOf(engine.pseudonymOf(name), question);
+    });
+  }
+}
+
+async function outcomeOf(context: Context, person: Person, question: Question): Promise<Outcome> {
+  const { name, id, sinceMs } = question;
+  if (id !== undefined && (await findRow(person, id)) !== undefined) return "known";
+  const account = context.accounts.require(question.account);
+  // The send would create this history. It has no settings, but the opt-outs of its address apply to it.
+  const key = person.key ?? new PersonKey({ name, id: "", secret: "" });
+  const { partition } = person;
+  const kept = person.key === undefined ? await partition.services.keys.optOuts.read(name) : undefined;
+  if (isBlocked({ optedOut: kept?.by, ...key.profile }, question, account)) return "opted_out";
+  if (await isBlockedElsewhere(context, { key, partition }, { ...question, part: 0 }, account)) return "opted_out";
+  if (sinceMs === undefined) return "send";
+  const last = await lastReceived(person, account.name);
+  return last !== undefined && Date.parse(last.time) > sinceMs ? "send" : "window_closed";
+}
