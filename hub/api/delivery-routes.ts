@@ -175,7 +175,11 @@ export const DELIVERY_ROUTES: readonly Route[] = [
         throw new ConcordError("CONCORD_PERMISSION_DENIED", "An agent may list only the failures of a pulled endpoint");
       const mayRead = (person: string): boolean => admission.caller.may("read", personKey(person));
       const page = await delivery.webhooks.failed(names.name, query, mayRead);
-      return { ...page, items: page.items.map((event) => ({ ...event, data: access.visible(admission, event.data) })) };
+      const visible = ({ data }: schema.EndpointEvent): schema.EndpointEvent["data"] => {
+        if ("id" in data) return access.visible(admission, data);
+        return mayRead(data.person) ? data : { person: data.person, changed: data.changed };
+      };
+      return { ...page, items: page.items.map((event) => ({ ...event, data: visible(event) })) };
     },
   }),
   route({

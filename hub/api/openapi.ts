@@ -6,7 +6,6 @@ import * as delivery from "../delivery/schema.ts";
 import * as turns from "../delivery/turn-schema.ts";
 import * as history from "../history/model/schema.ts";
 import { Identity, PersonToken, Session, SignInRequest, TokenRequest } from "../history/model/access-schema.ts";
-import { MessageEvent } from "../history/model/schema.ts";
 import { batchSchemaOf } from "./messages/batches.ts";
 import { Status } from "./observability/status.ts";
 import { Problem } from "./problem.ts";
@@ -37,7 +36,7 @@ const WEBHOOKS = {
   event: {
     post: {
       operationId: "event",
-      summary: "Delivers a change of a message to an endpoint. Each person's events arrive in order, at least once",
+      summary: "Delivers an event to an endpoint. Each person's events arrive in order, at least once",
       parameters: Object.entries(SIGNATURE_HEADERS).map(([name, description]) => ({
         name,
         in: "header",
@@ -45,7 +44,7 @@ const WEBHOOKS = {
         description,
         schema: STRING,
       })),
-      requestBody: { required: true, content: { [JSON_TYPE]: { schema: MessageEvent } } },
+      requestBody: { required: true, content: { [JSON_TYPE]: { schema: delivery.EndpointEvent } } },
       responses: {
         "2XX": { description: "The event is delivered" },
         410: { description: "Pauses the endpoint, if it is the response for several people in a row" },
@@ -77,7 +76,6 @@ const NAMED_SCHEMAS = Object.entries({
   NewMessageBatch: batchSchemaOf(history.NewMessage),
   SendBatch: batchSchemaOf(delivery.SendRequest),
   ConversationPage: history.partialPageOf(history.Conversation),
-  PersonPage: history.PersonPage,
   CampaignPage: pageOf(campaigns.CampaignInfo),
   TemplatePage: pageOf(history.TemplateInfo),
   AccountPage: pageOf(delivery.AccountInfo),
@@ -138,6 +136,7 @@ function operationOf(route: Route): object {
         name,
         in: "query",
         required: required.includes(name),
+        ...("items" in schema && { explode: false }),
         schema,
       })),
       ...Object.entries(headers).map(([name, description]) => ({ name, in: "header", description, schema: STRING })),

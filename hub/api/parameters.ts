@@ -65,6 +65,7 @@ export const invalidEncoding = (): ConcordError =>
 
 function convert(name: string, text: string, schema: { type?: unknown } | undefined): unknown {
   if (schema?.type === "integer") return readInteger(name, text);
+  if (schema?.type === "array") return text.split(",");
   if (schema?.type !== "boolean") return text;
   if (text !== "true" && text !== "false")
     throw invalidArgument(`${name} is "${printable(text)}", expected true or false`);

@@ -197,8 +197,10 @@ export const ROUTES: readonly Route[] = [
     priority: "read",
     isStream: true,
     summary: "Streams the changes of all people from now on, as Server-Sent Events or over a WebSocket",
-    response: { "text/event-stream": schema.HistoryEvent },
-    handle: ({ engine }) => engine.followAll(),
+    query: schema.FollowAllOptions,
+    response: { "text/event-stream": Type.Union([schema.HistoryEvent, schema.HandoverEvent]) },
+    handle: ({ engine, query }) =>
+      engine.followAll(undefined, checked("options", schema.FollowAllOptions, query).types),
   }),
   route({
     id: "upload",

@@ -155,8 +155,12 @@ export class Hub extends HistoryMethods {
   }
 
   /** Resolves with the changes of all people from now on. It cannot resume, so it ends or fails with its connection. */
-  followAll(options?: CallOptions): Promise<AsyncIterable<schema.HistoryEvent>> {
-    return this.#remote.followAll(options?.signal);
+  followAll(
+    options: CallOptions & Required<schema.FollowAllOptions>,
+  ): Promise<AsyncIterable<schema.HistoryEvent | schema.HandoverEvent>>;
+  followAll(options?: CallOptions): Promise<AsyncIterable<schema.HistoryEvent>>;
+  followAll(options?: CallOptions & schema.FollowAllOptions): Promise<AsyncIterable<unknown>> {
+    return this.#remote.followAll(options?.signal, options?.types);
   }
 
   /** Returns a page of the messages of many people. Pass its `rest` to the next call, until that is empty. */
@@ -258,7 +262,10 @@ export class Hub extends HistoryMethods {
   }
 
   /** Returns a page of an endpoint's failed events. */
-  listFailed(endpoint: string, options?: delivery.FailedOptions): Promise<schema.Page<delivery.FailedEvent>> {
+  listFailed<Event = schema.MessageEvent>(
+    endpoint: string,
+    options?: delivery.FailedOptions,
+  ): Promise<schema.Page<delivery.FailedEvent<Event>>> {
     return this.#get(`${ENDPOINT}/failed`, { name: endpoint }, options);
   }
 

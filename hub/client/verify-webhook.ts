@@ -7,7 +7,7 @@ export type WebhookHeaders =
   { get(name: string): string | null } | Readonly<Record<string, string | readonly string[] | undefined>>;
 
 /** An event with its `webhook-id`, which is the same for every attempt to deliver it. */
-export type WebhookEvent = MessageEvent & { id: string };
+export type WebhookEvent<Event = MessageEvent> = Event & { id: string };
 
 /** Standard Webhooks recommends this tolerance against replays. */
 const TOLERANCE_SECONDS = 300;
@@ -18,14 +18,15 @@ const rejected = (problem: string): ConcordError => new ConcordError("CONCORD_TO
  * Checks the signature and the time of a webhook, and returns its event. It rejects with `CONCORD_TOKEN_INVALID` if the
  * request is not the hub's, and with `CONCORD_INVALID_ARGUMENT` if an argument is wrong.
  *
+ * @typeParam Event - is `HandoverEvent` or `EndpointEvent` if the endpoint gets handovers
  * @param secrets - the endpoint's secret, or several while it is being replaced
  * @param body - the body exactly as it has arrived
  */
-export async function verifyWebhook(
+export async function verifyWebhook<Event = MessageEvent>(
   secrets: string | readonly string[],
   body: string | Uint8Array | ArrayBuffer,
   headers: WebhookHeaders,
-): Promise<WebhookEvent> {
+): Promise<WebhookEvent<Event>> {
   const keys = await Promise.all([secrets].flat().map(keyOf));
   if (keys.length === 0) throw invalidArgument("secrets is empty, expected the endpoint's secret");
   const bytes = bytesOf(body);
@@ -39,7 +40,7 @@ export async function verifyWebhook(
     // One signature is computed for each key, however many the request has.
     const expected = `v1,${btoa(String.fromCharCode(...new Uint8Array(await crypto.subtle.sign("HMAC", key, signed))))}`;
     if (signatures.some((signature) => isSame(signature, expected)))
-      return { ...(JSON.parse(new TextDecoder().decode(bytes)) as MessageEvent), id };
+      return { ...(JSON.parse(new TextDecoder().decode(bytes)) as Event), id };
   }
   throw rejected("has a wrong signature. Check the secret, and pass the body exactly as it has arrived");
 }

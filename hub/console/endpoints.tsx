@@ -65,7 +65,7 @@ function FailedEvents({ name }: { name: string }): VNode {
   return (
     <>
       {saving.error && <SaveNote saving={saving} done="queued" />}
-      <Failures {...list} messageOf={({ data }) => data} />
+      <Failures {...list} messageOf={({ data, timestamp }) => Object.assign({ time: timestamp }, data)} />
     </>
   );
 }
@@ -94,7 +94,7 @@ function AddDialog({ onClose }: { onClose: () => void }): VNode {
         <button class="primary end" onClick={onClose} children="I have copied it" />
       </Dialog>
     );
-  const hint = "Optional, such as message.received, message.failed. The default is all types.";
+  const hint = "Optional, such as message.received, message.failed. The default is all message types.";
   return (
     <ChangeDialog title="Add an endpoint" action="Save endpoint" saving={saving} onSubmit={submit} onClose={onClose}>
       <Field label="Name" value={name} onInput={setName} required />

@@ -9,7 +9,8 @@ import type { Connector, Hook } from "../connectors/connector.ts";
 import {
   type Appended,
   type Engine,
-  type FeedItem,
+  type AnyFeedItem,
+  isAboutMessage,
   isStoreFull,
   type Message,
   type Page,
@@ -333,10 +334,10 @@ export class Delivery {
     http.close();
   }
 
-  #consume(item: FeedItem): void {
-    this.#found(item);
+  #consume(item: AnyFeedItem): void {
+    if (isAboutMessage(item)) this.#found(item);
     this.webhooks.consume(item);
-    noteFailure(this.#context, item);
+    if (isAboutMessage(item)) noteFailure(this.#context, item);
   }
 
   /** Creates the work that follows from the state of a message. Unlike an event, it may be repeated at any time. */

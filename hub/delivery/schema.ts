@@ -4,7 +4,8 @@ import {
   channelFields,
   CLOSED,
   count,
-  MESSAGE_EVENT_TYPES,
+  ENDPOINT_EVENT_TYPES,
+  HandoverEvent,
   MessageEvent,
   MISSING,
   name,
@@ -120,8 +121,8 @@ export const EndpointRequest = Type.Object(
     url: optional(name("The URL that receives events as POST requests. It is required unless `pull` is true.")),
     pull: optional(Type.Boolean({ description: "Events wait until a worker takes them with `next`." })),
     types: optional(
-      Type.Array(Type.Enum(MESSAGE_EVENT_TYPES), {
-        description: "The default is all types. With `pull`, it is what people write, grouped into turns.",
+      Type.Array(Type.Enum(ENDPOINT_EVENT_TYPES), {
+        description: "The default is all `message` types. With `pull`, it is what people write, grouped into turns.",
       }),
     ),
     conversations: optional(
@@ -158,12 +159,17 @@ export const EndpointInfo = Type.Object({
 });
 export type EndpointInfo = Static<typeof EndpointInfo>;
 
+export const EndpointEvent = Type.Union([MessageEvent, HandoverEvent]);
+export type EndpointEvent = Static<typeof EndpointEvent>;
+
 export const FailedEvent = Type.Object({
   id: name("The `webhook-id` of the event."),
   ...MessageEvent.properties,
+  type: Type.Enum(ENDPOINT_EVENT_TYPES),
+  data: Type.Union([MessageEvent.properties.data, HandoverEvent.properties.data]),
   problem: text("Why the last attempt failed."),
 });
-export type FailedEvent = Static<typeof FailedEvent>;
+export type FailedEvent<Event = MessageEvent> = Event & Pick<Static<typeof FailedEvent>, "id" | "problem">;
 
 export const RetryRequest = Type.Object(
   { ids: optional(Type.Array(Type.String(), { description: "The events to send again. The default is all." })) },

@@ -4,7 +4,8 @@ import {
   count,
   LINKED,
   Message,
-  MESSAGE_EVENT_TYPES,
+  ENDPOINT_EVENT_TYPES,
+  HandoverEvent,
   MessagePatch,
   name,
   optional,
@@ -65,13 +66,14 @@ export const LeasedTurn = Type.Object({
   id: name("The same for every attempt."),
   lease: name("Names this attempt in the other routes of the endpoint."),
   attempt: count("Counts from 1."),
-  type: Type.Enum(MESSAGE_EVENT_TYPES, { description: "`message.received`, unless the endpoint has `types`." }),
+  type: Type.Enum(ENDPOINT_EVENT_TYPES, { description: "`message.received`, unless the endpoint has `types`." }),
   person: name("The person who wrote."),
-  conversation: name("The conversation."),
+  conversation: text("The conversation. It is empty for a handover."),
   account: optional(name("The account that received the messages. It is absent in a web chat.")),
   address: optional(name("The person's address on the channel.")),
   text: text("The texts of the messages, joined by line breaks."),
   messages: Type.Array(Message, { description: "The person's messages since the last turn, oldest first." }),
+  handover: optional(HandoverEvent.properties.data),
 });
 export type LeasedTurn = Static<typeof LeasedTurn>;
 

@@ -5,7 +5,7 @@ import type { Claim } from "../cluster/ownership.ts";
 import type { Space } from "../load/space.ts";
 import { Across } from "./across/across.ts";
 import type { Erasures } from "./erasure/erasures.ts";
-import { type AllEvents, allEventsOf } from "./follow/all-events.ts";
+import { allEventsOf, type FollowAll } from "./follow/all-events.ts";
 import type { Broadcast } from "./follow/broadcast.ts";
 import type {
   Acting,
@@ -63,7 +63,7 @@ export class Engine implements Backend {
   readonly revocations: Revocations;
   readonly transfers: FileTransfers;
   /** Follows the changes of all people from now on. The iteration fails if its reader falls behind. */
-  readonly followAll: (signal?: AbortSignal) => AllEvents;
+  readonly followAll: FollowAll;
   /** Switches the history to file format 2, and converts its files. */
   readonly convert: () => Promise<schema.ConversionReport>;
   /** Runs what is left of the erasures in this hub's partitions. */

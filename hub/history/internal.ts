@@ -7,9 +7,10 @@ export type { Engine } from "./engine.ts";
 export type { Sighting } from "./erasure/repeats.ts";
 export { isNotFound, newAttachmentId } from "./storage/attachments.ts";
 export { changeIn, type Feed } from "./follow/feed.ts";
-export type { FeedItem } from "./partition/listeners.ts";
+export { handoverEvent, handoverType } from "./follow/follower.ts";
+export { type AnyFeedItem, type FeedItem, isAboutMessage } from "./partition/listeners.ts";
 export { decrypt, encrypt } from "./keys/cipher.ts";
-export { type Period, PersonKey, type Profile } from "./keys/keys.ts";
+export { type Handling, type Period, PersonKey, type Profile } from "./keys/keys.ts";
 export type { Appended, Download, UploadOptions } from "./model/backend.ts";
 export { FAILURE_REASONS } from "./model/channel-schema.ts";
 export {
@@ -32,6 +33,8 @@ export {
   type FileInfo,
   Message,
   type MessageEvent,
+  type HandoverEvent,
+  isHandoverType,
   type MessageFile,
   type MessagePatch,
   type Page,

@@ -54,7 +54,7 @@ export function withoutName(message: Message, name: string): Message {
 
 async function edited(key: PersonKey, payload: Task["payload"], edit: Edit): Promise<Task["payload"]> {
   const change = payload && changeIn(key, payload);
-  if (change === undefined) return payload;
+  if (change === undefined || !("message" in change)) return payload;
   const { type, timeMs } = change;
   const message = await edit(change.message, key);
   // The record of a deletion lists the members although its message does not, and no event needs them.

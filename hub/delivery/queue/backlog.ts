@@ -5,7 +5,7 @@ import { InFlight } from "../../../node/contract/in-flight.ts";
 import { invariant } from "../../../common/assert.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, movedError, writeAsOwner } from "../../cluster/ownership.ts";
-import type { Change, Feed, FeedItem } from "../../history/internal.ts";
+import type { Change, Feed, FeedItem, Handling } from "../../history/internal.ts";
 import { Mutex } from "../../../common/concurrency.ts";
 import { Attempts } from "./attempts.ts";
 import { pagesBelow, saveWrites, sortable, TXN_OPERATIONS, type Writes } from "./rows.ts";
@@ -44,11 +44,18 @@ export interface Changed extends Pick<FeedItem, "pseudonym" | "personId"> {
   readonly change: Pick<Change, "type" | "message" | "timeMs">;
 }
 
-/** Describes the work for a change, in the lane of its person. */
-export function taskFor(queue: string, { pseudonym, personId, change }: Changed): Task {
-  const { position, changed } = change.message;
-  return { queue, lane: personId, order: changed, pseudonym, personId, position, createdMs: change.timeMs, bytes: 0 };
+/** Describes the work for a change, in the lane of its person. A handover lies between two changes (ADR 58). */
+export function taskFor(queue: string, { pseudonym, personId, change }: Changed | FeedItem<Change | Handling>): Task {
+  const order = "message" in change ? change.message.changed : change.changed + change.step / (change.step + 32);
+  const position = "message" in change ? change.message.position : 0;
+  return { queue, lane: personId, order, pseudonym, personId, position, createdMs: change.timeMs, bytes: 0 };
 }
+
+export const isHandover = ({ order }: Task): boolean => !Number.isInteger(order);
+
+/** Identifies a task within its lane. A restore can repeat the order of a handover, but not its time. */
+export const numberOf = (task: Task, order = task.order): string =>
+  isHandover(task) ? `${Math.floor(order)}_${task.createdMs}` : String(order);
 
 /** Returns how long ago a task was created, or 0 if the clock has been set back since. */
 export const waitedMsOf = ({ createdMs }: Task): number => Math.max(0, Date.now() - createdMs);

@@ -3,9 +3,9 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { pause, within } from "../../../common/timers.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 import { type Claim, isMoved, type Keeper, movedError } from "../../cluster/ownership.ts";
-import type { Engine, FeedItem } from "../../history/internal.ts";
+import type { Engine, AnyFeedItem } from "../../history/internal.ts";
 import { ignore, mapInParallel } from "../../../common/concurrency.ts";
-import { Backlog, encodeTask, type Folders, type Task, tasksBetween } from "./backlog.ts";
+import { Backlog, isHandover, encodeTask, type Folders, type Task, tasksBetween } from "./backlog.ts";
 
 const RETRY_MS = 1000;
 /** Each move is a transaction of its own, and this many run at once. */
@@ -24,7 +24,7 @@ export interface BacklogsOptions {
     /** Resolves when this hub knows every account and endpoint that the partition's last owner knew. */
     refresh(): Promise<void>;
     loaded(task: Task): void;
-    consume(item: FeedItem): void;
+    consume(item: AnyFeedItem): void;
     save(backlog: Backlog): Promise<void>;
     /** Removes a partition's tasks from the queues. See `Queue.evict`. */
     evict(number: number, finished: (task: Task) => void): Promise<void>;
@@ -186,6 +186,8 @@ export class Backlogs implements Keeper {
     const [tasks] = await Promise.all([Array.fromAsync(backlog.load()), hooks.refresh()]);
     if (signal.aborted) return;
     slot.backlog = backlog;
+    // The key of a handover sorts after those of all messages.
+    if (tasks.some(isHandover)) tasks.sort((a, b) => a.order - b.order);
     // Saved tasks are older than those that are only in the journal, so they go first.
     for (const task of tasks) hooks.loaded(task);
     feed.start((item) => hooks.consume(item));

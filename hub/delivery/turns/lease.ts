@@ -9,6 +9,9 @@ import type { Offer } from "./offers.ts";
 /** A quick answer needs no sign of typing. A slow one asks for it at this interval, and `Hints` decides. */
 const TYPING_MS = 500;
 
+/** A handover has no message, so its lease can neither reply nor read a conversation. */
+const NO_SOURCE: Lease["source"] = { id: "", conversation: "", status: "deleted" };
+
 export type Terms = Required<Omit<NextRequest, keyof TurnRules>> & TurnRules;
 
 /** Returns the partition whose owner holds a lease. */
@@ -54,7 +57,7 @@ export class Lease {
     { messages, ...group }: Group,
     events: LeaseEvents,
   ) {
-    const { id, conversation, status, account, address, thread, sender } = messages.at(-1) as Message;
+    const { id, conversation, status, account, address, thread, sender } = messages.at(-1) ?? NO_SOURCE;
     this.id = `${place.partition}.${randomUUID()}`;
     this.endpoint = place.endpoint;
     this.offer = place.offer;

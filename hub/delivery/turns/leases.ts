@@ -1,17 +1,10 @@
 import { ignore } from "../../../common/concurrency.ts";
 import { backoffMs } from "../../../common/timing.ts";
-import {
-  commitPatch,
-  findRow,
-  type Message,
-  type MessageEvent,
-  type Person,
-  type PersonKey,
-  withRole,
-} from "../../history/internal.ts";
+import { commitPatch, findRow, type Message, type Person, type PersonKey, withRole } from "../../history/internal.ts";
 import type { Context } from "../context.ts";
-import { type Task, waitedMsOf } from "../queue/backlog.ts";
+import { numberOf, type Task, waitedMsOf } from "../queue/backlog.ts";
 import { DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
+import type { EndpointEvent } from "../schema.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import type { LeasedTurn, TurnRules } from "../turn-schema.ts";
 import { handOver, hasFallback, isUnanswered, sendFallback } from "./fallback.ts";
@@ -68,7 +61,7 @@ interface Attempts extends Span {
 export interface LeaseHooks {
   /** Returns whether the endpoint groups messages into turns. Otherwise it leases single events. */
   hasTurns(): boolean;
-  eventOf(task: Task): Promise<MessageEvent | undefined>;
+  eventOf(task: Task): Promise<EndpointEvent | undefined>;
   /** Stores the tasks of a turn for a manual retry. */
   setAside(tasks: readonly Task[], turn: number, fault: Fault): Promise<void>;
   showTyping(account: string, to: string, pseudonym: string): Promise<void>;
@@ -269,14 +262,14 @@ export class Leases {
           first: task.order,
           last: task.order,
           tasks: [task],
-          messages: event === undefined ? [] : [event.data],
+          messages: event !== undefined && "id" in event.data ? [event.data] : [],
           bytes: task.bytes,
         };
     // A group is not handed over because of one member, whose loop ends when it gets no answer.
     if (group.silence === "loop" && !isInGroup(this.#context, group.messages[0] as Message))
       await handOver(this.#context, task, group.last, "loop");
     if (!this.offers.has(offer)) return undefined;
-    if (group.messages.length === 0 || group.silence !== undefined) {
+    if ((group.messages.length === 0 && event === undefined) || group.silence !== undefined) {
       this.withdraw(offer, this.#finish(group.tasks, SKIPPED));
       return undefined;
     }
@@ -308,16 +301,17 @@ export class Leases {
     if (hasTurns && account !== undefined) lease.startTyping();
     const messages = hasTurns ? group.messages.map(withoutPendingFiles).map(withRole) : [...group.messages];
     return {
-      id: `turn_${task.personId}_${group.first}`,
+      id: `turn_${task.personId}_${numberOf(task, group.first)}`,
       lease: lease.id,
       attempt,
       type: event?.type ?? "message.received",
-      person: (messages[0] as Message).person,
+      person: (event?.data ?? (messages[0] as Message)).person,
       conversation,
       ...(account !== undefined && { account }),
       ...(address !== undefined && { address }),
       text: messages.flatMap(({ text = "" }) => (text === "" ? [] : text)).join("\n"),
       messages,
+      ...(event !== undefined && !("id" in event.data) && { handover: event.data }),
     };
   }
 

@@ -56,6 +56,7 @@ export async function selectMessages(
 ): Promise<Selected[]> {
   const { offer, group, source, attempt } = lease;
   if (person.key?.id !== offer.task.personId) throw lostLease();
+  if (source.id === "") return [];
   const selected: Selected[] = [];
   const turn = source.sender === undefined ? "direct" : "group";
   const shownAfter = picturesAfter(lease);

@@ -36,7 +36,9 @@ export async function storeReply(
 ): Promise<Message> {
   if (person.key?.id !== lease.offer.task.personId) throw lostLease();
   if (lease.source.status === "deleted")
-    throw invalidArgument("The event is about a deleted message, which has no address. Send a message instead");
+    throw invalidArgument(
+      "The event is about a handover or a deleted message, so it has no address. Send a message instead",
+    );
   if (options.caller !== undefined) person.admit(options.caller);
   const id = replyId(person.key, lease.endpoint, lease.group, String(index));
   const substitute = replyId(person.key, lease.endpoint, lease.group, `${index}b`);

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { invalidArgument } from "../../../common/errors.ts";
 import { present } from "../../connectors/content.ts";
-import { checked } from "../../history/internal.ts";
+import { checked, isHandoverType } from "../../history/internal.ts";
 import type { HttpClient } from "../http/http-client.ts";
 import { type Managed, Registry, type Scope } from "../registry/registry.ts";
 import { type EndpointInfo, EndpointRequest } from "../schema.ts";
@@ -110,6 +110,7 @@ export class Endpoints extends Registry<Row, Endpoint, EndpointInfo> {
     const { url, pull = false, types = [], conversations = [], timeoutSeconds, goneAfterPeople } = request;
     if (pull || conversations.length > 0 || timeoutSeconds !== undefined)
       this.#options.hubs.requireUpgraded("An endpoint with pull, conversations or timeoutSeconds");
+    if (types.some(isHandoverType)) this.#options.hubs.requireUpgraded("An endpoint for handovers", "0.4.0");
     const common = {
       ...(types.length > 0 && { types: [...new Set(types)] }),
       ...(conversations.length > 0 && { conversations: [...new Set(conversations)] }),

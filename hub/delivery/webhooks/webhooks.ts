@@ -5,20 +5,30 @@ import type { Claim } from "../../cluster/ownership.ts";
 import type { Retry } from "../../connectors/connector.ts";
 import { signedHeaders } from "../../connectors/signature.ts";
 import {
-  type Change,
+  type AnyFeedItem,
   changeIn,
   checked,
   decrypt,
   deletedMessage,
   encrypt,
   type FeedItem,
-  type MessageEvent,
+  handoverEvent,
+  handoverType,
   type Page,
   withRole,
 } from "../../history/internal.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 import { personSlice } from "../../load/time-slices.ts";
-import { decodeTask, encodeTask, type Task, taskFor, tasksBetween, waitedMsOf } from "../queue/backlog.ts";
+import {
+  decodeTask,
+  encodeTask,
+  isHandover,
+  numberOf,
+  type Task,
+  taskFor,
+  tasksBetween,
+  waitedMsOf,
+} from "../queue/backlog.ts";
 import { type Context, newestFirst, pointerTo } from "../context.ts";
 import { retryAfter } from "../retry-after.ts";
 import { OTHER_HUBS_MS } from "../times.ts";
@@ -26,7 +36,7 @@ import { type Endpoint, type Endpoints, GONE } from "./endpoints.ts";
 import { pageOfFailures } from "../send/failed-messages.ts";
 import { type Attempt, DONE, type Outcome, type Queue, SKIPPED } from "../queue/queue.ts";
 import { bytesOf } from "../queue/capacity.ts";
-import { type FailedEvent, type FailedOptions, RetryRequest, type RetryReport } from "../schema.ts";
+import { type EndpointEvent, type FailedEvent, type FailedOptions, RetryRequest, type RetryReport } from "../schema.ts";
 import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
@@ -78,7 +88,7 @@ export class Webhooks {
   /** The people for whom each endpoint has returned 410 since its last other response. */
   readonly #gone = new Map<string, Set<string>>();
   /** The changes of new tasks, which save decrypting their payloads. Each sweep forgets those that have not run. */
-  readonly #fresh = new InFlight<Task, Change>();
+  readonly #fresh = new InFlight<Task, AnyFeedItem["change"]>();
   readonly #requeue: AtOwner<readonly string[], void>;
   readonly #resume: (name: string) => Promise<void>[];
 
@@ -102,18 +112,21 @@ export class Webhooks {
     });
   }
 
-  consume(item: FeedItem): void {
-    const { type, message } = item.change;
+  consume(item: AnyFeedItem): void {
+    const { change } = item;
     let payload: Uint8Array | undefined;
     for (const endpoint of this.#endpoints.all()) {
       const { name, types, conversations, pull = false, isDisabled } = endpoint;
-      if (isDisabled || this.#givenUp.has(name) || types?.includes(`message.${type}`) === false) continue;
-      if (conversations?.includes(message.conversation) === false) continue;
-      if (pull && !this.#pulled().wants(endpoint, item)) continue;
+      if (isDisabled || this.#givenUp.has(name)) continue;
+      if ("message" in change) {
+        if (types?.includes(`message.${change.type}`) === false) continue;
+        if (conversations?.includes(change.message.conversation) === false) continue;
+        if (pull && !this.#pulled().wants(endpoint, item as FeedItem)) continue;
+      } else if (types?.includes(handoverType(change)) !== true) continue;
       // The record is a view of its whole journal entry, which a waiting task must not keep in memory.
       payload ??= Buffer.from(item.encrypted);
       const task = { ...taskFor(`webhook/${name}`, item), payload, bytes: payload.length };
-      if (!pull) this.#fresh.set(task, item.change);
+      if (!pull) this.#fresh.set(task, change);
       this.#context.queues.add(task);
     }
   }
@@ -187,17 +200,17 @@ export class Webhooks {
     name: string,
     options: FailedOptions = {},
     mayRead?: (person: string) => boolean,
-  ): Promise<Page<FailedEvent>> {
+  ): Promise<Page<FailedEvent<EndpointEvent>>> {
     this.#endpoints.require(name);
     return pageOfFailures(this.#context, this.#failedPrefix(name), options, async (task: FailedTask) => {
       const event = await this.eventOf(task);
       if (event === undefined) return this.#context.store.delete(this.#failedKey(name, task)).then(() => []);
       // The list must not show content that has been deleted since.
       const isDeleted = await this.#isDeleted(task);
-      const data = isDeleted ? deletedMessage(event.data, event.data.changed) : event.data;
-      const detail = !isDeleted && mayRead?.(data.person) === true ? await this.#detailOf(task) : undefined;
+      if (isDeleted && "id" in event.data) event.data = deletedMessage(event.data, event.data.changed);
+      const detail = !isDeleted && mayRead?.(event.data.person) === true ? await this.#detailOf(task) : undefined;
       const problem = [task.problem ?? "", ...(detail === undefined ? [] : [detail])].join(": ");
-      return [{ id: idOf(task), ...event, data, problem }];
+      return [{ id: idOf(task), ...event, problem }];
     });
   }
 
@@ -280,7 +293,7 @@ export class Webhooks {
   }
 
   async #isDeleted(task: Task): Promise<boolean> {
-    return (await this.#context.findRow(task.pseudonym, pointerTo(task))) === undefined;
+    return !isHandover(task) && (await this.#context.findRow(task.pseudonym, pointerTo(task))) === undefined;
   }
 
   async #run(name: string, task: Task, { failures, failingAloneMs }: Attempt): Promise<Outcome> {
@@ -310,7 +323,7 @@ export class Webhooks {
       target: name,
       reason: failure && (failure.code === undefined ? "no_response" : "status"),
       code: failure?.code,
-      traceparent: event.data.traceparent,
+      traceparent: traceOf(event),
       durationMs: performance.now() - startedMs,
       waitedMs,
       result: failure === undefined ? "ok" : isSetAside ? "failed" : "retry",
@@ -344,12 +357,12 @@ export class Webhooks {
   async #call(
     { url, secret, timeoutSeconds }: Endpoint,
     id: string,
-    event: MessageEvent,
+    event: EndpointEvent,
     claim: Claim,
   ): Promise<Retry | undefined> {
     const { http, signal, times } = this.#context;
     const body = JSON.stringify(event);
-    const { traceparent } = event.data;
+    const traceparent = traceOf(event);
     const headers = signedHeaders(secret, id, body);
     if (traceparent) headers["traceparent"] = traceparent;
     const timeoutMs = timeoutSeconds === undefined ? times.webhookMs : 1000 * timeoutSeconds;
@@ -367,13 +380,14 @@ export class Webhooks {
   }
 
   /** Decrypts the event of a task. Returns undefined if the person was erased. */
-  async eventOf(task: Task): Promise<MessageEvent | undefined> {
+  async eventOf(task: Task): Promise<EndpointEvent | undefined> {
     const payload = task.payload ?? (await this.#context.backlogs.of(task.pseudonym).payloadOf(task));
     const key = await this.#context.engine.keyOf(task.pseudonym);
     const fresh = this.#fresh.get(task);
     this.#fresh.delete(task);
     const change = key?.id === task.personId && payload !== undefined ? (fresh ?? changeIn(key, payload)) : undefined;
-    if (change === undefined) return undefined;
+    if (key === undefined || change === undefined) return undefined;
+    if (!("message" in change)) return handoverEvent(change, key.name);
     return { type: `message.${change.type}`, timestamp: isoTime(change.timeMs), data: withRole(change.message) };
   }
 
@@ -383,4 +397,6 @@ export class Webhooks {
 }
 
 /** Returns an event's `webhook-id`, which is the same for every attempt and every endpoint. */
-const idOf = ({ personId, order }: Task): string => `evt_${personId}_${order}`;
+const idOf = (task: Task): string => `evt_${task.personId}_${numberOf(task)}`;
+
+const traceOf = ({ data }: EndpointEvent): string | undefined => ("id" in data ? data.traceparent : undefined);

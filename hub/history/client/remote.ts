@@ -127,8 +127,8 @@ export class RemoteBackend implements Backend {
   }
 
   /** Resolves when the subscription to all people has started. It does not reconnect, because it cannot resume. */
-  async followAll(signal?: AbortSignal): Promise<AsyncIterable<schema.HistoryEvent>> {
-    return (await openEvents(this.connection, "/v1/events", signal)).events;
+  async followAll(signal?: AbortSignal, types?: readonly string[]): Promise<AsyncIterable<schema.HistoryEvent>> {
+    return (await openEvents(this.connection, pathOf("/v1/events", {}, { types }), signal)).events;
   }
 
   async sql(person: string, query: schema.SqlQuery, format: SqlFormat, options: Querying = {}): Promise<Uint8Array> {

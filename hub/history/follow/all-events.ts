@@ -1,20 +1,21 @@
 import { ConcordError } from "../../../common/errors.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
 import { Stream } from "../../cluster/stream.ts";
-import { Broadcast } from "./broadcast.ts";
+import { type AnyEvent, Broadcast } from "./broadcast.ts";
 import { ignore } from "../../../common/concurrency.ts";
-import type { HistoryEvent } from "../model/schema.ts";
 
-export interface AllEvents extends AsyncIterable<HistoryEvent> {
+export interface AllEvents extends AsyncIterable<AnyEvent> {
   /** Resolves when no later change is missed. */
   readonly started?: Promise<undefined>;
 }
 
+export type FollowAll = (signal?: AbortSignal, types?: readonly string[]) => AllEvents;
+
 /** Returns a function that follows the changes of all people, at all hubs. */
-export function allEventsOf(hubs: Hubs, broadcast: Broadcast): (signal?: AbortSignal) => AllEvents {
-  if (!hubs.isShared) return (signal) => broadcast.follow(signal);
-  const followEach = hubs.atEach("followAll", () =>
-    Promise.resolve(new Stream(undefined, broadcast.follow()[Symbol.asyncIterator]())),
+export function allEventsOf(hubs: Hubs, broadcast: Broadcast): FollowAll {
+  if (!hubs.isShared) return (signal, types) => broadcast.follow(signal, types);
+  const followEach = hubs.atEach("followAll", (types: readonly string[] | undefined) =>
+    Promise.resolve(new Stream(undefined, broadcast.follow(undefined, types)[Symbol.asyncIterator]())),
   );
   const hubStates = (): string =>
     hubs.ownership
@@ -22,11 +23,12 @@ export function allEventsOf(hubs: Hubs, broadcast: Broadcast): (signal?: AbortSi
       .flatMap(({ id, state }) => (state === "starting" ? [] : id + state))
       .sort()
       .join();
-  return (signal) => {
+  return (signal, types) => {
+    if (types !== undefined) hubs.requireUpgraded("Following with types", "0.4.0");
     const merged = new Broadcast();
-    const events = merged.follow(signal);
-    const opened = followEach(undefined);
-    const pump = async (stream: Promise<Stream<undefined, HistoryEvent>>): Promise<void> => {
+    const events = merged.follow(signal, types);
+    const opened = followEach(types);
+    const pump = async (stream: Promise<Stream<undefined, AnyEvent>>): Promise<void> => {
       for await (const event of await stream) merged.publish(event, JSON.stringify(event).length);
       merged.close();
     };

@@ -1,15 +1,18 @@
 import { Readable } from "node:stream";
 import { ConcordError } from "../../../common/errors.ts";
+import type { Handling } from "../keys/keys.ts";
 import type { HistoryListener, Notice } from "../partition/listeners.ts";
-import { erasedEvent, eventOf } from "./follower.ts";
+import { erasedEvent, eventOf, handoverEvent } from "./follower.ts";
 import { ignore } from "../../../common/concurrency.ts";
-import type { HistoryEvent } from "../model/schema.ts";
+import { type HandoverEvent, type HistoryEvent, isHandoverType } from "../model/schema.ts";
+
+export type AnyEvent = HistoryEvent | HandoverEvent;
 
 /** A follower of all people cannot catch up from stored messages, so it fails when this much is unread. */
 export const QUEUE_BYTES = 16 * 1024 * 1024;
 
 interface Queued {
-  readonly event: HistoryEvent;
+  readonly event: AnyEvent;
   readonly bytes: number;
 }
 
@@ -31,8 +34,12 @@ export class Broadcast implements HistoryListener {
     this.publish(erasedEvent(person), 0);
   }
 
+  notifyHandover(handling: Handling, person: string): void {
+    this.publish(handoverEvent(handling, person), JSON.stringify(handling).length);
+  }
+
   /** Subscribes immediately, not at the first iteration. */
-  follow(signal?: AbortSignal): AsyncIterable<HistoryEvent> {
+  follow(signal?: AbortSignal, types?: readonly string[]): AsyncIterable<AnyEvent> {
     const followers = this.#followers;
     const queue = new Readable({ objectMode: true, read: ignore }).on("error", ignore);
     const end = (): void => {
@@ -42,15 +49,15 @@ export class Broadcast implements HistoryListener {
     followers.set(queue, 0);
     signal?.addEventListener("abort", end);
     if (signal?.aborted === true) end();
-    const events = (async function* (): AsyncGenerator<HistoryEvent> {
+    const events = (async function* (): AsyncGenerator<AnyEvent> {
       for await (const { event, bytes } of queue as AsyncIterable<Queued>) {
         const unread = followers.get(queue);
         if (unread === undefined) return;
         followers.set(queue, unread - bytes);
-        yield event;
+        if (types?.includes(event.type) ?? !isHandoverType(event.type)) yield event;
       }
     })();
-    const stop = (): Promise<IteratorResult<HistoryEvent>> => {
+    const stop = (): Promise<IteratorResult<AnyEvent>> => {
       // A generator that waits for an event would not return before the next one.
       end();
       return events.return(undefined);
@@ -71,7 +78,7 @@ export class Broadcast implements HistoryListener {
     if (this.#followers.delete(queue)) queue.push(null);
   }
 
-  publish(event: HistoryEvent, bytes: number): void {
+  publish(event: AnyEvent, bytes: number): void {
     for (const [queue, unread] of this.#followers) {
       this.#followers.set(queue, unread + bytes);
       if (unread < QUEUE_BYTES) queue.push({ event, bytes } satisfies Queued);

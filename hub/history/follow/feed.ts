@@ -4,12 +4,12 @@ import { ConcordError } from "../../../common/errors.ts";
 import { type Claim, isMoved, movedError, writeAsOwner } from "../../cluster/ownership.ts";
 import { recordsOf } from "../../journal/writer.ts";
 import { decrypt } from "../keys/cipher.ts";
-import type { PersonKey } from "../keys/keys.ts";
+import type { Handling, PersonKey } from "../keys/keys.ts";
 import type { Space } from "../../load/space.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { ignore } from "../../../common/concurrency.ts";
 import { isDamaged } from "../parquet/files.ts";
-import type { FeedItem, JournalListener, RecentEntry } from "../partition/listeners.ts";
+import type { AnyFeedItem, JournalListener, RecentEntry } from "../partition/listeners.ts";
 import { partsOf } from "../partition/partition.ts";
 import type { LoadedPeople } from "../partition/loaded-people.ts";
 import { holdForFeed, partitionName, putFeedPosition, startOf } from "../partition/positions.ts";
@@ -21,10 +21,11 @@ const RECENT_BYTES = 256 * 1024;
 /** Other work may run before a record of this size is parsed. */
 const SLICE_BYTES = 16 * 1024;
 
-/** Decrypts a journal record. Returns undefined unless it is an event with a complete message. */
-export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | undefined {
+/** Decrypts a journal record. Returns undefined unless it is a handover, or an event with a complete message. */
+export function changeIn(key: PersonKey, encrypted: Uint8Array): Change | Handling | undefined {
   const json = decrypt(key.cipher, JOURNAL_PURPOSE, encrypted);
   const record = json === undefined ? undefined : (JSON.parse(json) as JournalRecord);
+  if (record?.type === "copied" && record.handling?.isMoved === true) return record.handling;
   if (record === undefined || !("message" in record)) return undefined;
   return record.delta === undefined && record.isRepeat === undefined ? record : undefined;
 }
@@ -81,7 +82,7 @@ export class Feed implements JournalListener {
     return this.#people.services.space;
   }
 
-  start(consume: (item: FeedItem) => void): void {
+  start(consume: (item: AnyFeedItem) => void): void {
     this.#running = this.#read(consume);
   }
 
@@ -130,12 +131,12 @@ export class Feed implements JournalListener {
     this.#saved = at;
   }
 
-  async #read(consume: (item: FeedItem) => void): Promise<void> {
+  async #read(consume: (item: AnyFeedItem) => void): Promise<void> {
     const { journal, logger } = this.#people.services;
     const { signal } = this.#stopping;
     const partition = partitionName(this.#claim.number);
     const isRecent = (): boolean => this.#recent[0]?.at === this.position;
-    const deliver = (at: number, items: readonly FeedItem[]): void => {
+    const deliver = (at: number, items: readonly AnyFeedItem[]): void => {
       if (signal.aborted) return;
       for (const item of items) consume(item);
       this.#advance(at + 1);
@@ -174,8 +175,8 @@ export class Feed implements JournalListener {
     while ((this.#waiting[0]?.at ?? Infinity) <= position) this.#waiting.shift()?.settle();
   }
 
-  async #unerased(items: readonly FeedItem[]): Promise<FeedItem[]> {
-    const kept: FeedItem[] = [];
+  async #unerased(items: readonly AnyFeedItem[]): Promise<AnyFeedItem[]> {
+    const kept: AnyFeedItem[] = [];
     for (const item of items) {
       const key = await this.#keyOf(item.pseudonym);
       if (key?.id === item.personId) kept.push(item);
@@ -183,8 +184,8 @@ export class Feed implements JournalListener {
     return kept;
   }
 
-  async #itemsIn(entry: Uint8Array): Promise<FeedItem[]> {
-    const items: FeedItem[] = [];
+  async #itemsIn(entry: Uint8Array): Promise<AnyFeedItem[]> {
+    const items: AnyFeedItem[] = [];
     for (const record of recordsOf(entry)) {
       const { pseudonym, personId, encrypted } = partsOf(record);
       const key = await this.#keyOf(pseudonym);

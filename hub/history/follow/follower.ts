@@ -1,9 +1,10 @@
 import { isoTime } from "../../../common/text/iso-time.ts";
+import type { Handling } from "../keys/keys.ts";
 import type { Notice, PersonListener } from "../partition/listeners.ts";
 import type { Person } from "../partition/person.ts";
 import { blockAt, rowAt } from "../partition/reads.ts";
 import { isLive, isWithin, messageOf, type Row, withRole } from "../model/row.ts";
-import type { HistoryEvent } from "../model/schema.ts";
+import type { HandoverEvent, HistoryEvent } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 
 /** A follower that falls further behind than this drops its queue and catches up from the stored messages. */
@@ -177,6 +178,16 @@ async function eventAt(person: Person, { position, changed }: Place): Promise<Hi
 
 export function erasedEvent(person: string): HistoryEvent {
   return { type: "person.erased", timestamp: isoTime(Date.now()), data: { person, changed: 0 } };
+}
+
+export const handoverType = ({ by }: Handling): HandoverEvent["type"] =>
+  by === "human" ? "person.handover" : "person.handback";
+
+export function handoverEvent(handling: Handling, person: string): HandoverEvent {
+  const { by, changed, heldBy, reason, doneAt, timeMs } = handling;
+  const details =
+    by === "bot" ? { done: doneAt === changed } : { ...(heldBy && { heldBy }), ...(reason && { reason }) };
+  return { type: handoverType(handling), timestamp: isoTime(timeMs), data: { person, changed, ...details } };
 }
 
 function fullEvent(row: Row): HistoryEvent {

@@ -1,5 +1,6 @@
 import { type Static, type TSchema, Type } from "typebox";
 import { ChannelChange, channelFields, Contact, Failure, Link, OrderItem, Quote } from "./channel-schema.ts";
+import { eventFields, eventOf, HandoverReason, HELD_BY, MESSAGE_EVENT_TYPES } from "./event-schema.ts";
 import { LIMITS } from "./limits.ts";
 import { MISSING, type MissingPerson, PARTIAL } from "./partial-schema.ts";
 import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
@@ -7,6 +8,7 @@ import { CLOSED, count, name, optional, text } from "./schema-fields.ts";
 // The only description of the history's JSON. The types, the validation and the OpenAPI document are derived from it.
 
 export * from "./channel-schema.ts";
+export * from "./event-schema.ts";
 export * from "./partial-schema.ts";
 export * from "./schema-fields.ts";
 export * from "./sql-schema.ts";
@@ -233,10 +235,6 @@ export const Conversation = Type.Object({
 export type Conversation = Static<typeof Conversation>;
 
 const HandledBy = Type.Enum(["bot", "human"], { description: "While a human handles the person, bots get no turns." });
-const HandoverReason = Type.Enum(["requested", "failed", "loop"], {
-  description: "Why a bot has handed the person over: it chose to, its turn failed, or it was in a loop.",
-});
-const HeldBy = text("The colleague who has taken the person.");
 
 const Attributes = Type.Record(Type.String(), Type.Unknown(), { description: "Your own fields. They are encrypted." });
 const OptedOut = Type.Boolean({ description: "The person gets no messages of campaigns." });
@@ -253,7 +251,7 @@ export const PersonInfo = Type.Object({
   attributes: optional(Attributes),
   optedOut: optional(OptedOut),
   handledBy: optional(HandledBy),
-  heldBy: optional(HeldBy),
+  heldBy: optional(HELD_BY),
   handoverReason: optional(HandoverReason),
   lastActive: optional(text("The time of the newest message. Bulk and scheduled messages do not count.")),
   waitingSince: optional(text("The time of the oldest received message that has no reply.")),
@@ -351,26 +349,7 @@ export const ExportPage = Type.Object({
 });
 export type ExportPage = Static<typeof ExportPage>;
 
-const eventOf = <Name extends TSchema, Data extends TSchema>(type: Name, data: Data) =>
-  Type.Object({ type, timestamp: text("When the event was produced, in UTC."), data });
-const eventFields = {
-  person: name("The person that the history belongs to."),
-  changed: count("Resume with this number as `after`."),
-};
-
-export const MESSAGE_EVENT_TYPES = [
-  "message.stored",
-  "message.received",
-  "message.accepted",
-  "message.sent",
-  "message.failed",
-  "message.delivered",
-  "message.read",
-  "message.updated",
-  "message.deleted",
-] as const;
-
-/** An event with the whole message. Endpoints get only these. */
+/** An event with the whole message. */
 export const MessageEvent = eventOf(Type.Enum(MESSAGE_EVENT_TYPES), Message);
 export type MessageEvent = Static<typeof MessageEvent>;
 

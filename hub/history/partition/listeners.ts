@@ -1,3 +1,4 @@
+import type { Handling } from "../keys/keys.ts";
 import type { Delta } from "../model/messages.ts";
 import type { Row } from "../model/row.ts";
 import type { Change } from "./tail.ts";
@@ -14,19 +15,23 @@ export interface Notice {
   readonly isQuiet?: boolean;
 }
 
-/** A durable change to a message. */
-export interface FeedItem {
+/** A durable change to a message, or else to who handles a person. */
+export interface FeedItem<Content = Change> {
   readonly pseudonym: string;
   /** The id of the person's history, which differs after an erasure. */
   readonly personId: string;
-  readonly change: Change;
+  readonly change: Content;
   /** The change as the journal has it. `changeIn` decrypts it. */
   readonly encrypted: Uint8Array;
 }
 
+export type AnyFeedItem = FeedItem<Change | Handling>;
+
+export const isAboutMessage = (item: AnyFeedItem): item is FeedItem => "message" in item.change;
+
 /** An entry that this process has just appended. */
 export interface RecentEntry {
-  readonly items: readonly FeedItem[];
+  readonly items: readonly AnyFeedItem[];
   readonly bytes: number;
 }
 
@@ -42,6 +47,7 @@ export interface PersonListener {
 export interface HistoryListener {
   notify(notice: Notice, person: string, durable: Promise<void>): void;
   notifyErased(person: string): void;
+  notifyHandover(handling: Handling, person: string): void;
 }
 
 /** Receives the durable entries of one partition. */

@@ -10,7 +10,7 @@ import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { FileStates } from "./file-states.ts";
 import { fitted } from "../../load/memory.ts";
-import type { FeedItem, JournalListener } from "./listeners.ts";
+import type { AnyFeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
 import { Person, type RecoveredRecord } from "./person.ts";
@@ -52,7 +52,7 @@ export class Partition {
   readonly #active = new Map<string, Person>();
   readonly #idle: LRUCache<string, Person>;
   /** The events in each entry that is not durable yet, which save the feed decrypting it. */
-  readonly #unconfirmed = new InFlight<number, FeedItem[]>();
+  readonly #unconfirmed = new InFlight<number, AnyFeedItem[]>();
   readonly #fileWork = new Set<Promise<unknown>>();
   readonly #trimming = new Mutex();
   #trimmed: number;
@@ -183,7 +183,7 @@ export class Partition {
   }
 
   /** @param change - the record's content, if `changeIn` would return it */
-  add(pseudonym: string, personId: string, encrypted: Uint8Array, change?: FeedItem["change"]): Receipt {
+  add(pseudonym: string, personId: string, encrypted: Uint8Array, change?: AnyFeedItem["change"]): Receipt {
     // The journal itself rejects a former owner. Checking the claim here could split the records of one write.
     if (this.#failure !== undefined) throw this.#failure;
     const receipt = this.writer.add(Buffer.from(pseudonym + personId, "hex"), encrypted);

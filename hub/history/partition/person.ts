@@ -225,11 +225,12 @@ export class Person {
   /** Records a handling, and applies it once it is durable. The caller holds `writing`, and reports a failure of `durable`. */
   async commitHandling(handling: Handling): Promise<void> {
     const key = this.existingKey;
-    this.#retain({ type: "copied", changed: 0, handling });
+    this.#retain({ type: "copied", changed: 0, handling }, undefined, handling.isMoved ? handling : undefined);
     this.partition.changed(this);
     if (!(await this.#durable.then(() => true, ignore))) return;
     key.adopt(handling);
     this.partition.outdated.add(this.pseudonym);
+    if (handling.isMoved) this.partition.services.broadcast.notifyHandover(handling, key.name);
     // If this fails, the profile is saved before the journal forgets the record.
     await this.partition.fileStates.saveProfile(this, key.profile).catch(ignore);
   }
@@ -290,7 +291,7 @@ export class Person {
    * @param message - the JSON of the record's message, which is too expensive to serialize twice
    * @param event - the record, if the feed reports it
    */
-  #retain(record: JournalRecord | Omit<Change, "message">, message?: string, event?: Change): void {
+  #retain(record: JournalRecord | Omit<Change, "message">, message?: string, event?: Change | Handling): void {
     const json = JSON.stringify({ ...record, message: undefined });
     const { newBytes, writer } = this.partition;
     const before = writer.offset;
@@ -303,7 +304,7 @@ export class Person {
     this.needs ??= this.#needsAfterFlush;
   }
 
-  #record(json: string, event?: Change): JournalPoint {
+  #record(json: string, event?: Change | Handling): JournalPoint {
     const { id, cipher } = this.existingKey;
     const encrypted = encrypt(cipher, JOURNAL_PURPOSE, json);
     const receipt = this.partition.add(this.pseudonym, id, encrypted, event);

@@ -161,7 +161,7 @@ test("the events of all people come from all hubs, and end when a hub joins", as
   const { cluster, a, b } = await twoHubs();
   const all = a.engine.followAll();
   await all.started;
-  const { texts, ended } = collected(all);
+  const { texts, ended } = collected(all as AsyncIterable<HistoryEvent>);
   await a.engine.append(a.own(), [{ text: "near" }]);
   await a.engine.append(b.own(), [{ text: "far" }]);
   await expect.poll(texts).toEqual(["near", "far"]);

@@ -140,7 +140,7 @@ test("an event that fails while others get through is set aside, listed, and can
   const times = failed.map(({ timestamp }) => timestamp);
   expect(times).toEqual(times.toSorted().reverse());
   failed.sort((a, b) => a.data.changed - b.data.changed);
-  expect(failed.map(({ data }) => data.text)).toEqual(["poison 1", "poison 2", "poison 3"]);
+  expect(failed.map(({ data }) => "id" in data && data.text)).toEqual(["poison 1", "poison 2", "poison 3"]);
   const attempt = app.requests.find(poisoned.when)!;
   expect(failed[0]).toMatchObject({ ...eventIn(attempt), id: idOf(attempt) });
   expect(failed[0]!.problem).toContain("status 500");
@@ -162,7 +162,9 @@ test("an event that was set aside does not bring back content that was deleted o
   await rig.engine.delete("ann", "poison");
   await rig.engine.erase("bob");
   const { items } = await rig.delivery.webhooks.failed("app");
-  expect(items.map(({ data }) => [data.person, data.status, data.text])).toEqual([["ann", "deleted", undefined]]);
+  expect(items.map(({ data }) => "id" in data && [data.person, data.status, data.text])).toEqual([
+    ["ann", "deleted", undefined],
+  ]);
   expect(await infoOf(rig)).toMatchObject({ failed: 1 });
   repair();
   await rig.delivery.webhooks.retry("app", {});

@@ -64,7 +64,7 @@ test("a link grants no permission, and the audit log has each link and each hist
 
 test("a person's token reaches only its own history, and learns no other name", async () => {
   await chain("ann", "hidden");
-  await shop.root(`PATCH ${of("ann")}`, { attributes: { note: "hidden" }, handledBy: "human" });
+  await shop.root(`PATCH ${of("ann")}`, { attributes: { note: "hidden" }, handledBy: "human", heldBy: "hidden" });
   expect((await exported("ann", shop.hub.token)).text).toMatch(/"handledBy":"human".*"attributes":{"note":"hidden"}/);
   const token = await shop.hub.personToken("ann", ALL_VERBS);
   const call = (line: string, body?: unknown) => shop.hub.call(token, line, body);

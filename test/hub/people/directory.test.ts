@@ -1,6 +1,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { connect } from "../../../hub/client/index.ts";
 import type { Engine } from "../../../hub/history/engine.ts";
 import { History } from "../../../hub/history/index.ts";
 import type { PeopleOptions, PersonInfo } from "../../../hub/history/model/schema.ts";
@@ -256,6 +257,20 @@ describe("a hub", () => {
     expect((await shop.hub.call(own, "GET /v1/people?search=a")).status).toBe(403);
   });
 
+  test("tells followers who take a person, and keeps that from the person's token", async () => {
+    const client = await connect({ url: shop.hub.url, token: shop.hub.token });
+    const events = (await client.followAll({ types: ["person.handover", "person.handback"] }))[Symbol.asyncIterator]();
+    await shop.command("person", "handle", ANN, "human", "--held-by=Maria");
+    expect((await events.next()).value).toMatchObject({ type: "person.handover", data: { heldBy: "Maria" } });
+    expect(await client.people({ heldBy: "Maria", total: true })).toMatchObject({ total: 1, items: [{ name: ANN }] });
+    const own = await shop.hub.personToken(ANN, { verbs: ["read"] });
+    expect((await shop.hub.call(own, `GET ${of(ANN)}`)).text).not.toContain("Maria");
+    await shop.command("person", "handle", ANN, "bot");
+    expect((await events.next()).value).toMatchObject({ type: "person.handback", data: { done: false } });
+    expect((await shop.root("GET /v1/events?types=person.handoff")).status).toBe(400);
+    await client.close();
+  });
+
   test("answers the commands, in which names stay text", async () => {
     const { out } = await shop.command("people", "--waiting");
     expect(out.split("\n").map((line) => line.split(" ")[0])).toEqual(["name", ANN, "sms:1555", ""]);
@@ -271,5 +286,6 @@ describe("a hub", () => {
     const cleared = await shop.command("person", "set", "sms:1555", "--name=", "--no-opted-out", "-o", "json");
     expect(JSON.parse(cleared.out)).toMatchObject({ displayName: HOSTILE, optedOut: false, attributes: { vip: true } });
     expect((await shop.command("person", "set", "sms:1555")).err).toContain("There is nothing to set");
+    expect((await shop.command("person", "done", "sms:1555")).out).not.toContain("waitingSince");
   });
 });

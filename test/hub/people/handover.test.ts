@@ -1,8 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import type { PeopleOptions, PersonPatch } from "../../../hub/history/model/schema.ts";
+import type { EndpointEvent } from "../../../hub/delivery/schema.ts";
 import { commitProgress } from "../../../hub/delivery/progress.ts";
 import { findRow } from "../../../hub/history/partition/reads.ts";
 import { appendMessages } from "../../../hub/history/partition/writes.ts";
+import { ALWAYS, NEVER_MS, TestDelivery } from "../../support/hub/delivery.ts";
 import { TestHistory } from "../../support/hub/history.ts";
 
 describe("a person's handling", () => {
@@ -101,5 +103,69 @@ describe("a person's handling", () => {
     await rig.engine.flush();
     const { time } = await say("new");
     expect((await rig.engine.people({ search: "dora" })).items).toMatchObject([{ name: "new", waitingSince: time }]);
+  });
+});
+
+describe("the events of handovers", () => {
+  const types = ["message.stored", "person.handover", "person.handback"];
+  const write = (rig: TestDelivery, name: string) => rig.engine.append(name, [{ role: "user", text: "Help" }]);
+
+  test.each(["journal", "rows"])("keep their order and ids through a crash, from the %s", async (source) => {
+    const rig = await TestDelivery.open({ checkpointMs: NEVER_MS });
+    const [staff, other] = [await rig.addEndpoint("staff", { types }), await rig.addEndpoint("other")];
+    const repair = staff.fault("fail", ALWAYS);
+    await write(rig, "ann");
+    const patches: PersonPatch[] = [{ handledBy: "human" }, { handledBy: "human", heldBy: "Maria" }, { done: true }];
+    for (const patch of patches.flatMap((each) => [each, each])) await rig.engine.updatePerson("ann", patch);
+    await write(rig, "ann");
+    await write(rig, "bob");
+    await rig.engine.updatePerson("bob", { handledBy: "human" });
+    await rig.engine.erase("bob");
+    if (source === "rows") await rig.checkpoint().then(() => rig.engine.flush());
+    await rig.crash(repair);
+    await expect.poll(() => staff.events("ann").length).toBe(5);
+    expect(
+      (staff.events("ann") as EndpointEvent[]).map(({ type, data }) => ("id" in data ? type : [type, data])),
+    ).toEqual([
+      "message.stored",
+      ["person.handover", { person: "ann", changed: 1, reason: "requested" }],
+      ["person.handover", { person: "ann", changed: 1, reason: "requested", heldBy: "Maria" }],
+      ["person.handback", { person: "ann", changed: 1, done: true }],
+      "message.stored",
+    ]);
+    const idsOf = () => staff.seen("ann").map(({ request }) => request.headers["webhook-id"]);
+    expect(new Set(idsOf()).size).toBe(5);
+    if (source === "journal") {
+      await rig.crash();
+      await expect.poll(() => idsOf().length).toBe(10);
+      expect(idsOf().slice(5)).toEqual(idsOf().slice(0, 5));
+    }
+    expect(staff.events("bob")).toEqual([]);
+    expect(other.requests.filter(({ fields }) => fields["type"] !== "message.stored")).toEqual([]);
+  });
+
+  test("reach the followers and the pulled endpoints that ask, and can be retried", async () => {
+    const rig = await TestDelivery.open();
+    const { turns, endpoints, webhooks } = rig.delivery;
+    await endpoints.put("desk", { pull: true, types: ["person.handover"] });
+    const [asking, plain] = [["person.handover"], undefined].map((each) => rig.engine.followAll(undefined, each));
+    await write(rig, "ann");
+    await rig.engine.updatePerson("ann", { handledBy: "human", reason: "loop" });
+    await write(rig, "ann");
+    const data = { person: "ann", changed: 1, reason: "loop" };
+    expect((await asking![Symbol.asyncIterator]().next()).value).toMatchObject({ type: "person.handover", data });
+    const others = plain![Symbol.asyncIterator]();
+    for (const changed of [1, 2])
+      expect((await others.next()).value).toMatchObject({ data: { changed, text: "Help" } });
+
+    const take = async () => (await turns.next("desk", { waitMs: 20_000, attempts: 1 })).items[0]!;
+    const { id, lease, ...turn } = await take();
+    expect(turn).toMatchObject({ type: "person.handover", person: "ann", messages: [], handover: data });
+    expect(await turns.context("desk", { lease })).toEqual({ items: [] });
+    await expect(turns.reply("desk", { lease, text: "Hello" })).rejects.toThrow("about a handover");
+    await turns.fail("desk", { lease, problem: "The pager is down" });
+    await expect.poll(async () => (await webhooks.failed("desk")).items).toMatchObject([{ data }]);
+    await webhooks.retry("desk", {});
+    expect(await take()).toMatchObject({ id, handover: data });
   });
 });
