@@ -3,6 +3,7 @@ import type { Fault, MockChannel, MockRequest, MockResponse } from "../channels/
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { MockService } from "../channels/webhook-mock.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
+import { HelpDesk } from "./staff-events.ts";
 import type { Messenger } from "./world.ts";
 
 /** `refusing` proves that nothing has arrived, whereas the 500 of `failing` leaves the outcome unknown. */
@@ -29,6 +30,7 @@ export class Channels implements AsyncDisposable {
   readonly sms = new TrustingService();
   readonly telegram = new SparingTelegram();
   readonly endpoint = new TrustingService();
+  readonly helpDesk = new HelpDesk();
   readonly outages = new Map<Messenger, Outage>();
   /** Is called when a phone shows a message. */
   onShown: (channel: Messenger, address: string, text: string, isResponseLost: boolean) => void = () => undefined;
@@ -51,7 +53,7 @@ export class Channels implements AsyncDisposable {
   }
 
   get #all(): MockChannel[] {
-    return [this.whatsapp, this.sms, this.telegram, this.endpoint];
+    return [this.whatsapp, this.sms, this.telegram, this.endpoint, this.helpDesk];
   }
 
   #receive(channel: Messenger, address: string, body: string): Fault | undefined {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Message } from "../../../hub/history/model/schema.ts";
+import type { Message, PersonInfo } from "../../../hub/history/model/schema.ts";
 import type { Shop } from "./shop.ts";
 import { DAY_MS } from "./site.ts";
 import { type Human, isGroupChat, isRemoved, type Messenger, type Note, pathOf, Violation } from "./world.ts";
@@ -119,8 +119,9 @@ export class Promises {
   async #observe(): Promise<Violation | undefined> {
     const { world, inbound, full } = this.#shop;
     const unpolled = inbound.unpolled();
-    const found = await this.#readAll();
-    let outstanding: Violation | undefined;
+    const { items: people } = (await this.#shop.call<{ items: PersonInfo[] }>("GET /people?limit=1000")).body;
+    const found = await this.#readAll(people);
+    let outstanding = await this.#shop.staff.observe(people, (name) => this.#read.get(name)?.messages);
 
     for (const note of world.notes.values()) {
       const message = found.get(note);
@@ -144,11 +145,10 @@ export class Promises {
   }
 
   /** Returns the message of each note that the hub has, and checks that no history has the words of two humans. */
-  async #readAll(): Promise<Map<Note, Message>> {
+  async #readAll(people: readonly PersonInfo[]): Promise<Map<Note, Message>> {
     const { world } = this.#shop;
-    const { body } = await this.#shop.call<{ items: { name: string; changed: number }[] }>("GET /people?limit=1000");
     const found = new Map<Note, Message>();
-    for (const { name, changed } of body.items) {
+    for (const { name, changed } of people) {
       if (this.#read.get(name)?.changed !== changed) {
         const isTroubled = world.facts.damaged.has(name);
         const page = await this.#shop.call<{ items: Message[] }>(`GET ${pathOf(name)}/messages?limit=1000`, undefined, {

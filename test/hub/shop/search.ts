@@ -5,17 +5,18 @@ import { OPERATIONS_EVENTS, repair, setFull } from "./operations-events.ts";
 import { SENDING_EVENTS, setCampaign } from "./sending-events.ts";
 import { Shop } from "./shop.ts";
 import type { Deployment } from "./site.ts";
+import { STAFF_EVENTS } from "./staff-events.ts";
 import type { Events, Step } from "./step.ts";
 import { CHANNELS, HUMANS, Violation } from "./world.ts";
 
-const EVENTS: Events = { ...CUSTOMER_EVENTS, ...SENDING_EVENTS, ...DATA_EVENTS, ...OPERATIONS_EVENTS };
+const EVENTS: Events = { ...CUSTOMER_EVENTS, ...SENDING_EVENTS, ...DATA_EVENTS, ...OPERATIONS_EVENTS, ...STAFF_EVENTS };
 const STEPS = 36;
 /** Channels give their events whole seconds, so this keeps the steps in order. */
 const STEP_MS = 10_000;
 const KILL_CHANCE = 0.04;
 /** A kill interrupts these events, whose requests are safe to repeat. */
 const KILLABLE =
-  /^(write|opt|change|recycle|late|send$|send a|schedule|campaign|cancel|pause|resume|erase|delete|link|flush)/;
+  /^(write|opt|change|recycle|late|send$|send a|schedule|campaign|cancel|pause|resume|erase|delete|link|flush|hand|take|done$)/;
 
 export interface Result {
   readonly violation?: { readonly rule: string; readonly message: string };
@@ -48,6 +49,10 @@ const THEMES = [
   ["full disk", "free space", "bot's turn"],
   ["full store", "free space"],
   ["full disk", "full store", "free space", "campaign", "opt out", "channel outage", "end of an outage"],
+  ["hand over", "take over", "hand back", "done", "done too early", "colleague's reply", "bot's turn"],
+  ["failed turn", "take over", "done", "bot's turn", "help desk outage"],
+  ["hand over", "take over", "done", "help desk outage", "backup", "restore", "erase"],
+  ["take over", "hand back", "done", "failed turn", "full disk", "full store", "free space"],
 ];
 const ALL_THEMES = [
   ...THEMES,
@@ -86,6 +91,7 @@ async function recover(shop: Shop): Promise<void> {
   await setFull(shop, undefined);
   repair(shop);
   machine.skewMs = 0;
+  channels.helpDesk.isDown = false;
   for (const webhook of inbound.webhooks) if (webhook.state === "refused") await inbound.deliver(webhook);
   await promises.check();
   world.step += 1;

@@ -192,6 +192,7 @@ const answer: Event = async (shop) => {
   const ended = Promise.withResolvers<string | undefined>();
   const handle = async (turn: Turn) => {
     const { person, text, messages } = turn;
+    shop.staff.checkTurn(person);
     const human = world.notesIn(text)[0]?.human;
     if (human === undefined || isGroupChat(person)) return "the bot skips a turn";
     promises.checkShownTo(human, "a turn", JSON.stringify([messages, await turn.modelMessages()]));

@@ -4,6 +4,7 @@ import { Inbound } from "./inbound.ts";
 import { Machine } from "./machine.ts";
 import { Promises } from "./promises.ts";
 import { type CallOptions, type Deployment, type Response, Site } from "./site.ts";
+import { Staff } from "./staff-events.ts";
 import { type Facts, type Note, Violation, World } from "./world.ts";
 
 export interface Backup {
@@ -21,6 +22,7 @@ export class Shop implements AsyncDisposable {
   readonly world = new World();
   readonly inbound = new Inbound(this);
   readonly promises = new Promises(this);
+  readonly staff = new Staff(this);
   readonly backups: Backup[] = [];
   /** How often each event has had an effect. */
   readonly counts: Record<string, number> = {};
@@ -59,7 +61,9 @@ export class Shop implements AsyncDisposable {
       const { ok, bytes } = await site.call(`PUT ${path}`, body);
       if (!ok) throw new Error(`PUT ${path} failed: ${String(bytes)}`);
     }
-    return new Shop(machine, channels, site, waitMs, parts.move());
+    const shop = new Shop(machine, channels, site, waitMs, parts.move());
+    await shop.staff.subscribe();
+    return shop;
   }
 
   count(event: string): void {

@@ -17,6 +17,7 @@ export const PROMISES = {
   consent: "Nothing is sent that its sender may not send, that was cancelled, or that its recipient has refused",
   delivery: "Every accepted message is sent or reported",
   isolation: "One person's trouble stops nobody else",
+  staff: "The staff is told of every handover, and sees who holds a person and who waits",
 } as const;
 
 /** A broken promise. Two violations with the same `rule` count as one fault when a run is shrunk. */
@@ -85,12 +86,25 @@ export interface Consent {
   addresses: string[];
 }
 
+/** Who handles a history. */
+export interface Hold {
+  readonly by: "bot" | "human";
+  heldBy?: string | undefined;
+  reason?: string | undefined;
+  /** The messages up to this change were marked as done. */
+  readonly doneAt: number;
+  /** The events that the help desk must get. */
+  readonly told: string[];
+}
+
 /** The part of the world that a restore takes back. */
 export interface Facts {
   readonly phones: Record<Human, { number: string; userId: string | undefined }>;
   readonly numbers: Record<string, PhoneNumber>;
   readonly consents: Partial<Record<`${Human} ${Channel}`, Consent>>;
   readonly campaigns: Record<string, "active" | "paused" | "cancelled">;
+  /** By the id of the history, which no later one has. */
+  readonly holds: Record<string, Hold>;
   /** Pairs of histories that the shop has linked. */
   links: [string, string][];
   /** The intact content of each damaged file, by the name of its history. */
@@ -105,6 +119,7 @@ export class World {
     numbers: {},
     consents: {},
     campaigns: {},
+    holds: {},
     links: [],
     damaged: new Map(),
     tokens: [],

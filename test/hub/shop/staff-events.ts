@@ -1,0 +1,272 @@
+import type { EndpointEvent } from "../../../hub/delivery/schema.ts";
+import type { TurnPage } from "../../../hub/delivery/turn-schema.ts";
+import type { Message, PersonInfo, PersonPatch } from "../../../hub/history/model/schema.ts";
+import type { MockRequest, MockResponse } from "../channels/mock.ts";
+import { MockService } from "../channels/webhook-mock.ts";
+import { CUSTOMER_EVENTS } from "./customer-events.ts";
+import type { Shop } from "./shop.ts";
+import { chosen, type Event, type Events } from "./step.ts";
+import { type Hold, pathOf, Violation } from "./world.ts";
+
+// These events pass customers between the bot and the staff, and `Staff` checks the promises about that.
+
+const COLLEAGUES = ["Maria", "Tom"];
+const FALLBACK = "Sorry, a colleague will answer";
+const TURN_WAIT_MS = 30;
+const UNHELD: Hold = { by: "bot", doneAt: 0, told: [] };
+
+const summaryOf = (type: string, { heldBy, reason }: Pick<Hold, "heldBy" | "reason">) =>
+  [type, heldBy ?? "nobody", reason ?? "none"].join(" ");
+const countOf = (list: readonly string[], item: string) => list.filter((each) => each === item).length;
+
+/** The staff's help desk, which asks for handovers, and another application, which does not. */
+export class HelpDesk extends MockService {
+  isDown = false;
+  onEvent: (request: MockRequest) => void = () => undefined;
+
+  protected override handle(request: MockRequest): MockResponse {
+    if (!this.isDown) this.onEvent(request);
+    return { status: this.isDown ? 503 : 204 };
+  }
+}
+
+/** Knows who must hold each history, and what the help desk must be told. A history is identified by its id. */
+export class Staff {
+  /** Release 0.3.0 has none of this. */
+  isOffered = false;
+  readonly #shop: Shop;
+  /** The id of each history when it was last listed, by name. */
+  #ids = new Map<string, string>();
+  /** The body of each event that has arrived, by its `webhook-id`. */
+  readonly #bodies = new Map<string, string>();
+  /** The events of each history that have happened and that have arrived. A restore takes back neither. */
+  readonly #happened = new Map<string, string[]>();
+  readonly #arrived = new Map<string, string[]>();
+  /** The place of each history's latest event since the last restore. */
+  readonly #places = new Map<string, number>();
+  readonly #erasedAt = new Map<string, number>();
+  #erasures = 0;
+  #seen: Violation | undefined;
+
+  constructor(shop: Shop) {
+    this.#shop = shop;
+  }
+
+  async subscribe(): Promise<void> {
+    const { site, channels } = this.#shop;
+    const { url, secret } = channels.helpDesk;
+    channels.helpDesk.onEvent = (request) => (this.#seen ??= this.#receive(request));
+    const types = ["person.handover", "person.handback", "message.received"];
+    this.isOffered = (await site.call("PUT /endpoints/desk", { url: `${url}/desk`, secret, types })).status !== 400;
+    await site.call("PUT /endpoints/other", { url: `${url}/other`, secret, conversations: ["none"] });
+  }
+
+  holdOf(person: string): Hold {
+    return this.#shop.world.facts.holds[this.#ids.get(person) ?? ""] ?? UNHELD;
+  }
+
+  /** Updates the world with a patch that the hub has applied. */
+  apply({ name, historyId = "", changed }: PersonInfo, patch: PersonPatch): void {
+    this.#ids.set(name, historyId);
+    const old = this.holdOf(name);
+    const by = patch.handledBy ?? "bot";
+    const hold: Hold = { by, doneAt: patch.done === true ? changed : old.doneAt, told: [...old.told] };
+    if (by === "human") {
+      hold.heldBy = patch.heldBy ?? old.heldBy;
+      hold.reason = old.by === "human" ? old.reason : (patch.reason ?? (patch.heldBy ? undefined : "requested"));
+    }
+    if (by !== old.by || hold.heldBy !== old.heldBy) {
+      const summary = summaryOf(by === "human" ? "person.handover" : "person.handback", hold);
+      hold.told.push(summary);
+      this.#happened.set(historyId, [...(this.#happened.get(historyId) ?? []), summary]);
+    }
+    this.#shop.world.facts.holds[historyId] = hold;
+  }
+
+  checkTurn(person: string): void {
+    if (this.holdOf(person).by === "human") throw new Violation("staff", "a held person gets a bot's turn", person);
+  }
+
+  /** Returns what the hub may still put right. */
+  async observe(people: readonly PersonInfo[], messagesOf: (name: string) => readonly Message[] | undefined) {
+    const { world, counts, channels, full } = this.#shop;
+    if (this.#seen !== undefined) throw this.#seen;
+    if (!this.isOffered) return undefined;
+    const ids = new Map(people.map(({ name, historyId = "" }) => [name, historyId]));
+    if (this.#erasures !== (this.#erasures = counts["erase"] ?? 0))
+      for (const [name, id] of this.#ids) if (ids.get(name) !== id) this.#erasedAt.set(id, world.step);
+    this.#ids = ids;
+    for (const [id, arrived] of this.#arrived) {
+      const extra = arrived.find((each) => countOf(arrived, each) > countOf(this.#happened.get(id) ?? [], each));
+      if (extra !== undefined) throw new Violation("staff", "an event reports what has not happened", extra);
+    }
+    for (const info of people.filter(({ name }) => !world.facts.damaged.has(name))) {
+      const hold = this.holdOf(info.name);
+      const [actual, expected] = [
+        summaryOf(info.handledBy ?? "", { heldBy: info.heldBy, reason: info.handoverReason }),
+        summaryOf(hold.by, hold),
+      ];
+      if (actual !== expected)
+        return new Violation("staff", "the wrong one holds a person", `${info.name}: ${actual}, expected ${expected}`);
+      const arrived = this.#arrived.get(info.historyId ?? "") ?? [];
+      const untold = hold.told.find((each) => countOf(hold.told, each) > countOf(arrived, each));
+      if (untold !== undefined && !channels.helpDesk.isDown && full === undefined)
+        return new Violation("staff", "a handover is not told", `${info.name}: ${untold}`);
+      const waits = mustWait(messagesOf(info.name) ?? [], hold);
+      if (waits === (info.waitingSince === undefined))
+        return new Violation(
+          "staff",
+          waits ? "an unanswered person does not wait" : "a person waits in vain",
+          info.name,
+        );
+    }
+    const needy = people.filter(({ handledBy, waitingSince }) => handledBy === "human" && waitingSince !== undefined);
+    if (world.hasDamage || Object.keys(world.facts.holds).length === 0) return undefined;
+    const { body } = await this.#shop.call<{ total: number }>("GET /people?handledBy=human&waiting=true&total=true");
+    return body.total === needy.length ? undefined : new Violation("staff", "the count is wrong", String(body.total));
+  }
+
+  #receive({ path, headers, fields, body }: MockRequest): Violation | undefined {
+    const { world, counts } = this.#shop;
+    const [{ type, data }, id] = [fields as EndpointEvent, String(headers["webhook-id"])];
+    const historyId = id.split("_")[1]!;
+    if (path !== "/desk") return new Violation("staff", "an endpoint gets an event that it has not asked for", type);
+    if (!("id" in data)) {
+      if ((this.#erasedAt.get(historyId) ?? Infinity) < world.step)
+        return new Violation("removal", "an erased person's handover is told", data.person);
+      if ((this.#bodies.get(id) ?? String(body)) !== String(body))
+        return new Violation("staff", "two handovers have one id", id);
+    }
+    if (this.#bodies.has(id)) return undefined;
+    this.#bodies.set(id, String(body));
+    if (!("id" in data)) this.#arrived.set(historyId, [...(this.#arrived.get(historyId) ?? []), summaryOf(type, data)]);
+    const [lane, place] = [`${historyId} ${counts["restore"]}`, data.changed + ("id" in data ? 0 : 0.5)];
+    const isLate = place < (this.#places.get(lane) ?? 0);
+    this.#places.set(lane, place);
+    return isLate ? new Violation("staff", "a handover is out of order with the messages", id) : undefined;
+  }
+}
+
+/** Returns whether a person must count as waiting, or undefined if the hub may decide. The newest message is first. */
+function mustWait(messages: readonly Message[], { by, doneAt }: Hold): boolean | undefined {
+  const question = messages.find(({ direction, role }) => direction === "in" || (!direction && role === "user"));
+  const position = question?.position ?? 0;
+  const replies = messages.filter(
+    ({ direction, role, campaign, sendAt, text }) =>
+      (direction === "out" || role === "assistant") &&
+      (campaign ?? sendAt) === undefined &&
+      !text?.startsWith(FALLBACK),
+  );
+  if (replies.some(({ status, changed }) => status === "failed" && changed > doneAt && doneAt > 0)) return undefined;
+  if (position <= doneAt) return false;
+  const answers = replies.filter((each) => each.position > position && each.status !== "failed");
+  if (answers.some(({ sender }) => by === "bot" || sender !== undefined)) return false;
+  return question?.text !== undefined && answers.every(({ id }) => id.startsWith("re_")) ? true : undefined;
+}
+
+/** @param patchOf - gets the person as the caller has last seen them */
+const change =
+  (story: string, patchOf: (choice: number, seen: PersonInfo) => PersonPatch): Event =>
+  async (shop, step) => {
+    const { world, site, staff } = shop;
+    const own = world.historiesOf(step.human, step.channel);
+    const person = chosen(own.length > 0 ? own : world.historiesOf(step.human), step);
+    if (person === undefined || !staff.isOffered || world.facts.damaged.has(person)) return undefined;
+    // The kill is meant for the patch.
+    const { killAfterMs } = site;
+    site.killAfterMs = undefined;
+    const patch = patchOf(step.choice, (await shop.call<PersonInfo>(`GET ${pathOf(person)}`)).body);
+    site.killAfterMs = killAfterMs;
+    const { ok, body } = await shop.call<PersonInfo>(`PATCH ${pathOf(person)}`, patch, { token: site.tokens.crm });
+    if (ok) staff.apply(body, patch);
+    return `${story} ${person} with ${JSON.stringify(patch)}${ok ? "" : ", which is refused"}`;
+  };
+
+/** A colleague presses the button on a page that lacks the customer's latest message. */
+const finishUnseen: Event = async (shop, step) => {
+  const { world, staff } = shop;
+  const notes = world.notesOf(step.human).filter((note) => note.place !== undefined && !world.isTroubled(note));
+  const { person, id } =
+    notes.findLast(({ outgoing, isForged, place }) => !outgoing && !isForged && !place!.id.startsWith("re_"))?.place ??
+    {};
+  if (person === undefined || !staff.isOffered || world.facts.damaged.has(person)) return undefined;
+  const { ok, body } = await shop.call<Message>(`GET ${pathOf(person)}/messages/${id}`, undefined, { allows: [404] });
+  if (!ok || body.role !== "user") return undefined;
+  const patch = { done: true, seen: body.position - 1 };
+  if ((await shop.call(`PATCH ${pathOf(person)}`, patch, { allows: [412] })).ok)
+    throw new Violation("staff", "an unseen message is marked as done", person);
+  return `a colleague tries to finish ${person} without having seen ${id}`;
+};
+
+const reply: Event = async (shop, { human, channel, choice }) => {
+  const { world } = shop;
+  const [person] = world.historiesOf(human, channel);
+  if (person === undefined || channel === "whatsapp" || world.facts.damaged.has(person)) return undefined;
+  const outgoing = channel === "web" ? {} : { outgoing: { dueMs: Date.now(), shown: 0 } };
+  const note = world.note({ human, channel, ...outgoing });
+  const message = { id: note.mark, text: note.mark, sender: COLLEAGUES[choice % 2] };
+  const { ok } = await (channel === "web"
+    ? shop.call(`POST ${pathOf(person)}/messages`, { ...message, role: "assistant" })
+    : shop.call("POST /messages", { ...message, account: channel, to: world.addressOf(human, channel) }));
+  if (ok) note.state = "stored";
+  return `${message.sender} answers ${person} with ${note.mark}`;
+};
+
+/**
+ * A customer writes, and a bot fails their turn for good. If the hub is killed then, it must hand the person over, or
+ * offer the turn again. The bot has an endpoint for this step only, because its rules outlast its requests.
+ */
+const failTurn: Event = async (shop, step) => {
+  const { world, site, staff, promises } = shop;
+  if (!staff.isOffered || shop.full !== undefined || world.hasDamage) return undefined;
+  const fallbackText = `${FALLBACK} (${world.step})`;
+  const terms = { waitMs: TURN_WAIT_MS, quietMs: 0, attempts: 1, handOver: true, fallbackText };
+  const failNext = async (): Promise<void> => {
+    const { body } = await shop.call<TurnPage>("POST /endpoints/failing/next", terms);
+    for (const { lease, person } of body.items) {
+      staff.checkTurn(person);
+      await shop.call("POST /endpoints/failing/fail", { lease, problem: "The model is down" });
+    }
+  };
+  await shop.call("PUT /endpoints/failing", { pull: true });
+  const story = await CUSTOMER_EVENTS["write"]![1](shop, step);
+  await promises.check();
+  const person = world.notesOf(step.human).at(-1)?.place?.person;
+  const isKilled = step.choice % 3 === 0;
+  await failNext();
+  if (isKilled) {
+    shop.excuseRepeats();
+    await site.kill();
+    promises.forget();
+    shop.count("kill after a failed turn");
+  }
+  for (const endMs = performance.now() + shop.waitMs; person !== undefined && staff.holdOf(person).by === "bot";) {
+    const { body: info } = await shop.call<PersonInfo>(`GET ${pathOf(person)}`);
+    const { body } = await shop.call<{ items: Message[] }>(`GET ${pathOf(person)}/messages`);
+    const texts = body.items.filter(({ text }) => text === fallbackText).length;
+    if (texts > 1) throw new Violation("consent", "a fixed text is sent twice", person);
+    const lack = texts === 0 ? "gets no fixed text" : "is not handed over";
+    if (info.handledBy === "human" && texts === 1) staff.apply(info, { handledBy: "human", reason: "failed" });
+    else if (performance.now() > endMs) throw new Violation("staff", `the person of a failed turn ${lack}`, person);
+    else await failNext();
+  }
+  await shop.call("DELETE /endpoints/failing");
+  return `${story}, and a bot fails every turn${isKilled ? ", after which the hub is killed" : ""}`;
+};
+
+export const STAFF_EVENTS: Events = {
+  "hand over": [2, change("a bot hands over", () => ({ handledBy: "human" }))],
+  "take over": [
+    3,
+    change("a colleague takes", (choice) => ({ handledBy: "human", heldBy: COLLEAGUES[(choice >> 1) % 2]! })),
+  ],
+  "hand back": [2, change("a colleague hands back", () => ({ handledBy: "bot" }))],
+  done: [3, change("a colleague finishes", (_, { changed }) => ({ done: true, seen: changed }))],
+  "done too early": [1, finishUnseen],
+  "colleague's reply": [2, reply],
+  "failed turn": [4, failTurn],
+  "help desk outage": [
+    1.5,
+    ({ channels: { helpDesk } }) => `the help desk ${(helpDesk.isDown = !helpDesk.isDown) ? "is down" : "is back"}`,
+  ],
+};
