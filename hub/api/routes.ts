@@ -20,6 +20,7 @@ import { CANCEL_ROUTES } from "./outgoing/cancel-routes.ts";
 import { TEMPLATE_ROUTES } from "./outgoing/template-routes.ts";
 import { DIRECTORY_ROUTES } from "./people/directory-routes.ts";
 import { coveringOf, LINK_ROUTES } from "./people/link-routes.ts";
+import { SIGN_IN_ROUTES } from "./people/sign-in-routes.ts";
 import { SQL_ROUTES } from "./people/sql-routes.ts";
 import { PROBE_ROUTES, publicRoute } from "./probe-routes.ts";
 import {
@@ -34,7 +35,6 @@ import {
   setNames,
   warn,
 } from "./route.ts";
-import { SIGN_IN_ROUTES } from "./sign-in-routes.ts";
 
 // The routes of the history and of monitoring, and the table that joins them with those of delivery.
 

@@ -1,9 +1,9 @@
-import { inSlices } from "../load/time-slices.ts";
-import { Session, SignInRequest } from "../history/model/access-schema.ts";
-import { checked } from "../history/model/input.ts";
-import { tokenOf } from "./access/access.ts";
-import { readJson } from "./json.ts";
-import { json, type PublicRoute } from "./route.ts";
+import { inSlices } from "../../load/time-slices.ts";
+import { Session, SignInRequest } from "../../history/model/access-schema.ts";
+import { checked } from "../../history/model/input.ts";
+import { tokenOf } from "../access/access.ts";
+import { readJson } from "../json.ts";
+import { json, type PublicRoute } from "../route.ts";
 
 const BODY_BYTES_MAX = 16 * 1024;
 const PUBLIC = { method: "POST", permission: "public", priority: "write" } as const;
