@@ -26,6 +26,13 @@ test("by default, a cut answer is sent and reported, and a tool call without tex
   expect([await shop.answers("ann"), bot.turns.length]).toEqual([["It is 12"], 2]);
 });
 
+test("the stream that the AI SDK lacks before version 7 is named in the error", async () => {
+  const shop = await Shop.open();
+  await shop.bot((turn) => turn.reply(undefined as never), { attempts: 1 });
+  await shop.say("ann", "Hi");
+  await expect.poll(() => failed(shop)).toEqual([expect.stringContaining("Install ai@7")]);
+});
+
 test("the text of a repeated model call replaces what a group has seen", async () => {
   const shop = await Shop.open();
   const telegram = await shop.telegram();
