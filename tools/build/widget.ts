@@ -10,6 +10,7 @@ const SOURCE = fileURLToPath(new URL("../../hub/widget", import.meta.url));
 
 /** A shop does not choose its visitors' browsers, so these are older than those of the consoles. */
 const BROWSERS = ["chrome111", "edge111", "firefox119", "safari16.4"];
+const OMITTED = ["entities", "linkify-it", "./receive.ts"];
 
 /** Adds `widget.js` and its compressed copy to a folder, and returns the modules in it. */
 export async function buildWidget(folder: string): Promise<string[]> {
@@ -19,7 +20,7 @@ export async function buildWidget(folder: string): Promise<string[]> {
     mode: "production",
     logLevel: "warn",
     oxc: { jsx: { development: false } },
-    resolve: { alias: { entities: join(SOURCE, "omitted.ts"), "linkify-it": join(SOURCE, "omitted.ts") } },
+    resolve: { alias: OMITTED.map((find) => ({ find, replacement: join(SOURCE, "omitted.ts") })) },
     build: {
       write: false,
       target: BROWSERS,

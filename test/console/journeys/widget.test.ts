@@ -81,7 +81,9 @@ test("widget: a keyboard opens it, writes and presses a button, and an answer is
   await page.reload();
   await button(page, "Open the chat New messages: 1").click();
   await sees(log(page), "Still there?");
-  await button(page, "Close the chat").click();
+  await page.setViewportSize({ width: 390, height: 844 });
+  await page.locator("dialog:modal").waitFor();
+  await page.keyboard.press("Escape");
   await hasFocus(page, "Open the chat");
 });
 
