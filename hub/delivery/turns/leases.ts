@@ -305,7 +305,7 @@ export class Leases {
       lease: lease.id,
       attempt,
       type: event?.type ?? "message.received",
-      person: (event?.data ?? (messages[0] as Message)).person,
+      person: event?.data.person ?? (messages[0] as Message).person,
       conversation,
       ...(account !== undefined && { account }),
       ...(address !== undefined && { address }),

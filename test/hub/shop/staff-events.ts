@@ -267,6 +267,9 @@ export const STAFF_EVENTS: Events = {
   "failed turn": [4, failTurn],
   "help desk outage": [
     1.5,
-    ({ channels: { helpDesk } }) => `the help desk ${(helpDesk.isDown = !helpDesk.isDown) ? "is down" : "is back"}`,
+    ({ channels: { helpDesk } }) => {
+      helpDesk.isDown = !helpDesk.isDown;
+      return `the help desk is ${helpDesk.isDown ? "down" : "back"}`;
+    },
   ],
 };
