@@ -84,8 +84,8 @@ test("a person's token reaches only its own history, and learns no other name", 
 });
 
 test("the hub links two histories that a channel calls one person, unless a request has separated them", async () => {
-  const move = async (from: string, to: string) => {
-    for (const number of [from, to]) await shop.fromWhatsApp(number, "Hello");
+  const move = async (from: string, to: string, writers = [from, to]) => {
+    for (const number of writers) await shop.fromWhatsApp(number, "Hello");
     await shop.fromWhatsApp(from, { type: "system", system: { type: "user_changed_number", wa_id: to } });
     return linkedTo(`+${to}`);
   };
@@ -102,7 +102,8 @@ test("the hub links two histories that a channel calls one person, unless a requ
 
   expect(await move("15555550107", "15555550108")).toEqual(["whatsapp:15555550107", "whatsapp:15555550108"]);
   await shop.root(`DELETE ${of("+15555550108")}/links/whatsapp:15555550107`);
-  expect(await move("15555550107", "15555550108")).toEqual(["whatsapp:15555550108"]);
+  // Only the notice is repeated, because a later message from the old number would be from its next holder.
+  expect(await move("15555550107", "15555550108", [])).toEqual(["whatsapp:15555550108"]);
 
   shop.meta.waIds.set("525512345678", "5215512345678");
   await shop.fromWhatsApp("5215512345678", "Hola");
