@@ -1,4 +1,5 @@
 import { Prng } from "../../support/prng.ts";
+import { AGENT_EVENTS } from "./agent-events.ts";
 import { CUSTOMER_EVENTS } from "./customer-events.ts";
 import { DATA_EVENTS } from "./data-events.ts";
 import { OPERATIONS_EVENTS, repair, setFull } from "./operations-events.ts";
@@ -9,8 +10,11 @@ import { STAFF_EVENTS } from "./staff-events.ts";
 import type { Events, Step } from "./step.ts";
 import { CHANNELS, HUMANS, Violation } from "./world.ts";
 
-const EVENTS: Events = { ...CUSTOMER_EVENTS, ...SENDING_EVENTS, ...DATA_EVENTS, ...OPERATIONS_EVENTS, ...STAFF_EVENTS };
+const SHOP_EVENTS: Events = { ...CUSTOMER_EVENTS, ...SENDING_EVENTS, ...DATA_EVENTS, ...OPERATIONS_EVENTS };
+const EVENTS: Events = { ...SHOP_EVENTS, ...STAFF_EVENTS, ...AGENT_EVENTS };
 const STEPS = 36;
+const STAFF_STEPS = 12;
+const STAFF_CHANCE = 0.35;
 /** Channels give their events whole seconds, so this keeps the steps in order. */
 const STEP_MS = 10_000;
 const KILL_CHANCE = 0.04;
@@ -49,40 +53,51 @@ const THEMES = [
   ["full disk", "free space", "bot's turn"],
   ["full store", "free space"],
   ["full disk", "full store", "free space", "campaign", "opt out", "channel outage", "end of an outage"],
-  ["hand over", "take over", "hand back", "done", "done too early", "colleague's reply", "bot's turn"],
-  ["failed turn", "take over", "done", "bot's turn", "help desk outage"],
-  ["hand over", "take over", "done", "help desk outage", "backup", "restore", "erase"],
-  ["take over", "hand back", "done", "failed turn", "full disk", "full store", "free space"],
 ];
 const ALL_THEMES = [
   ...THEMES,
-  ...Object.keys(EVENTS).flatMap((name) => (THEMES.flat().includes(name) ? [] : [[name]])),
+  ...Object.keys(SHOP_EVENTS).flatMap((name) => (THEMES.flat().includes(name) ? [] : [[name]])),
 ];
+const STAFF_THEMES = [
+  ["hand over", "take over", "hand back", "done", "done too early", "colleague's reply"],
+  ["hand over", "take over", "done", "help desk outage"],
+  ["failed turn", "take over", "hand back", "done", "help desk outage"],
+  Object.keys(AGENT_EVENTS),
+];
+
+const ticketsOf = (events: readonly string[]): string[] =>
+  events.flatMap((name) => Array<string>(10 * EVENTS[name]![0]).fill(name));
 
 /**
  * Returns the steps of a seed. Most seeds leave out many themes, humans and channels, so that the others meet often
- * (Groce and others, "Swarm Testing", 2012).
+ * (Groce and others, "Swarm Testing", 2012). The staff's steps are inserted last, so that a seed keeps its other steps
+ * for a release that has no staff.
  */
 export function stepsOf(seed: number): Step[] {
   const random = new Prng(`shop ${seed}`);
   const themes = random.shuffle(ALL_THEMES).slice(0, random.pick([2, 3, 3, 4, 6, 9, ALL_THEMES.length]));
   const events = [...new Set(["write", ...themes.flat()])];
-  const tickets = events.flatMap((name) => Array<string>(10 * EVENTS[name]![0]).fill(name));
+  const tickets = ticketsOf(events);
   const humans = random.shuffle(HUMANS).slice(0, random.pick([1, 2, 2, 2, 3, 4]));
   const channels = random.shuffle(CHANNELS).slice(0, random.pick([1, 1, 2, 4]));
   if (events.includes("change the number") && !channels.includes("whatsapp")) channels[0] = "whatsapp";
   if (channels.join() === "web") channels.push("sms");
   const hasKills = random.chance(0.5);
-  return Array.from({ length: STEPS }, () => {
+  const stepFrom = (names: readonly string[]): Step => {
     const step = {
-      event: random.pick(tickets),
+      event: random.pick(names),
       human: random.pick(humans),
       channel: random.pick(channels),
       choice: random.below(240),
     };
     const isKilled = hasKills && KILLABLE.test(step.event) && random.chance(KILL_CHANCE);
     return isKilled ? { ...step, killAfterMs: random.below(8) } : step;
-  });
+  };
+  const steps = Array.from({ length: STEPS }, () => stepFrom(tickets));
+  const staff = ticketsOf(random.pick(STAFF_THEMES));
+  for (let left = random.chance(STAFF_CHANCE) ? STAFF_STEPS : 0; left > 0; left -= 1)
+    steps.splice(random.below(steps.length + 1), 0, stepFrom(staff));
+  return steps;
 }
 
 /** Ends every trouble, after which nothing may be left waiting. */
@@ -108,6 +123,7 @@ export async function play(given: readonly Step[], deployment: Deployment, waitM
   const { world, site, machine, promises, counts } = shop;
   const result: Result = { story: [], steps: [], counts };
   try {
+    if (given.some(({ event }) => !(event in SHOP_EVENTS))) await shop.staff.subscribe();
     for (const step of given) {
       world.step += 1;
       machine.skip(STEP_MS);
@@ -117,7 +133,8 @@ export async function play(given: readonly Step[], deployment: Deployment, waitM
       if (isKilled) shop.excuseRepeats();
       result.steps.push(step);
       result.story.push(`${world.step}. ${step.event} (${step.human}, ${step.channel})`);
-      const story = await EVENTS[step.event]![1](shop, step);
+      const isOffered = step.event in SHOP_EVENTS || shop.staff.isOffered;
+      const story = isOffered ? await EVENTS[step.event]![1](shop, step) : undefined;
       if (story === undefined) {
         site.killAfterMs = undefined;
         for (const list of [result.steps, result.story]) list.pop();

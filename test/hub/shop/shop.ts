@@ -61,9 +61,7 @@ export class Shop implements AsyncDisposable {
       const { ok, bytes } = await site.call(`PUT ${path}`, body);
       if (!ok) throw new Error(`PUT ${path} failed: ${String(bytes)}`);
     }
-    const shop = new Shop(machine, channels, site, waitMs, parts.move());
-    await shop.staff.subscribe();
-    return shop;
+    return new Shop(machine, channels, site, waitMs, parts.move());
   }
 
   count(event: string): void {

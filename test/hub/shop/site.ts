@@ -111,7 +111,7 @@ export class Site implements AsyncDisposable {
     }
     await site.start();
     site.tokens.root = readFileSync(site.#tokenFile, "utf8").trim();
-    await using admin = site.#admin();
+    await using admin = site.admin();
     for (const [user, prefixes] of Object.entries(USERS)) {
       const permissions = prefixes.map((keyText) => ({ keyText, prefix: true, verbs: ["read", "write", "delete"] }));
       await admin.access.putRole(user, { permissions } as never);
@@ -144,6 +144,10 @@ export class Site implements AsyncDisposable {
       await interrupted;
     }
     return send();
+  }
+
+  admin(): AdminClient {
+    return new AdminClient(this.#storeUrl, { credentials: { token: this.tokens.root } });
   }
 
   async areAllRefusing(): Promise<boolean[]> {
@@ -250,10 +254,6 @@ export class Site implements AsyncDisposable {
 
   get #storeUrl(): string {
     return this.#hubs[0]!.storeUrl;
-  }
-
-  #admin(): AdminClient {
-    return new AdminClient(this.#storeUrl, { credentials: { token: this.tokens.root } });
   }
 
   /** Counts the hubs that own a partition. */

@@ -32,7 +32,7 @@ export class HelpDesk extends MockService {
 
 /** Knows who must hold each history, and what the help desk must be told. A history is identified by its id. */
 export class Staff {
-  /** Release 0.3.0 has none of this. */
+  /** It is false for a seed without staff, and for release 0.3.0. */
   isOffered = false;
   readonly #shop: Shop;
   /** The id of each history when it was last listed, by name. */
@@ -171,7 +171,7 @@ const change =
     const { world, site, staff } = shop;
     const own = world.historiesOf(step.human, step.channel);
     const person = chosen(own.length > 0 ? own : world.historiesOf(step.human), step);
-    if (person === undefined || !staff.isOffered || world.facts.damaged.has(person)) return undefined;
+    if (person === undefined || world.facts.damaged.has(person)) return undefined;
     // The kill is meant for the patch.
     const { killAfterMs } = site;
     site.killAfterMs = undefined;
@@ -184,12 +184,12 @@ const change =
 
 /** A colleague presses the button on a page that lacks the customer's latest message. */
 const finishUnseen: Event = async (shop, step) => {
-  const { world, staff } = shop;
+  const { world } = shop;
   const notes = world.notesOf(step.human).filter((note) => note.place !== undefined && !world.isTroubled(note));
   const { person, id } =
     notes.findLast(({ outgoing, isForged, place }) => !outgoing && !isForged && !place!.id.startsWith("re_"))?.place ??
     {};
-  if (person === undefined || !staff.isOffered || world.facts.damaged.has(person)) return undefined;
+  if (person === undefined || world.facts.damaged.has(person)) return undefined;
   const { ok, body } = await shop.call<Message>(`GET ${pathOf(person)}/messages/${id}`, undefined, { allows: [404] });
   if (!ok || body.role !== "user") return undefined;
   const patch = { done: true, seen: body.position - 1 };
@@ -218,7 +218,7 @@ const reply: Event = async (shop, { human, channel, choice }) => {
  */
 const failTurn: Event = async (shop, step) => {
   const { world, site, staff, promises } = shop;
-  if (!staff.isOffered || shop.full !== undefined || world.hasDamage) return undefined;
+  if (shop.full !== undefined || world.hasDamage) return undefined;
   const fallbackText = `${FALLBACK} (${world.step})`;
   const terms = { waitMs: TURN_WAIT_MS, quietMs: 0, attempts: 1, handOver: true, fallbackText };
   const failNext = async (): Promise<void> => {

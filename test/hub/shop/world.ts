@@ -17,7 +17,7 @@ export const PROMISES = {
   consent: "Nothing is sent that its sender may not send, that was cancelled, or that its recipient has refused",
   delivery: "Every accepted message is sent or reported",
   isolation: "One person's trouble stops nobody else",
-  staff: "The staff is told of every handover, and sees who holds a person and who waits",
+  staff: "The staff, and nobody else, is told of every handover and sees who waits",
 } as const;
 
 /** A broken promise. Two violations with the same `rule` count as one fault when a run is shrunk. */
