@@ -1,5 +1,5 @@
 // The hub's console shares these parts of the frame.
-import type { VNode } from "preact";
+import type { RenderableProps, VNode } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { lostAt } from "./requests/connection.ts";
 import { Select } from "./parts/form.tsx";
@@ -29,12 +29,15 @@ export function SkipLink(): VNode {
   );
 }
 
-export function PageLink(props: { id: string; name: string; icon: IconName; isCurrent?: boolean }): VNode {
+export function PageLink(
+  props: RenderableProps<{ id: string; name: string; icon: IconName; isCurrent?: boolean }>,
+): VNode {
   const { id, name, icon, isCurrent = route.value.page === id } = props;
   return (
     <a href={link(id)} aria-current={isCurrent ? "page" : undefined}>
       <Icon name={icon} />
       {name}
+      {props.children}
     </a>
   );
 }

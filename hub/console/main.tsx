@@ -1,3 +1,4 @@
+import { effect } from "@preact/signals";
 import { render, type VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { lostAt } from "../../common/console/requests/connection.ts";
@@ -9,15 +10,20 @@ import { Dialog } from "../../common/console/parts/dialog.tsx";
 import { Field } from "../../common/console/parts/form.tsx";
 import { Icon } from "../../common/console/parts/icon.tsx";
 import { Notices } from "../../common/console/parts/notices.tsx";
-import { State } from "../../common/console/parts/state.tsx";
+import { Note, State, Tag } from "../../common/console/parts/state.tsx";
 import { route } from "../../common/console/route.ts";
+import { describeError } from "../../common/console/text/failures.ts";
 import { Loading } from "../../common/console/loading.tsx";
 import type { About } from "../api/about.ts";
+import type { Page, PersonInfo } from "../history/model/schema.ts";
 import { Accounts } from "./accounts.tsx";
+import { AlertsButton } from "./alerts/button.tsx";
+import { count, failure } from "./alerts/watch.ts";
 import { call } from "./api.ts";
 import { authorName } from "./author.ts";
 import { Campaigns } from "./campaigns.tsx";
 import { Endpoints } from "./endpoints.tsx";
+import { pruneDrafts } from "./inbox/drafts.ts";
 import { Conversations } from "./inbox/page.tsx";
 import { REFRESH_MS } from "./lists.tsx";
 import { Overview } from "./overview.tsx";
@@ -27,12 +33,31 @@ import { hasValidToken, SignInForm, signOut } from "./sign-in.tsx";
 const PAGES = [
   { id: "sandbox", name: "Sandbox", icon: "chat", Content: Sandbox },
   { id: "conversations", name: "Conversations", icon: "changes", Content: Conversations },
-  // An address without a page has the id `overview`, and opens the sandbox.
+  // An address without a page has the id `overview`, and opens `Start`.
   { id: "activity", name: "Overview", icon: "overview", Content: Overview },
   { id: "campaigns", name: "Campaigns", icon: "send", Content: Campaigns },
   { id: "accounts", name: "Accounts", icon: "settings", Content: Accounts },
   { id: "endpoints", name: "Endpoints", icon: "outside", Content: Endpoints },
 ] as const;
+const START = { id: "", name: "Start", Content: Start };
+const PRUNE_MS = 15_000;
+
+const currentPage = (): (typeof PAGES)[number] | typeof START =>
+  PAGES.find(({ id }) => id === route.value.page) ?? START;
+
+/** Opens the sandbox for an administrator whose hub has no real conversation yet, and otherwise the conversations. */
+function Start(): null {
+  const isNew = async (signal: AbortSignal): Promise<boolean> => {
+    await call("GET", "v1/status", { signal });
+    const { items } = await call<Page<PersonInfo>>("GET", "v1/people", { query: { sort: "active" }, signal });
+    return items.every(({ name, lastActive }) => lastActive === undefined || name.startsWith("sandbox:"));
+  };
+  const { data } = useLoad((signal) => isNew(signal).catch(() => false), []);
+  useEffect(() => {
+    if (data !== undefined && currentPage() === START) location.replace(data ? "#/sandbox" : "#/conversations");
+  }, [data]);
+  return null;
+}
 
 function App(): VNode {
   // Repeating this request also detects a lost connection, and its return.
@@ -53,21 +78,28 @@ function App(): VNode {
 
 function Frame({ about }: { about: About }): VNode {
   const [isOpen, setOpen] = useState(false);
-  const { id, name, Content } = PAGES.find((page) => page.id === route.value.page) ?? PAGES[0];
-  useEffect(() => void (document.title = `${name} · Concord hub`), [name]);
+  const { id, Content } = currentPage();
+  useLoad(pruneDrafts, [], PRUNE_MS);
   chrome.useFocusOnNavigation(id);
-  const links = (): VNode[] => PAGES.map((page) => <chrome.PageLink {...page} isCurrent={page.id === id} />);
+  const links = (): VNode[] =>
+    PAGES.map((page) => (
+      <chrome.PageLink {...page} isCurrent={page.id === id}>
+        {page.id === "conversations" && count.value !== "" && <Tag tone="warn">{count.value}</Tag>}
+      </chrome.PageLink>
+    ));
+  const problem = failure.value;
   return (
     <div class="frame">
       <chrome.SkipLink />
       <header class="top-bar">
-        <a class="brand" href="#/sandbox" aria-label="Concord hub">
+        <a class="brand" href="#/" aria-label="Concord hub">
           <Logo /> Concord hub
         </a>
         <span class="connection" role="status" aria-label="Connection">
           {lostAt.value === undefined ? <State tone="good">Live</State> : <State tone="warn">Reconnecting</State>}
         </span>
         <chrome.TimeZone />
+        <AlertsButton />
         <button class="plain" aria-haspopup="dialog" onClick={() => setOpen(true)}>
           <Icon name="user" />
           <span class="visually-hidden">Preferences</span>
@@ -81,6 +113,9 @@ function Frame({ about }: { about: About }): VNode {
       </nav>
       <main id="main" tabIndex={-1}>
         <chrome.LostConnection />
+        {problem && lostAt.value === undefined && (
+          <Note tone="warn">Alerts have stopped. {describeError(problem)}</Note>
+        )}
         <Content about={about} />
         <Notices />
       </main>
@@ -111,5 +146,11 @@ function Frame({ about }: { about: About }): VNode {
     </div>
   );
 }
+
+// The effects of components wait for a timer, which a hidden tab may delay.
+effect(() => {
+  const state = failure.value === undefined ? count.value : lostAt.value === undefined ? "Alerts stopped" : "Offline";
+  document.title = `${state && `(${state}) `}${currentPage() === START ? "" : `${currentPage().name} · `}Concord hub`;
+});
 
 render(<App />, document.body);

@@ -4,6 +4,7 @@ import { Chart } from "../../common/console/parts/chart.tsx";
 import { Segments } from "../../common/console/parts/form.tsx";
 import { Empty, Page, Panel } from "../../common/console/parts/layout.tsx";
 import { type Column, Table } from "../../common/console/parts/table.tsx";
+import { zone } from "../../common/console/preferences.ts";
 import { failureOf } from "../../common/console/requests/api.ts";
 import { clusterTime } from "../../common/console/requests/clock.ts";
 import { useLoad } from "../../common/console/requests/load.ts";
@@ -34,6 +35,7 @@ interface Row {
 
 interface Result {
   readonly rows: readonly Row[];
+  /** The first day, as its midnight in UTC. The charts count in such days, which all have the same length. */
   readonly fromMs: number;
   readonly days: number;
 }
@@ -41,7 +43,7 @@ interface Result {
 /** A wait lasts from the first received message after a reply to the next reply. */
 const SQL = `
   with known as (
-    select person, conversation, position, time, time::date as day, status, coalesce(account, '') as channel,
+    select person, conversation, position, time, timezone($zone, time)::date as day, status, coalesce(account, '') as channel,
       coalesce(direction, case role when 'user' then 'in' when 'assistant' then 'out' end) as side,
       error ->> 'reason' as reason, bulk is true or sendAt is not null as is_planned
     from messages where reason is distinct from 'cancelled' and status <> 'accepted' and role is distinct from 'system'
@@ -55,8 +57,8 @@ const SQL = `
   )
   select 'messages' as figure, channel as name, day, count(*) as value from known group by cube (channel, day)
   union all select 'failures', reason, day, count(*) from known where reason is not null group by cube (reason, day)
-  union all select 'reply', null, asked::date, median(epoch_ms(wait)) from waits where wait is not null
-    group by rollup (asked::date)
+  union all select 'reply', null, timezone($zone, asked)::date as day, median(epoch_ms(wait)) from waits where wait is not null
+    group by rollup (day)
   order by value desc`;
 
 const PROBLEMS: Partial<Record<ConcordError["code"], string>> = {
@@ -74,15 +76,17 @@ const FAILURE_COLUMNS: Column<Row>[] = [
 export function Overview(): VNode {
   const [days] = RANGES.find(([each]) => each === parameter("days")) ?? RANGES[1];
   const load = async (signal: AbortSignal): Promise<Result | ConcordError> => {
-    const fromMs = (Math.floor(clusterTime() / DAY_MS) + 1 - Number(days)) * DAY_MS;
-    const request = { body: { sql: SQL, since: new Date(fromMs) }, signal, timeoutMs: LONG_TIMEOUT_MS };
+    const fromMs = Date.parse(`${date(clusterTime(), zone.value)} UTC`) + (1 - Number(days)) * DAY_MS;
+    // A time without a zone is in the browser's, which is the only choice besides UTC.
+    const since = new Date(new Date(fromMs).toISOString().slice(0, zone.value === "UTC" ? undefined : -1));
+    const request = { body: { sql: SQL, params: { zone: zone.value }, since }, signal, timeoutMs: LONG_TIMEOUT_MS };
     // An error is returned, because `useLoad` would repeat a query that has timed out without end.
     return call<Result>("POST", "v1/sql", request).then(
       ({ rows }) => ({ rows, fromMs, days: Number(days) }),
       failureOf,
     );
   };
-  const loaded = useLoad(load, [days]);
+  const loaded = useLoad(load, [days, zone.value]);
   const show = (data: Result | ConcordError): VNode =>
     ConcordError.is(data) ? problemOf(data) : <Figures {...data} />;
   const actions = (
@@ -92,7 +96,7 @@ export function Overview(): VNode {
     </>
   );
   return (
-    <Page title="Overview" detail="Days are in UTC." actions={actions}>
+    <Page title="Overview" detail={`Days are in ${zone.value}.`} actions={actions}>
       <Loading loaded={loaded} what="the overview" children={show} />
     </Page>
   );

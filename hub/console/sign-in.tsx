@@ -13,6 +13,7 @@ import { ConcordError } from "../../common/errors.ts";
 import type { Session } from "../history/model/access-schema.ts";
 import { call, rejectedToken } from "./api.ts";
 import { authorName } from "./author.ts";
+import { drafts } from "./inbox/drafts.ts";
 
 export const PRINT_ROOT_TOKEN = "cat .concord/hub/store/root-token";
 
@@ -41,6 +42,7 @@ async function signInWithPassword(name: string, password: string): Promise<void>
 function forget(): void {
   tabs.setToken(undefined);
   authorName.value = "";
+  drafts.value = [];
   location.reload();
 }
 

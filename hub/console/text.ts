@@ -39,5 +39,32 @@ export const summary = (message: Message): string => readable(previewOf(message)
 export const isOutgoing = ({ direction, role }: Message): boolean =>
   direction === undefined ? role === "assistant" : direction === "out";
 
+export const isUnsent = ({ status }: Message): boolean => status === "failed" || status === "interrupted";
+
+export const isFromMember = ({ direction, address, sender = address }: Message): boolean =>
+  direction === "in" && sender !== address;
+
+const PREFIXES: Partial<Record<Message["status"], string>> = {
+  failed: "Failed",
+  interrupted: "Interrupted",
+  open: "Writing",
+};
+
+/** Returns what precedes the preview of a message. Only an answer that is whole and has not failed gets `You`. */
+export const prefixOf = (last: Message): string => (isOutgoing(last) ? `${PREFIXES[last.status] ?? "You"}: ` : "");
+
+const HANDOVERS = {
+  requested: "Handed over on request",
+  failed: "The bot could not answer",
+  loop: "The bot was in a loop",
+};
+
+/** Tells who answers a person, and why they were handed over. */
+export function holderOf({ handledBy, heldBy, handoverReason: reason }: PersonInfo, me?: string): string {
+  if (handledBy !== "human") return "No bot has answered";
+  const holder = heldBy === undefined ? "Unassigned" : `Held by ${heldBy === me ? "you" : readable(heldBy)}`;
+  return `${holder} · ${reason === undefined ? "Bots are silent" : HANDOVERS[reason]}`;
+}
+
 export const chatLink = (person: string, conversation?: string): string =>
   link("conversations", "", { person, conversation });

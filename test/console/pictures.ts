@@ -7,9 +7,9 @@ import { tourHub } from "./support/hub-tour.ts";
 import { Profile } from "./support/tabs.ts";
 import { tourWidget } from "./support/widget.ts";
 
-// `npm run console:pictures -- [--readme] [scene …]` takes screenshots of every view in both themes and at both widths,
-// for manual review. No test compares them. `--readme` also replaces the screenshots in the manual. The scene `hub` is
-// the hub's console, and `widget` its chat widget.
+// `npm run console:pictures -- [--readme] [--only=PATTERN] [scene …]` takes screenshots of every view in both themes
+// and at both widths, for manual review. No test compares them. `--readme` also replaces the screenshots in the manual,
+// and `--only` selects views by name. The scene `hub` is the hub's console, and `widget` its chat widget.
 
 const ROOT = join(import.meta.dirname, "../..");
 const FOLDER = join(ROOT, "coverage/console");
@@ -19,12 +19,16 @@ const IN_MANUAL: Record<string, string> = {
   "widget-plain-390-light.png": "docs/hub/web-chat.png",
 };
 
-const { values, positionals } = parseArgs({ options: { readme: { type: "boolean" } }, allowPositionals: true });
+const { values, positionals } = parseArgs({
+  options: { readme: { type: "boolean" }, only: { type: "string", default: "" } },
+  allowPositionals: true,
+});
 const scenes = (await allScenes()).filter(({ name }) => positionals.length === 0 || positionals.includes(name));
 mkdirSync(FOLDER, { recursive: true });
 await using browser = await launchBrowser();
 await using profile = await Profile.open(browser);
 const photograph: Visitor = async (page, name, { theme, width }) => {
+  if (!new RegExp(values.only).test(name)) return;
   const file = `${name}-${width}-${theme}.png`;
   const fullPage = (await page.getByRole("dialog").count()) === 0;
   // In a full-page screenshot, the fixed bottom bar would cover the middle of the page.

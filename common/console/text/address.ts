@@ -10,8 +10,8 @@ export interface Address {
   readonly parameters: ReadonlyMap<string, Uint8Array>;
 }
 
-/** Empty and undefined parameters are omitted. */
-export type Parameters = Readonly<Record<string, string | Uint8Array | undefined>>;
+/** Empty and undefined parameters are omitted. Null is sent as an empty value. */
+export type Parameters = Readonly<Record<string, string | Uint8Array | null | undefined>>;
 
 const bytesOf = (value: string | Uint8Array): Uint8Array => (typeof value === "string" ? utf8(value) : value);
 
@@ -26,7 +26,7 @@ export function parseAddress(hash: string): Address {
 
 export function queryText(parameters: Parameters): string {
   const pairs = Object.entries(parameters).flatMap(([name, value = ""]) =>
-    value.length === 0 ? [] : `${name}=${percentEncoded(bytesOf(value))}`,
+    value?.length === 0 ? [] : `${name}=${percentEncoded(bytesOf(value ?? ""))}`,
   );
   return pairs.length === 0 ? "" : `?${pairs.join("&")}`;
 }

@@ -1,7 +1,7 @@
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { now } from "../../../common/console/requests/clock.ts";
-import { Field, Form, Segments } from "../../../common/console/parts/form.tsx";
+import { Field, Form, Segments, Select } from "../../../common/console/parts/form.tsx";
 import { Icon } from "../../../common/console/parts/icon.tsx";
 import { Empty } from "../../../common/console/parts/layout.tsx";
 import { Tag } from "../../../common/console/parts/state.tsx";
@@ -12,29 +12,37 @@ import { duration } from "../../../common/console/text/times.ts";
 import type { Page, PersonInfo } from "../../history/model/schema.ts";
 import { call } from "../api.ts";
 import { Paged } from "../lists.tsx";
-import { chatLink, isOutgoing, nameOf, summary } from "../text.ts";
+import { chatLink, isUnsent, nameOf, prefixOf, readable, summary } from "../text.ts";
 
 const TYPING_MS = 200;
 const FILTERS = [
   ["all", "All"],
   ["waiting", "Waiting"],
 ] as const;
+const HOLDERS = [
+  ["", "Any holder"],
+  ["mine", "Mine"],
+  ["unassigned", "Unassigned"],
+  ["held", "All held"],
+] as const;
 
 /** The list is polled. The stream of all events would bring several for each message of a campaign. */
-export function PeopleList({ current }: { current: string }): VNode {
+export function PeopleList({ current, me }: { current: string; me: string }): VNode {
   const [typed, setTyped] = useState("");
   const [search, setSearch] = useState("");
   const [filter, setFilter] = useState<"all" | "waiting">("all");
+  const [holder, setHolder] = useState<(typeof HOLDERS)[number][0]>("");
   useEffect(() => {
     const timer = setTimeout(() => setSearch(typed.trim()), TYPING_MS);
     return () => clearTimeout(timer);
   }, [typed]);
-  const query = { sort: "active", last: "true", search, waiting: filter === "waiting" ? "true" : undefined };
+  const held = holder === "" ? {} : { handledBy: "human", heldBy: { mine: me, unassigned: null, held: "" }[holder] };
+  const query = { sort: "active", last: "true", search, waiting: filter === "waiting" ? "true" : undefined, ...held };
   const empty =
     search !== "" ? (
       <Empty title="Nobody found" children={<p>Try the beginning of a name, or a whole phone number.</p>} />
-    ) : filter === "waiting" ? (
-      <Empty title="Nobody is waiting" />
+    ) : filter === "waiting" || holder !== "" ? (
+      <Empty title={holder === "" ? "Nobody is waiting" : "Nobody matches this filter"} />
     ) : (
       <Empty title="No conversations">
         <p>People appear here when they write, if your token may read them.</p>
@@ -42,16 +50,17 @@ export function PeopleList({ current }: { current: string }): VNode {
       </Empty>
     );
   // People who have only had bulk messages come last, and have no conversation yet.
-  const endsAt = ({ lastActive }: PersonInfo): boolean => search === "" && lastActive === undefined;
+  const endsAt = ({ lastActive }: PersonInfo): boolean => search + holder === "" && lastActive === undefined;
   const denied = "This token cannot list people. Type a person's exact name or number above, and press Enter.";
   return (
     <section class="people" aria-label="People">
-      <Form class="row" onSubmit={() => open(typed)}>
+      <Form class="row wrap" onSubmit={() => open(typed)}>
         <Field label="Search" placeholder="Name or number" bare required value={typed} onInput={setTyped} />
         <Segments label="Show" value={filter} choices={FILTERS} onChange={setFilter} />
+        <Select label="Holder" value={holder} choices={HOLDERS} onChange={setHolder} />
       </Form>
       <Paged<PersonInfo>
-        key={filter + search}
+        key={JSON.stringify(query)}
         path="v1/people"
         what="the people"
         query={query}
@@ -97,13 +106,12 @@ function Row({ person, isCurrent }: { person: PersonInfo; isCurrent: boolean }):
       <b class="line" children={<bdi>{nameOf(person)}</bdi>} />
       <small class="muted">{lastActive !== undefined && <Ago ms={Date.parse(lastActive)} />}</small>
       <span class={waitingSince === undefined ? "line muted" : "line"}>
-        {last && isOutgoing(last) && "You: "}
+        {last && <span class={isUnsent(last) ? "invalid" : undefined}>{prefixOf(last)}</span>}
         <bdi>{last && summary(last)}</bdi>
       </span>
       <small class="row muted">
         <span class="line">{visible(last?.account ?? last?.conversation ?? "")}</span>
-        {last?.status === "failed" && <Tag tone="bad">Failed</Tag>}
-        {person.handledBy === "human" && <Tag tone="accent">Human</Tag>}
+        {person.handledBy === "human" && <Tag tone="accent">{readable(person.heldBy ?? "Unassigned")}</Tag>}
         {person.optedOut === true && <Tag>Opted out</Tag>}
         {waitingSince !== undefined && <Waiting since={waitingSince} />}
       </small>

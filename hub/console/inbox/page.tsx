@@ -11,10 +11,13 @@ import { visible } from "../../../common/console/text/bytes.ts";
 import { formatInteger } from "../../../common/console/text/numbers.ts";
 import type { Conversation, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
 import { call } from "../api.ts";
+import { useAuthor } from "../author.ts";
 import { Messages, useChat } from "../chat.tsx";
 import { Paged, REFRESH_MS } from "../lists.tsx";
-import { chatLink, nameOf } from "../text.ts";
+import { chatLink, holderOf, nameOf } from "../text.ts";
+import { audienceOf } from "./audience.ts";
 import { PersonDetails } from "./details.tsx";
+import { draftOf, pruneDrafts } from "./drafts.ts";
 import { FailedTurn } from "./failed-turn.tsx";
 import { Avatar, PeopleList } from "./list.tsx";
 import { Reply } from "./reply.tsx";
@@ -23,26 +26,36 @@ import { TemplateDialog } from "./template.tsx";
 const showsDetails = signal(false);
 
 export function Conversations(): VNode {
-  const person = parameter("person");
+  const [person, me] = [parameter("person"), useAuthor()];
   return (
     <Page title="Conversations">
       <div class={person === "" ? "panel inbox" : "panel inbox selected"}>
-        <PeopleList current={person} />
-        {person === "" ? <Empty title="Select a conversation" /> : <Person key={person} name={person} />}
+        <PeopleList current={person} me={me} />
+        {person === "" ? <Empty title="Select a conversation" /> : <Person key={person} name={person} me={me} />}
       </div>
     </Page>
   );
 }
 
-function Person({ name }: { name: string }): VNode {
+function Person({ name, me }: { name: string; me: string }): VNode {
   const conversation = parameter("conversation");
   const query = { person: name };
   const loaded = useLoad((stop) => call<PersonInfo>("GET", "v1/people/-", { query, signal: stop }), [], REFRESH_MS);
   // The name and the details of an erased person must not stay on the screen.
   const person = loaded.error?.code === "CONCORD_NOT_FOUND" ? undefined : loaded.data;
+  useEffect(() => void pruneDrafts(), [person?.historyId]);
   const saving = useSave();
   const change = (body: PersonPatch): void =>
-    void saving.run(() => call("PATCH", "v1/people/-", { query, body })).then(loaded.reload);
+    void saving
+      .run(() => call("PATCH", "v1/people/-", { query, body }))
+      .then((outcome) => {
+        // A takeover must also work during an upgrade, while older hubs cannot store the holder.
+        const isTooOld = outcome.state === "failed" && outcome.error.code === "CONCORD_MEMBERS_TOO_OLD";
+        if (isTooOld && body.heldBy !== undefined) change({ handledBy: "human" });
+        else loaded.reload();
+        // The button that was pressed disappears.
+        if (document.activeElement?.closest(".actions")) heading.current?.focus();
+      });
   // Otherwise the keyboard would have to pass the rest of the list.
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus({ preventScroll: true }), []);
@@ -52,23 +65,27 @@ function Person({ name }: { name: string }): VNode {
   const toggleDetails = (): void => void (showsDetails.value = !showsDetails.value);
   return (
     <section class="person" aria-label="Conversation" onKeyDown={leave}>
-      <header class="row">
+      <header class="row wrap">
         <a class="button square back" href="#/conversations" aria-label="All people" children={<Icon name="left" />} />
         <Avatar person={person ?? {}} />
         <div>
           <h2 class="line" ref={heading} tabIndex={-1} children={<bdi>{nameOf(person ?? { name })}</bdi>} />
-          {person && <p class="line muted small">{isHuman ? "Bots are silent" : "Bots may answer"}</p>}
+          {person && <p class="muted small">{isHuman ? holderOf(person, me) : "Bots may answer"}</p>}
         </div>
         {person && (
-          <>
-            <button onClick={() => change({ handledBy: isHuman ? "bot" : "human" })}>
-              {isHuman ? "Hand back" : "Take over"}
-            </button>
+          <div class="row actions">
+            {person.heldBy !== me && (
+              <button onClick={() => change({ handledBy: "human", heldBy: me })} children="Take over" />
+            )}
+            {isHuman && <button onClick={() => change({ handledBy: "bot" })} children="Hand back" />}
+            {(isHuman || person.waitingSince !== undefined) && (
+              <button onClick={() => change({ done: true, seen: person.changed })} children="Mark as done" />
+            )}
             <button aria-label="Details" aria-pressed={showsDetails.value} onClick={toggleDetails}>
               <Icon name="user" />
               <span>Details</span>
             </button>
-          </>
+          </div>
         )}
       </header>
       {saving.error && <SaveNote saving={saving} />}
@@ -114,10 +131,17 @@ function Thread(props: { name: string; conversation: string; person: PersonInfo 
   return (
     <>
       <Messages chat={chat} empty="This conversation has no messages." onTemplate={onTemplate} />
-      {person?.waitingSince !== undefined && person.handledBy !== "human" && (
+      {person?.waitingSince !== undefined && (person.handledBy !== "human" || person.handoverReason === "failed") && (
         <FailedTurn person={person.name} since={person.waitingSince} />
       )}
-      {chat.data && <Reply target={target} onTemplate={onTemplate} />}
+      {chat.data && person && (
+        <Reply
+          target={target}
+          audience={audienceOf(chat.data.messages, account, to)}
+          draft={draftOf(person, conversation)}
+          onTemplate={onTemplate}
+        />
+      )}
       {isChoosing && <TemplateDialog target={target} onClose={() => setChoosing(false)} />}
     </>
   );

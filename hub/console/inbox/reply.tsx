@@ -1,5 +1,5 @@
 import type { VNode } from "preact";
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { useMemo, useRef, useState } from "preact/hooks";
 import { Form } from "../../../common/console/parts/form.tsx";
 import { Icon } from "../../../common/console/parts/icon.tsx";
 import { type Saving, useSave } from "../../../common/console/requests/save.ts";
@@ -18,9 +18,6 @@ export interface Target {
 }
 
 type Send = (content: object, files: readonly File[]) => Promise<boolean>;
-
-/** Unsent texts survive a look at another conversation. They are never stored. */
-const drafts = new Map<string, string>();
 
 /** After a lost response, `send` repeats the message with the same id and uploads, so that it is sent only once. */
 export function useSend({ person, conversation, account, to }: Target): { saving: Saving; sender: string; send: Send } {
@@ -42,11 +39,15 @@ export function useSend({ person, conversation, account, to }: Target): { saving
   return { saving, sender, send };
 }
 
-export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() => void) | undefined }): VNode {
-  const { account } = target;
-  const key = JSON.stringify([target.person, target.conversation]);
-  const [text, setText] = useState(drafts.get(key) ?? "");
-  useEffect(() => void drafts.set(key, text), [text]);
+export function Reply(props: {
+  target: Target;
+  audience: [label: string, hint: string];
+  draft: [read: () => string, write: (text: string) => void];
+  onTemplate: (() => void) | undefined;
+}): VNode {
+  const { target, onTemplate } = props;
+  const [[label, hint], [readText, setText]] = [props.audience, props.draft];
+  const text = readText();
   const [files, setFiles] = useState<File[]>([]);
   const picker = useRef<HTMLInputElement>(null);
   const { saving, sender, send } = useSend(target);
@@ -56,7 +57,7 @@ export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() 
     setText("");
     setFiles([]);
     if (await send({ text: text.trim() || undefined }, files)) return;
-    setText((next) => `${text}\n${next}`.trim());
+    setText(`${text}\n${readText()}`.trim());
     setFiles((next) => [...files, ...next]);
   };
   const onKeyDown = (event: KeyboardEvent): void => {
@@ -69,15 +70,21 @@ export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() 
     setFiles([...files, ...(input.files ?? [])]);
     input.value = "";
   };
-  const label = account === undefined ? "Add to the history (nothing is sent)" : `Reply through ${visible(account)}`;
+  const onPaste = ({ clipboardData: pasted }: ClipboardEvent): void => {
+    // Office programs add a picture of the copied text, which the customer must not get.
+    if (pasted && !pasted.types.includes("text/plain")) setFiles([...files, ...pasted.files]);
+  };
   return (
     <Form class="reply stack tight" onSubmit={submit}>
       <SaveNote saving={saving} done="sent" />
+      <small id="audience" class="muted" children={hint} />
       <textarea
         value={text}
         placeholder={`${label}, as ${visible(sender)}`}
         aria-label={label}
+        aria-describedby="audience"
         onKeyDown={onKeyDown}
+        onPaste={onPaste}
         dir="auto"
         onInput={(event) => setText(event.currentTarget.value)}
       />
@@ -96,7 +103,7 @@ export function Reply({ target, onTemplate }: { target: Target; onTemplate: (() 
         <input ref={picker} type="file" multiple hidden onChange={attach} />
         <button type="button" onClick={() => picker.current?.click()} children="Attach …" />
         {onTemplate && <button type="button" onClick={onTemplate} children="Template …" />}
-        <Submit saving={saving}>{account === undefined ? "Add" : "Send"}</Submit>
+        <Submit saving={saving}>Send</Submit>
       </div>
     </Form>
   );

@@ -39,7 +39,8 @@ test("hub: the inbox shows new customers first, ignores a campaign, and finds na
   const escaped = hostile.replace("\u202e", "\\u202e");
   await hub.say("eve", { senderName: hostile, text: "<i>Hi</i>" });
   await names(page).toEqual([expect.stringContaining(escaped.slice(0, 40)), "Ben", "Ann Müller"]);
-  expect(requests.filter((url) => url.includes("/v1/")).length).toBeLessThan(2 + (Date.now() - startMs) / 3000);
+  // The list and the alerts are each polled every three seconds.
+  expect(requests.filter((url) => url.includes("/v1/")).length).toBeLessThan(2 * (2 + (Date.now() - startMs) / 3000));
   await rows(page).first().click();
   await button(page, "Details").click();
   await page.setViewportSize({ width: 390, height: 844 });

@@ -86,7 +86,7 @@ test("hub: needs no sign-in without auth, and updates a conversation on every ki
   await sees(log(page), /^Show older messages\s+Number 10\..*Grüße.*open$/s);
   await button(page, "Show older messages").click();
   await sees(log(page), /^Number 1\..*Corrected.*edited.*Number 4\./s);
-  await field(page, "Add to the history (nothing is sent)").fill("A note");
+  await field(page, "Reply in the web chat").fill("A note");
   await page.keyboard.press("Enter");
   await sees(page.getByRole("article").last(), "A note");
   await hub.call(undefined, "DELETE /v1/people/ann");

@@ -104,8 +104,23 @@ export async function fillShop(hub: HubWithService, mock: MockWhatsApp, page: Pa
   await hub.call("POST", `/v1/people/whatsapp:${ANN}/links`, { person: "web:1017" });
   await hub.call("PATCH", `/v1/people/whatsapp:${ANN}`, {
     handledBy: "human",
+    reason: "requested",
     attributes: { customer: 1017, plan: "Plus" },
   });
+  await hub.call("PATCH", `/v1/people/whatsapp:${JONAS}`, { handledBy: "human", heldBy: "Maria" });
+  await hub.call("POST", "/v1/people/web:2044/messages", {
+    messages: [
+      { conversation: "support", role: "user", text: "Can I pay by invoice?", time: new Date(Date.now() - 7 * MINUTE) },
+      {
+        conversation: "support",
+        role: "assistant",
+        text: "Yes, if your",
+        status: "interrupted",
+        time: new Date(Date.now() - 6 * MINUTE),
+      },
+    ],
+  });
+  await hub.call("PATCH", "/v1/people/web:2044", { displayName: "Noor Haddad", handledBy: "human", reason: "failed" });
 
   const campaign = (name: string, people: string[], fields: object = {}) =>
     hub.call("POST", "/v1/messages", {

@@ -26,6 +26,14 @@ export async function tourHub(profile: Profile, look: Visitor): Promise<void> {
   await button(page, "Details").click();
   await view("details", "Linked histories");
   await button(page, "Details").click();
+  await page.getByRole("link", { name: "Noor Haddad" }).click();
+  await field(page, "Holder").selectOption("All held");
+  await page.getByRole("link", { name: "Mei Lin Chen" }).waitFor({ state: "detached" });
+  await button(page, "Take over").click();
+  await view("web-chat", "Held by you");
+  await page.getByRole("button", { name: /alerts/i }).click();
+  await view("alerts", "Play a sound");
+  await page.keyboard.press("Escape");
   await page.getByRole("link", { name: "Jonas Weber" }).click();
   await view("failure", "Reply window closed");
   await button(page, "Send a template …").click();

@@ -1,0 +1,21 @@
+import type { PersonInfo } from "../../history/model/schema.ts";
+import { isFromMember, isOutgoing, isUnsent } from "../text.ts";
+
+/** A bot gets this long to answer. The console cannot ask whether there is one, and an existing one may be down. */
+export const BOT_MS = 30_000;
+
+/** Returns a key for each reason why a person needs a human. A key that is new causes an alert. */
+export function needsOf(person: PersonInfo, nowMs: number): string[] | undefined {
+  const { historyId, waitingSince, handledBy, heldBy, handoverReason, last } = person;
+  if (waitingSince === undefined) return undefined;
+  const message = `${historyId} ${last?.position}`;
+  if (handledBy !== "human") {
+    if (nowMs - Date.parse(waitingSince) < BOT_MS) return undefined;
+    // The members of a group also talk to each other, so a group alerts only once for each wait.
+    return [last && isFromMember(last) ? `${historyId} ${waitingSince}` : message];
+  }
+  // Neither a colleague who takes a person over nor the last words of a bot are news.
+  const isHandover = heldBy === undefined || handoverReason !== undefined;
+  const isNews = last !== undefined && (!isOutgoing(last) || isUnsent(last));
+  return [...(isHandover ? [`${historyId} handover ${waitingSince}`] : []), ...(isNews ? [message] : [])];
+}

@@ -1,0 +1,34 @@
+import { effect, signal } from "@preact/signals";
+import { failureOf } from "../../../common/console/requests/api.ts";
+import { store, stored } from "../../../common/console/storage.ts";
+import type { PersonInfo } from "../../history/model/schema.ts";
+import { call } from "../api.ts";
+
+type Draft = Readonly<Record<"name" | "historyId" | "conversation" | "text", string>>;
+
+/** The unsent texts of this tab. Like the token, they survive a reload and end with the tab. */
+export const drafts = signal(JSON.parse(stored("sessionStorage", "drafts") ?? "[]") as readonly Draft[]);
+effect(() => void store("sessionStorage", "drafts", drafts.value[0] && JSON.stringify(drafts.value)));
+
+export function draftOf(
+  { name, historyId = "" }: PersonInfo,
+  conversation: string,
+): [() => string, (text: string) => void] {
+  const isOwn = (draft: Draft): boolean => draft.historyId === historyId && draft.conversation === conversation;
+  const write = (text: string): void => {
+    const others = drafts.value.filter((each) => !isOwn(each));
+    drafts.value = text === "" ? others : [...others, { name, historyId, conversation, text }];
+  };
+  return [() => drafts.value.find(isOwn)?.text ?? "", write];
+}
+
+/** Removes the drafts for people who were erased, or whom the token may not read. */
+export async function pruneDrafts(): Promise<void> {
+  for (const { name, historyId } of drafts.peek()) {
+    const isGone = await call<PersonInfo>("GET", "v1/people/-", { query: { person: name } }).then(
+      (person) => person.historyId !== historyId,
+      (error: unknown) => ["CONCORD_NOT_FOUND", "CONCORD_PERMISSION_DENIED"].includes(failureOf(error).code),
+    );
+    if (isGone) drafts.value = drafts.value.filter((each) => each.historyId !== historyId);
+  }
+}
