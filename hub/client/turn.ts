@@ -73,6 +73,8 @@ export class Attempt {
   #index = 0;
   /** The newest reply. Replies run in the order of their calls. */
   #last: Promise<unknown> | undefined;
+  /** The request that has told the hub of a tool call since the last reply. */
+  #marking: Promise<unknown> | undefined;
 
   constructor(
     hub: Hub,
@@ -143,6 +145,7 @@ export class Attempt {
       ? await this.#stream(text, fields)
       : await this.#post({ ...fields, ...(text !== undefined && { text: wellFormed(text) }) });
     this.#index += 1;
+    this.#marking = undefined;
     return message;
   }
 
@@ -180,13 +183,15 @@ export class Attempt {
 
   /** The hub must know too, because a worker that crashes or runs out of time reports nothing. */
   #toolCalled(): void {
-    if (this.#options.repeatTools !== false || this.isFinal) return;
+    if (this.#options.repeatTools !== false) return;
     this.isFinal = true;
-    this.#hub.extend(this.#endpoint, { leases: [this.turn.lease], final: true }).catch(this.#onError);
+    this.#marking ??= this.#hub.extend(this.#endpoint, { leases: [this.turn.lease], final: true }).catch(this.#onError);
   }
 
-  #post(request: Omit<ReplyRequest, "lease">): Promise<Message> {
+  async #post(request: Omit<ReplyRequest, "lease">): Promise<Message> {
     const { lease, signal } = this.turn;
+    // The hub takes only a reply that follows the tool call for the answer.
+    await this.#marking;
     return this.#checked(this.#hub.reply(this.#endpoint, { ...request, lease, index: this.#index }, { signal }));
   }
 

@@ -22,7 +22,7 @@ const integer = (minimum: number, maximum: number, description: string) =>
 const setting = (field: keyof typeof NEXT_DEFAULTS, minimum: number, maximum: number, description: string) =>
   integer(minimum, maximum, `${description} The default is ${NEXT_DEFAULTS[field]}.`);
 
-/** When a bot is silent, and what happens when it fails. All of these are off by default. */
+/** These options decide when a bot is silent, and how its failures are handled. All are off by default. */
 const TurnRules = Type.Object({
   groups: optional(
     Type.Enum(["all", "addressed"], {
@@ -83,7 +83,9 @@ export type TurnPage = Static<typeof TurnPage>;
 export const LeasesRequest = Type.Object(
   {
     leases: Type.Array(lease, { maxItems: TURN_LIMITS.batch }),
-    final: optional(Type.Boolean({ description: "With `extend`: sets these turns aside unless they are confirmed." })),
+    final: optional(
+      Type.Boolean({ description: "With `extend`: these turns are never retried, even after a restart." }),
+    ),
   },
   CLOSED,
 );

@@ -138,6 +138,8 @@ function pressOf(query: Fields, native: unknown): Partial<MessageReceived> | und
   const buttons = listOf(fieldsOf(message["reply_markup"])["inline_keyboard"]).flat().map(fieldsOf);
   const text = textOf(buttons.find((button) => button["callback_data"] === choice)?.["text"]);
   const press = { key: `press/${id}`, choice, text, replyTo: channelIdOf(message), thread: threadOf(message) };
+  // All subscribers of a channel would see the answer.
+  if (fieldsOf(message["chat"])["type"] === "channel") return { ...press, mentioned: false };
   // An answer needs the update to find its way to this person.
   if (isEphemeralMessage(message)) return { ...press, channelId: ephemeralId(press.key), native };
   return (message["direct_messages_topic"] ?? message["business_connection_id"]) ? { ...press, native } : press;

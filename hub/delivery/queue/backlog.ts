@@ -150,6 +150,15 @@ export class Backlog {
     if (!(await this.attempts.save()) && isParked(task)) throw new ConcordError("CONCORD_NO_SPACE");
   }
 
+  /** Changes an unfinished task, and resolves when that is durable. A later checkpoint repeats a write that fails. */
+  async amend<Amended extends Task>(task: Amended, fields: Partial<Amended>): Promise<void> {
+    Object.assign(task, fields);
+    const payload = this.#unsaved.has(task) ? undefined : await this.payloadOf(task);
+    if (payload !== undefined && !this.#ended.has(task))
+      this.#writes.set(taskKey(this.#prefix, task), encodeTask(task, payload));
+    await this.checkpoint();
+  }
+
   finish(task: Task): void {
     if (isParked(task)) {
       if (task.shelf.taskAt(task.parked) === task) task.shelf.remove(task.parked);

@@ -8,7 +8,7 @@ import { addReply, isUnfinished } from "./replies.ts";
 import { FALLBACK_SLOT, replyId, type Span, spanIn } from "./reply-ids.ts";
 import { ignoreUnreadable } from "./silences.ts";
 
-// What the hub does for a person whom the bot has not answered (ADR 57). Each step can be repeated.
+// These are the steps for a person whom the bot has not answered (ADR 57). Each of them can be repeated.
 
 /** Returns whether a turn has got the fixed text. */
 export async function hasFallback(person: Person, endpoint: string, span: Span): Promise<boolean> {

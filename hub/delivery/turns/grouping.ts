@@ -25,8 +25,12 @@ export interface Group extends Span {
   readonly isOverheard?: boolean;
 }
 
-/** A task that was set aside and then retried has the `first` of its turn. */
-export type TurnTask = Task & { readonly turn?: number };
+export interface TurnTask extends Task {
+  /** The `first` of the task's turn, if that was set aside and then retried. */
+  readonly turn?: number;
+  /** The turn that begins with this task must not run again. It had this many replies when a worker said so. */
+  readonly final?: (Span & { readonly replies: number }) | undefined;
+}
 
 /** A turn takes no further message once it has this many bytes. */
 export const TURN_BYTES = 512 * 1024;

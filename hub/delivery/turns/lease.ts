@@ -45,8 +45,8 @@ export class Lease {
   readonly streams = new Set<string>();
   /** The hub has refused the last reply or the context, for a reason that is not the worker's. */
   isRefused = false;
-  /** The attempt has had an effect that must not be repeated, so the turn is set aside unless it is confirmed. */
-  isFinal = false;
+  /** The number of replies that this attempt has completed, or has found complete. */
+  replies = 0;
   hasEnded = false;
   readonly #events: LeaseEvents;
   #expiry: NodeJS.Timeout | undefined;

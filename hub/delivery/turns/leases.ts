@@ -11,6 +11,7 @@ import { handOver, hasFallback, isUnanswered, sendFallback } from "./fallback.ts
 import { type Group, groupOf, isInGroup, isLeftToHuman, TURN_BYTES, type TurnTask } from "./grouping.ts";
 import { Lease, type Terms } from "./lease.ts";
 import { FILES_WAIT_MS, Offer, Offers } from "./offers.ts";
+import { findReply, isUnfinished } from "./replies.ts";
 import type { Span } from "./reply-ids.ts";
 import { isHumanReply, isOverheard, silenceFor } from "./silences.ts";
 
@@ -20,12 +21,14 @@ const RESPONSE_BYTES = 2 * 1024 * 1024;
 const OUTAGE_PEOPLE = 10;
 /** How long the endpoint's `problem` shows a failure, and how long turns may wait for a worker before it shows that. */
 const PROBLEM_MS = 60_000;
-/** The `outageMs` of a bot that has only `fallbackText` or `handOver`, whose customers must not wait for ever either. */
+/** The `outageMs` of a bot that has only `fallbackText` or `handOver`, whose customers must not wait forever either. */
 const OUTAGE_MS = 600_000;
-/** In times `retryMs`: the longest pause between the attempts of an outage, and the silence of a bot that is not running. */
+/** The attempts of an outage are at most this many times `retryMs` apart. */
 const OUTAGE_PAUSES = 30;
+/** A bot counts as not running if no worker has asked for turns for this many times `retryMs`. */
 const ABSENCE_PAUSES = 60;
 const OUTAGE_HOLD = "outage";
+const STOPPED_AFTER_TOOL = "The attempt has ended after a tool call";
 const AGAIN: Outcome = { result: "skipped", more: true };
 const REFUSED: Outcome = { result: "retry", cause: "conversation", detail: "The hub has refused a worker's request" };
 
@@ -41,11 +44,11 @@ export interface Fault {
 
 interface Screened extends Group {
   readonly silence?: Awaited<ReturnType<typeof silenceFor>>;
-  /** The history has the turn's fixed text. */
+  /** The turn has got the fixed text, or must not run again. */
   readonly hasFailed?: boolean;
 }
 
-/** What this hub remembers of a turn that has been leased. */
+/** This hub's record of a turn that has been leased. */
 interface Attempts extends Span {
   readonly startedMs: number;
   failures: number;
@@ -53,6 +56,8 @@ interface Attempts extends Span {
   counted: number;
   /** The endpoint's number of successes at the last failure. */
   successes: number;
+  /** The most replies that a failed attempt had completed. */
+  replies: number;
   isExcused?: boolean;
   /** The turn has failed for good. This repeats its last steps, if the hub could not store them. */
   setAside?: () => Promise<Outcome>;
@@ -174,12 +179,23 @@ export class Leases {
     );
   }
 
+  /** Records that a turn must not run again. If the store rejects that, it holds for as long as this hub has the turn. */
+  async markFinal({ offer: { task }, group: { first, last }, replies }: Lease): Promise<void> {
+    if (task.final?.replies === replies) return;
+    await this.#context.backlogs.find(task.pseudonym)?.amend(task, { final: { first, last, replies } }).catch(ignore);
+  }
+
   /** Without a fault, the turn is offered again at once. Only a fault that the hub has not caused uses an attempt. */
   fail(lease: Lease, given?: Fault): void {
-    const fault = lease.isFinal
-      ? { problem: "The worker has stopped after a tool call", ...given, isFinal: true }
-      : given;
-    const { offer, terms } = lease;
+    const { offer, terms, replies } = lease;
+    const { final } = offer.task;
+    // A worker that has replied and reported no error may have lost only its confirmation.
+    const mayBeDone = given?.detail === undefined && given?.isFinal !== true;
+    if (mayBeDone && final !== undefined && replies > final.replies) {
+      this.confirm(lease);
+      return;
+    }
+    const fault = final === undefined ? given : { problem: STOPPED_AFTER_TOOL, ...given, isFinal: true };
     const attempts = this.#attempts.get(offer.task);
     if (fault === undefined || attempts === undefined) {
       this.#end(lease, () => AGAIN);
@@ -198,7 +214,11 @@ export class Leases {
     const isOutage = terms.outageMs === undefined ? this.#isOutage : attempts.successes === this.#successes;
     attempts.successes = this.#successes;
     attempts.failures += 1;
-    const isSetAside = isFinal || (isOutage || attempts.isExcused ? isOverdue : ++attempts.counted >= terms.attempts);
+    const isLast = isOutage || attempts.isExcused ? isOverdue : ++attempts.counted >= terms.attempts;
+    // A new reply may be the answer or only "One moment". One more attempt tells which.
+    const isUndecided = mayBeDone && replies > attempts.replies && outageMsOf(terms) < Infinity;
+    attempts.replies = Math.max(attempts.replies, replies);
+    const isSetAside = isFinal || (isLast && !isUndecided);
     this.#lastFailure = { problem: `${fault.problem}. Check the bot's log`, task: offer.task, atMs: performance.now() };
     this.#report(lease, isSetAside ? "failed" : "retry");
     this.#end(lease, () => {
@@ -264,6 +284,7 @@ export class Leases {
           tasks: [task],
           messages: event !== undefined && "id" in event.data ? [event.data] : [],
           bytes: task.bytes,
+          hasFailed: task.final !== undefined,
         };
     // A group is not handed over because of one member, whose loop ends when it gets no answer.
     if (group.silence === "loop" && !isInGroup(this.#context, group.messages[0] as Message))
@@ -282,7 +303,7 @@ export class Leases {
       return undefined;
     }
     response.bytes += group.bytes;
-    const start = { startedMs: performance.now(), failures: 0, counted: 0, successes: this.#successes };
+    const start = { startedMs: performance.now(), failures: 0, counted: 0, replies: 0, successes: this.#successes };
     const attempts = this.#attempts.get(task) ?? { first: group.first, last: group.last, ...start };
     this.#attempts.set(task, attempts);
     const partition = this.#context.engine.hubs.partitionOf(task.pseudonym);
@@ -295,7 +316,7 @@ export class Leases {
     this.#byId.set(lease.id, lease);
     this.#byOffer.set(offer, lease);
     if (group.hasFailed === true) {
-      this.fail(lease, { problem: "The turn failed before the hub restarted", isFinal: true });
+      this.fail(lease, { problem: "The hub restarted during a turn that must not run again", isFinal: true });
       return undefined;
     }
     if (hasTurns && account !== undefined) lease.startTyping();
@@ -321,14 +342,24 @@ export class Leases {
     // A message that is durable belongs to this turn, even if it has not become a task yet.
     await this.#context.backlogs.of(task.pseudonym).feed.caughtUp();
     const later = this.#queue.tasksOf(task.lane).filter(({ order }) => order > task.order);
-    const found = await groupOf(this.#context, person, this.#name, [task, ...later], this.#attempts.get(task));
+    const found = await groupOf(
+      this.#context,
+      person,
+      this.#name,
+      [task, ...later],
+      this.#attempts.get(task) ?? task.final,
+    );
     if (found.messages.length === 0) return found;
     const group = { ...found, isOverheard: await isOverheard(this.#context, person, found.messages) };
-    // Whoever retries a turn by hand wants it to run.
-    if (task.turn !== undefined) return group;
-    if (rules.fallbackText !== undefined && (await hasFallback(person, this.#name, group)))
+    // A manual retry overrides the fixed text and the silences.
+    const isManual = task.turn !== undefined;
+    if (!isManual && rules.fallbackText !== undefined && (await hasFallback(person, this.#name, group)))
       return { ...group, hasFailed: true };
-    return { ...group, silence: await silenceFor(this.#context, person, group, rules) };
+    if (task.final !== undefined) {
+      const { row } = await findReply(person, this.#name, group, task.final.replies);
+      return row === undefined || isUnfinished(row) ? { ...group, hasFailed: true } : { ...group, messages: [] };
+    }
+    return isManual ? group : { ...group, silence: await silenceFor(this.#context, person, group, rules) };
   }
 
   /**

@@ -1,6 +1,7 @@
 import { type Task, waitedMsOf } from "../queue/backlog.ts";
 import type { Outcome } from "../queue/queue.ts";
 import { NEXT_DEFAULTS } from "../turn-limits.ts";
+import type { TurnTask } from "./grouping.ts";
 
 /** A person who keeps writing gets a turn after this many quiet times. */
 const BURST_QUIET_TIMES = 10;
@@ -9,7 +10,7 @@ export const FILES_WAIT_MS = 120_000;
 
 /** The running task of a person's lane, from the moment at which the queue starts it until its attempt has ended. */
 export class Offer {
-  readonly task: Task;
+  readonly task: TurnTask;
   readonly ended = Promise.withResolvers<Outcome>();
   /** When the first and the last of the person's waiting messages arrived, on the monotonic clock. */
   readonly firstMs: number;

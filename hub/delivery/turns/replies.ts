@@ -15,7 +15,7 @@ import type { Context } from "../context.ts";
 import { acceptFor, type SendOptions } from "../send/outbox.ts";
 import type { ReplyRequest } from "../turn-schema.ts";
 import { type Lease, lostLease } from "./lease.ts";
-import { replyId } from "./reply-ids.ts";
+import { replyId, type Span } from "./reply-ids.ts";
 
 // Stores the replies of a turn, each of them once.
 
@@ -25,6 +25,19 @@ type Content = Omit<ReplyRequest, "lease" | "index" | "delta" | "offset">;
 const FIXED_FIELDS = ["files", "choices", "location", "template", "reaction", "native"] as const;
 
 export const isUnfinished = ({ status }: Row): boolean => status === "open" || status === "interrupted";
+
+/** Returns the id of a reply, the id that it gets if it cannot take over an abandoned stream, and its row. */
+export async function findReply(
+  person: Person,
+  endpoint: string,
+  span: Span,
+  index: number,
+): Promise<{ id: string; substitute: string; row: Row | undefined }> {
+  const id = replyId(person.existingKey, endpoint, span, String(index));
+  const substitute = replyId(person.existingKey, endpoint, span, `${index}b`);
+  const rows = await findRows(person, [id, substitute]);
+  return { id, substitute, row: rows.get(substitute) ?? rows.get(id) };
+}
 
 /** Returns the stored reply, which is that of an earlier attempt if there is one. The caller holds `person.writing`. */
 export async function storeReply(
@@ -40,10 +53,7 @@ export async function storeReply(
       "The event is about a handover or a deleted message, so it has no address. Send a message instead",
     );
   if (options.caller !== undefined) person.admit(options.caller);
-  const id = replyId(person.key, lease.endpoint, lease.group, String(index));
-  const substitute = replyId(person.key, lease.endpoint, lease.group, `${index}b`);
-  const rows = await findRows(person, [id, substitute]);
-  const row = rows.get(substitute) ?? rows.get(id);
+  const { id, substitute, row } = await findReply(person, lease.endpoint, lease.group, index);
   if (lease.hasEnded) throw lostLease();
   lease.stopTyping();
   if (row !== undefined && !isUnfinished(row)) return messageOf(row);

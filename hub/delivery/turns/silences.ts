@@ -39,6 +39,7 @@ export async function isOverheard(context: Context, person: Person, messages: re
   for (const message of messages) {
     const { mentioned, choice, text = "", replyTo } = message;
     if (!isInGroup(context, message) || isPrivate(context, message)) return false;
+    if (mentioned === false) continue;
     if (mentioned === true || choice !== undefined || /^\/\w+(\s|$)/.test(text)) return false;
     const original = replyTo === undefined ? undefined : await findRow(person, replyTo).catch(ignoreUnreadable);
     if (original !== undefined && messageOf(original).direction === "out") return false;

@@ -48,6 +48,7 @@ const RULES_PAUSES = 10;
 const NOT_FOR_HUMANS = ["cancelled", "unreachable", "account_removed"];
 
 type Named<Request> = Request & { readonly name: string };
+type Owed = Pick<Task, "pseudonym" | "personId" | "position">;
 type Batch = Named<schema.LeasesRequest & { readonly action: "extend" | "confirm" }>;
 
 /** Lets workers at any hub take the events of pulled endpoints, and answer them (ADR 35). */
@@ -68,6 +69,8 @@ export class Turns implements PulledStep {
   readonly #excuse: AtOwner<Named<{ lease: string }>, void>;
   /** When this hub has last saved the rules of each endpoint. */
   readonly #savedMs = new WeakMap<Leases, number>();
+  /** The handovers without a turn that the hub could not store, by person. Meanwhile, they are listed as waiting. */
+  readonly #owed = new Map<string, Owed>();
   #isStopped = false;
 
   constructor(context: Context, endpoints: Endpoints, webhooks: Webhooks, showTyping: LeaseHooks["showTyping"]) {
@@ -83,7 +86,7 @@ export class Turns implements PulledStep {
       return offers.whenReady(READY_MS);
     });
     this.#take = hubs.atHub("takeTurns", async ({ name, ...terms }) => this.#of(this.#require(name).name).take(terms));
-    this.#settle = hubs.atOwner("settleTurns", (batch) => Promise.resolve(this.#settleHere(batch)), routing);
+    this.#settle = hubs.atOwner("settleTurns", (batch) => this.#settleHere(batch), routing);
     this.#fail = hubs.atOwner("failTurn", (request) => this.#failHere(request), routing);
     this.#reply = hubs.atOwner("reply", (job) => this.#replyHere(job.name, job.request, job.options), routing);
     const select = async ({
@@ -170,14 +173,14 @@ export class Turns implements PulledStep {
     leases?.offers.noteChange(personId, isNew);
     if (isAdded) leases?.noteMessage(personId, message);
     if (isNew && (message.account !== undefined || this.#admitsVisitor(name, personId))) return true;
-    // If this handover fails, the person is still listed as waiting.
     if (rules?.handOver === true && (isNew || (change.type === "failed" && isLostReply(message))))
-      handOver(this.#context, item, message.position, "failed").catch(ignore);
+      void this.#handOver({ pseudonym: item.pseudonym, personId, position: message.position });
     return false;
   }
 
-  /** Applies the saved rules to the turns of bots that are not running. */
+  /** Repeats the handovers that have failed, and applies the saved rules to the turns of bots that are not running. */
   async sweep(): Promise<void> {
+    for (const owed of [...this.#owed.values()]) await this.#handOver(owed);
     for (const [name, leases] of this.#leases) {
       const { rules } = this.#endpoints.find(name) ?? {};
       if (rules !== undefined) await leases.expire({ ...NEXT_DEFAULTS, limit: TURN_LIMITS.batch, ...rules });
@@ -225,6 +228,13 @@ export class Turns implements PulledStep {
     this.withdraw(() => true);
   }
 
+  async #handOver(owed: Owed): Promise<void> {
+    this.#owed.delete(owed.personId);
+    await handOver(this.#context, owed, owed.position, "failed").catch((error: unknown) => {
+      if (isHubsFault(error) && this.#context.backlogs.find(owed.pseudonym)) this.#owed.set(owed.personId, owed);
+    });
+  }
+
   /** Saves a worker's rules with its endpoint, for the times when no worker runs. The next request repeats a failed save. */
   #saveRules({ name, rules: saved }: Endpoint, terms: Terms): void {
     const given = TURN_RULES.filter((rule) => terms[rule] !== undefined);
@@ -249,15 +259,20 @@ export class Turns implements PulledStep {
     return hasRoom;
   }
 
-  #settleHere({ name, action, leases: ids, final }: Batch): string[] {
+  async #settleHere({ name, action, leases: ids, final }: Batch): Promise<string[]> {
     const leases = this.#leases.get(name);
-    return ids.filter((id) => {
-      const lease = leases?.find(id);
-      if (lease !== undefined && final === true) lease.isFinal = true;
-      if (lease !== undefined && action === "confirm") leases?.confirm(lease);
-      else lease?.extend();
-      return lease === undefined;
+    if (leases === undefined) return ids;
+    const marks: Promise<void>[] = [];
+    const lost = ids.filter((id) => {
+      const lease = leases.find(id);
+      if (lease === undefined) return true;
+      if (action === "confirm") leases.confirm(lease);
+      else lease.extend();
+      if (action === "extend" && final === true) marks.push(leases.markFinal(lease));
+      return false;
     });
+    await Promise.all(marks);
+    return lost;
   }
 
   #failHere({ name, lease: id, problem, final }: Named<schema.FailRequest>): Promise<void> {
@@ -288,6 +303,7 @@ export class Turns implements PulledStep {
         lease.isRefused = isHubsFault(error) || isUnreadable(error);
         throw error;
       });
+    if (message.status !== "open") lease.replies = Math.max(lease.replies, (request.index ?? 0) + 1);
     // Returning the text with each delta would make a stream quadratic.
     return request.delta !== undefined && request.status !== "complete" ? withoutContent(message) : withRole(message);
   }
@@ -320,7 +336,7 @@ export class Turns implements PulledStep {
     leases = new Leases(this.#context, name, {
       hasTurns: () => this.#endpoints.find(name)?.types === undefined,
       eventOf: (task) => this.#webhooks.eventOf(task),
-      setAside: (tasks, turn, fault) => this.#webhooks.setAside(name, tasks, { turn, ...fault }),
+      setAside: (tasks, turn, fault) => this.#webhooks.setAside(name, tasks, { turn, final: undefined, ...fault }),
       showTyping: this.#showTyping,
     });
     this.#leases.set(name, leases);

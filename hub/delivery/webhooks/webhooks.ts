@@ -61,6 +61,8 @@ interface Failed {
   readonly positions?: readonly number[] | undefined;
   /** The first change of the turn that the event belongs to. */
   readonly turn?: number;
+  /** Removes the mark of a turn that must not run again, which a manual retry overrides. */
+  readonly final?: undefined;
 }
 type FailedTask = Task & Failed;
 
@@ -89,7 +91,8 @@ export class Webhooks {
   readonly #gone = new Map<string, Set<string>>();
   /** The changes of new tasks, which save decrypting their payloads. Each sweep forgets those that have not run. */
   readonly #fresh = new InFlight<Task, AnyFeedItem["change"]>();
-  readonly #requeue: AtOwner<readonly string[], void>;
+  /** An owner of version 0.3.0 returns nothing. */
+  readonly #requeue: AtOwner<readonly string[], number | undefined>;
   readonly #resume: (name: string) => Promise<void>[];
 
   constructor(context: Context, endpoints: Endpoints, pulled: () => PulledStep, waitingBytesMax: number) {
@@ -245,25 +248,43 @@ export class Webhooks {
     for await (const { key, task } of this.#failedRows(name))
       if (requested?.has(idOf(task)) !== false)
         rows.push({ key, partition: this.#context.engine.hubs.partitionOf(task.pseudonym) });
-    await mapInParallel([...Map.groupBy(rows, ({ partition }) => partition)], ([partition, group]) =>
-      this.#requeue(
-        partition,
-        group.map(({ key }) => key),
-      ),
+    const counts = await mapInParallel(
+      [...Map.groupBy(rows, ({ partition }) => partition)],
+      async ([partition, group]) => {
+        const keys = group.map(({ key }) => key);
+        return keys.length - ((await this.#requeue(partition, keys)) ?? 0);
+      },
     );
     await this.#endpoints.resume(name);
     await gathered(this.#resume(name), OTHER_HUBS_MS);
-    return { retried: rows.length };
+    return { retried: counts.reduce((sum, count) => sum + count, 0) };
   }
 
-  /** @param keys - the keys of one partition's events */
-  async #requeueHere(keys: readonly string[]): Promise<void> {
+  /** Takes the keys of one partition's events, and returns how many of them stay in the list. */
+  async #requeueHere(keys: readonly string[]): Promise<number> {
     const { store, queues, backlogs } = this.#context;
-    const rows = await mapInParallel(keys, (key) => store.read(key));
-    const tasks = rows.flatMap((row) => (row === undefined ? [] : decodeTask(row.text())));
+    const kept = new Set<string>();
+    const tasks: Task[] = [];
+    await mapInParallel(keys, async (key) => {
+      const row = await store.read(key);
+      const task = row && decodeTask(row.text());
+      if (task !== undefined && (await this.#isHeld(task))) kept.add(key);
+      else if (task !== undefined) tasks.push(task);
+    });
     for (const task of tasks.sort((a, b) => a.order - b.order)) queues.add(task);
     if (tasks[0] !== undefined) await backlogs.of(tasks[0].pseudonym).checkpoint();
-    await mapInParallel(keys, (key) => store.delete(key));
+    await mapInParallel(
+      keys.filter((key) => !kept.has(key)),
+      (key) => store.delete(key),
+    );
+    return kept.size;
+  }
+
+  /** Returns whether a task is a turn that no bot would get, because a human handles its person. */
+  async #isHeld({ queue, pseudonym }: Task): Promise<boolean> {
+    const { pull, types } = this.#endpoints.find(queue.slice("webhook/".length)) ?? {};
+    if (pull !== true || types !== undefined) return false;
+    return (await this.#context.engine.keyOf(pseudonym))?.profile.handledBy === "human";
   }
 
   /** Removes the failed events that are too old or too many, and those of people who have been erased. */

@@ -130,7 +130,7 @@ export const Message = Type.Object({
   order: optional(Type.Array(OrderItem)),
   form: optional(Type.Record(Type.String(), Type.Unknown(), { description: "The values of a submitted form." })),
   forwarded: optional(Type.Boolean({ description: "The sender has forwarded the message from another chat." })),
-  mentioned: optional(Type.Boolean({ description: "The message is from a group, and addresses the account." })),
+  mentioned: optional(Type.Boolean({ description: "Whether a message in a group addresses the account." })),
   postedBy: optional(
     Type.Enum(["human", "bot"], { description: "Who has written it for the account, if not through the hub." }),
   ),

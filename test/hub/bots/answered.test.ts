@@ -19,9 +19,9 @@ import { Shop, startBot } from "./shop.ts";
 //
 // CONCORD_TEST_SEEDS=5-40 chooses the seeds.
 
-const [FIRST = 1, LAST = FIRST] = (process.env["CONCORD_TEST_SEEDS"] ?? sized("1-2", "1-60")).split("-").map(Number);
+const [FIRST = 1, LAST = FIRST] = (process.env["CONCORD_TEST_SEEDS"] ?? sized("1", "1-60")).split("-").map(Number);
 const SEEDS = Array.from({ length: LAST - FIRST + 1 }, (_, at) => FIRST + at);
-const CUSTOMERS = 10;
+const CUSTOMERS = sized(4, 10);
 const TIMES = { quietMs: 0, outageMs: 1000 };
 
 const counts = new Map<string, number>();

@@ -1,6 +1,8 @@
 import { describe, expect, test, vi } from "vitest";
 import { ConcordError } from "../../../common/errors.ts";
 import type { LeasedTurn, NextRequest } from "../../../hub/delivery/turn-schema.ts";
+import { IS_DEEP, sized } from "../../support/depth.ts";
+import { HubCluster } from "../../support/hub/cluster.ts";
 import { NEVER_MS, TestDelivery } from "../../support/hub/delivery.ts";
 import { MockTelegram } from "../channels/telegram-mock.ts";
 import { Shop } from "./shop.ts";
@@ -10,6 +12,7 @@ import { Shop } from "./shop.ts";
 const SORRY = "Sorry, a colleague will reply";
 const SAFETY = { fallbackText: SORRY, handOver: true };
 const [ANN, GROUP] = ["shop:ann", "-1077"];
+const deep = test.runIf(IS_DEEP);
 
 async function open(rules: NextRequest, checkpointMs = 10) {
   const rig = await TestDelivery.open({ checkpointMs });
@@ -36,6 +39,9 @@ async function open(rules: NextRequest, checkpointMs = 10) {
     say: (text: string, fields?: object) =>
       rig.receive(rig.channel.hook({ messages: [{ from: "ann", text, ...fields }] })),
     fail: ({ lease }: LeasedTurn, final = false) => rig.delivery.turns.fail("bot", { lease, problem: "503", final }),
+    mark: (turn: LeasedTurn) =>
+      rig.delivery.turns.settle("bot", "extend", { leases: [turn.lease], final: true }).then(() => turn),
+    reply: ({ lease }: LeasedTurn, text: string) => rig.delivery.turns.reply("bot", { lease, text }),
     drain,
     answerAll: () =>
       drain((turn) => rig.delivery.turns.reply("bot", { lease: turn.lease, text: "Answer" }).then(() => confirm(turn))),
@@ -51,7 +57,21 @@ async function open(rules: NextRequest, checkpointMs = 10) {
 const HANDED_OVER = { sent: [SORRY], reason: "failed", waits: true, failed: 1 };
 
 describe("a turn that fails for good", () => {
-  test.each<[string, NextRequest]>([
+  test("gets the fixed text and a human once, and a manual retry waits for the hand-back", async () => {
+    const { rig, say, next, fail, mark, idle, answerAll, state } = await open(SAFETY);
+    await say("Hi");
+    await fail(await next().then(mark)).then(idle);
+    expect([await rig.delivery.webhooks.retry("bot", {}), await state()]).toEqual([{ retried: 0 }, HANDED_OVER]);
+    await rig.engine.updatePerson(ANN, { handledBy: "bot" });
+    expect(await rig.delivery.webhooks.retry("bot", {})).toEqual({ retried: 1 });
+    await fail(await next(), true).then(idle);
+    expect(await state()).toEqual({ ...HANDED_OVER, reason: undefined });
+    await rig.delivery.webhooks.retry("bot", {});
+    await answerAll();
+    expect(await state()).toEqual({ sent: [SORRY, "Answer"], reason: undefined, waits: false, failed: 0 });
+  });
+
+  deep.each<[string, NextRequest]>([
     ["throws", { attempts: 2 }],
     ["final", {}],
     ["timeouts", { attempts: 1, timeoutMs: 1 }],
@@ -67,32 +87,22 @@ describe("a turn that fails for good", () => {
     expect(await state()).toEqual(HANDED_OVER);
   });
 
-  test.each(["a crash", "a full disk"])("finishes its steps after %s, without its handler", async (fault) => {
-    const { rig, say, next, fail, answerAll, state } = await open(SAFETY, NEVER_MS);
-    await say("Hi");
-    const update = vi.spyOn(rig.engine.directory, "update");
-    update.mockRejectedValue(new ConcordError("CONCORD_NO_SPACE"));
-    await fail(await next(), true);
-    await expect.poll(() => update.mock.calls.length, { interval: 5 }).toBeGreaterThan(1);
-    if (fault === "a crash") await rig.crash();
-    update.mockRestore();
-    expect([await answerAll(), await state()]).toEqual([[], HANDED_OVER]);
-  });
+  test.each(sized(["a crash"], ["a crash", "a full disk"]))(
+    "finishes its steps after %s, without its handler",
+    async (fault) => {
+      const { rig, say, next, fail, answerAll, state } = await open(SAFETY, NEVER_MS);
+      await say("Hi");
+      const update = vi.spyOn(rig.engine.directory, "update");
+      update.mockRejectedValue(new ConcordError("CONCORD_NO_SPACE"));
+      await fail(await next(), true);
+      await expect.poll(() => update.mock.calls.length, { interval: 5 }).toBeGreaterThan(1);
+      if (fault === "a crash") await rig.crash();
+      update.mockRestore();
+      expect([await answerAll(), await state()]).toEqual([[], HANDED_OVER]);
+    },
+  );
 
-  test("gets neither again after a manual retry, and can still be answered", async () => {
-    const { rig, say, next, fail, idle, answerAll, state } = await open(SAFETY);
-    await say("Hi");
-    await fail(await next(), true).then(idle);
-    await rig.engine.updatePerson(ANN, { handledBy: "bot" });
-    await rig.delivery.webhooks.retry("bot", {});
-    await fail(await next(), true).then(idle);
-    expect(await state()).toEqual({ ...HANDED_OVER, reason: undefined });
-    await rig.delivery.webhooks.retry("bot", {});
-    await answerAll();
-    expect(await state()).toEqual({ sent: [SORRY, "Answer"], reason: undefined, waits: false, failed: 0 });
-  });
-
-  test("is handed over although the fixed text cannot be sent", async () => {
+  deep("is handed over although the fixed text cannot be sent", async () => {
     const { rig, say, next, fail, idle, state } = await open(SAFETY);
     await say("Hi");
     const turn = await next();
@@ -101,7 +111,7 @@ describe("a turn that fails for good", () => {
     expect(await state()).toEqual({ ...HANDED_OVER, sent: [] });
   });
 
-  test("includes one for which no bot runs, also after a restart", async () => {
+  deep("includes one for which no bot runs, also after a restart", async () => {
     const { rig, say, answerAll, idle, state } = await open({ ...SAFETY, outageMs: 1 });
     await answerAll();
     await expect.poll(() => rig.delivery.endpoints.find("bot")?.rules, { interval: 5 }).toMatchObject(SAFETY);
@@ -109,6 +119,46 @@ describe("a turn that fails for good", () => {
     await rig.crash();
     await say("Hi").then(idle);
     expect(await state()).toEqual(HANDED_OVER);
+  });
+});
+
+describe("a turn that ends without a word from its worker", () => {
+  const ANSWERED = { sent: ["Answer"], reason: undefined, waits: false, failed: 0 };
+  const STUCK = { ...HANDED_OVER, sent: ["One moment", SORRY], waits: expect.any(Boolean) as boolean };
+  const stories: [string, object][] = [
+    ["save, tool, crash", HANDED_OVER],
+    ["tool, Answer, stop", ANSWERED],
+    ["tool, crash", HANDED_OVER],
+    ["tool, Answer, crash", ANSWERED],
+    ["One moment, tool, stop", STUCK],
+    ["One moment, tool, crash", STUCK],
+  ];
+
+  test.each(sized(stories.slice(0, 2), stories))("does not run again after: %s", async (story, expected) => {
+    const { rig, say, next, mark, reply, answerAll, state } = await open(SAFETY, NEVER_MS);
+    await say("Refund");
+    const turn = await next();
+    const steps: Record<string, () => Promise<unknown>> = {
+      save: () => rig.checkpoint(),
+      tool: () => mark(turn),
+      crash: () => rig.crash(),
+      stop: () => rig.delivery.turns.fail("bot", { lease: turn.lease }),
+    };
+    for (const step of story.split(", ")) await (steps[step]?.() ?? reply(turn, step));
+    expect([await answerAll(), await state()]).toEqual([[], expected]);
+  });
+
+  deep.each([
+    ["Answer", ANSWERED],
+    ["One moment", STUCK],
+  ])("gets one more attempt after the reply %j", async (text, expected) => {
+    const { say, reply, confirm, drain, state } = await open({ ...SAFETY, attempts: 1, leaseMs: 1000 });
+    await say("Hi");
+    const texts = await drain(async (turn) => {
+      await reply(turn, text);
+      if (text === "Answer" && turn.attempt > 1) await confirm(turn);
+    });
+    expect([texts, await state()]).toEqual([["Hi", "Hi"], expected]);
   });
 });
 
@@ -125,19 +175,20 @@ test("an outage uses no attempts of a single customer, unless other turns succee
   expect(await state()).toMatchObject({ sent: ["Answer"], failed: 1 });
 });
 
-test("a reply that the channel rejects hands the person over", async () => {
+deep("a reply that the channel rejects hands the person over, even if the first write fails", async () => {
   const { rig, say, answerAll, state } = await open(SAFETY);
   await say("Hi").then(answerAll);
   const { id } = (await rig.history(ANN))[1]!;
   const receipt = { to: "ann", id, status: "failed", error: { reason: "window_closed" } };
   await rig.drained();
+  vi.spyOn(rig.engine.directory, "update").mockRejectedValueOnce(new ConcordError("CONCORD_NO_SPACE"));
   await rig.receive(rig.channel.hook({ receipts: [receipt] }));
   await expect
     .poll(() => state(), { interval: 5 })
     .toEqual({ sent: ["Answer"], reason: "failed", waits: true, failed: 0 });
 });
 
-test("a visitor whose message the flood limit keeps from the bot is handed over", async () => {
+deep("a visitor whose message the flood limit keeps from the bot is handed over", async () => {
   const shop = await Shop.open();
   await shop.hub.next("bot", { waitMs: 0, handOver: true });
   await expect.poll(() => shop.server.delivery.endpoints.find("bot")?.rules).toBeDefined();
@@ -165,7 +216,7 @@ test("a human's reply ends the running turn, and silences the bot until its time
   expect(await answerAll()).toEqual(["More"]);
 });
 
-test("a loop hands a person over, and silences only its member in a group", async () => {
+deep("a loop hands a person over, and silences only its member in a group", async () => {
   const { say, answerAll, state } = await open({ loopLimit: 2 });
   for (const fields of [{}, { from: "club", sender: "robot" }])
     for (let at = 0; at < 3; at++) await say("We are closed", fields).then(answerAll);
@@ -183,6 +234,8 @@ test("in a group, only what addresses the bot starts a turn, and the shop's own 
   await expect.poll(() => rig.history("telegram:7"), { interval: 5 }).toHaveLength(1);
   const channel = { id: -5, type: "channel" };
   telegram.emit({ channel_post: { message_id: 1, chat: channel, sender_chat: channel, text: "/new" } });
+  const post = { message_id: 1, chat: { id: -6, type: "channel" } };
+  telegram.emit({ callback_query: { id: "1", from: { id: 8 }, message: post, data: "buy" } });
   telegram.say(GROUP, { text: "/forwarded", sender_chat: channel, is_automatic_forward: true });
   telegram.say(GROUP, { text: "/anonymous", sender_chat: { id: Number(GROUP) } });
   const texts = ["Hello all", "Hi @Mock_Bot", "Hi @other_bot", "/help", "/help@other_bot", "/help@mock_bot"];
@@ -191,13 +244,37 @@ test("in a group, only what addresses the bot starts a turn, and the shop's own 
   await expect.poll(() => rig.history(`telegram:${GROUP}`), { interval: 5 }).toHaveLength(9);
   expect((await answerAll()).sort()).toEqual(["/help", "/help@mock_bot", "Hi @Mock_Bot", "Private", "Why?"]);
   expect(await state("telegram:-5")).toMatchObject({ sent: [], waits: false });
+  expect(await state("telegram:-6")).toMatchObject({ sent: [], waits: true });
 });
 
-test("a group gets the fixed text and a human only for a member who has asked the bot", async () => {
+deep("a group gets the fixed text and a human only for a member who has asked the bot", async () => {
   const { say, next, fail, idle, state } = await open(SAFETY);
   for (const mentioned of [false, true]) {
     await say("Hi", { from: "club", sender: "bob", mentioned });
     await fail(await next(), true).then(idle);
     expect(await state("shop:club")).toMatchObject(mentioned ? { ...HANDED_OVER, failed: 2 } : { sent: [], failed: 1 });
   }
+});
+
+deep("with three hubs, a tool call and the rules outlast the owner and the worker", async () => {
+  const cluster = await HubCluster.open();
+  const [a, b, c] = [await cluster.join(), await cluster.join(), await cluster.join()];
+  await a.delivery.endpoints.put("bot", { pull: true });
+  await a.delivery.accounts.put("try", { type: "sandbox" });
+  const [ann = "", bob = ""] = [a, c].map((hub) => hub.own("p", (address) => `sandbox:${address}`));
+  const say = (from: string) => b.call("POST /v1/hooks/try", { messages: [{ from, text: "Refund" }] });
+  const reason = async (name: string) => (await b.engine.getPerson(`sandbox:${name}`)).handoverReason;
+  const next = async (waitMs: number, outageMs = NEVER_MS) =>
+    (await b.delivery.turns.next("bot", { ...SAFETY, quietMs: 0, outageMs, waitMs })).items;
+  expect((await say(ann)).status).toBeLessThan(300);
+  const leases = (await next(20_000)).map(({ lease }) => lease);
+  expect([leases.length, await c.delivery.turns.settle("bot", "extend", { leases, final: true })]).toEqual([
+    1,
+    { lost: [] },
+  ]);
+  await a.leave();
+  do expect(await next(0, 1)).toEqual([]);
+  while ((await reason(ann)) !== "failed" || c.delivery.endpoints.find("bot")?.rules?.outageMs !== 1);
+  await say(bob);
+  await expect.poll(() => reason(bob)).toBe("failed");
 });
