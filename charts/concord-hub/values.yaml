@@ -190,6 +190,7 @@ ingress:
     - /v1/backup
     - /v1/convert
     - /console
+    - /widget.js
 
 networkPolicy:
   create: false

@@ -36,7 +36,17 @@ export const Permission = request({
 });
 export type Permission = Static<typeof Permission>;
 
-export const LoginRequest = request({ name: Type.String(), password: Type.String({ writeOnly: true }) });
+export const LoginRequest = request({
+  name: Type.String(),
+  password: Type.String({ writeOnly: true }),
+  signInKey: Type.Optional(
+    Type.String({
+      description:
+        "A key that ends with `/sign-in`, for an application that logs its own users in. Only users whose role names " +
+        "exactly this key are accepted. If the caller is local or may write the key, it must limit the attempts itself",
+    }),
+  ),
+});
 export type LoginRequest = Static<typeof LoginRequest>;
 export const LoginAnswer = Type.Object({ token: Type.String(), expiresAt: ExpiresAt });
 export type LoginAnswer = Static<typeof LoginAnswer>;

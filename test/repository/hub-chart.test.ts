@@ -284,7 +284,7 @@ describe("the default values", () => {
 
   it("route every path of the API through the Ingress, except the metrics, the probes and the description", () => {
     const { paths } = values["ingress"] as { paths: string[] };
-    const all = [...ROUTES.map(({ path }) => path), "/v1/peers"];
+    const all = [...ROUTES.map(({ path }) => path), "/widget.js", "/v1/peers"];
     const hidden = all.filter((path) => !paths.some((prefix) => `${path}/`.startsWith(`${prefix}/`)));
     expect(hidden).toEqual([
       "/livez",

@@ -58,7 +58,8 @@ spec:
         paths:
           {{- range .paths }}
           - path: {{ quote . }}
-            pathType: Prefix
+            {{- /* Several releases of ingress-nginx reject a prefix with a dot. */}}
+            pathType: {{ ternary "ImplementationSpecific" "Prefix" (eq . "/widget.js") }}
             backend:
               service:
                 name: {{ include "concord-hub.fullname" $ }}

@@ -13,6 +13,7 @@ export const ATTEMPTS_PER_MINUTE = 10;
 /** The attempts of unknown devices run one at a time, and each takes this long, so that they need little processor. */
 const TURN_MS = 100;
 const WAITING_MAX = 500;
+const DEVICE_MS = 30 * 86_400_000;
 
 /** Limits and audits the sign-ins of agents. The store checks the passwords and issues the tokens (adr/0059). */
 export class SignIns {
@@ -20,7 +21,7 @@ export class SignIns {
   readonly #audit: Audit;
   readonly #key: KeyObject;
   readonly #rate: Rate;
-  readonly #strangers = new FairQueue(1);
+  readonly #unknownDevices = new FairQueue(1);
 
   constructor(users: Users, audit: Audit, key: KeyObject, hubs: Hubs | undefined) {
     this.#users = users;
@@ -31,16 +32,17 @@ export class SignIns {
 
   async signIn({ name, password, device: given = "" }: SignInRequest, from = ""): Promise<Session> {
     const action = { operation: "signIn", from };
-    const device = createHmac("sha256", this.#key).update(name).digest("hex");
-    const isKnown = /^[\da-f]{64}$/.test(given) && timingSafeEqual(Buffer.from(given), Buffer.from(device));
-    // Nobody else can use up the attempts of a device that has signed in before, even from the same address.
-    const lane = isKnown ? `agent ${name}` : networkOf(from);
+    const isKnown = this.#isDevice(name, given);
+    const network = networkOf(from);
     const logIn = (): ReturnType<Users["logIn"]> => this.#users.logIn(name, password);
     try {
-      await this.#rate.count(lane);
-      const { token, expiresAt } = await (isKnown ? logIn() : this.#inTurn(lane, logIn));
+      // An agent's devices share a further limit. A former one can use that up, so the network's limit remains.
+      const [own] = isKnown ? await Promise.allSettled([this.#rate.count(`agent ${name}`)]) : [];
+      const isCounted = own?.status === "fulfilled";
+      if (!isCounted) await this.#rate.count(network);
+      const { token, expiresAt } = await (isCounted ? logIn() : this.#inTurn(network, logIn));
       this.#audit.record({ ...action, caller: { user: name } });
-      return { token, expiresAt, device };
+      return { token, expiresAt, device: this.#deviceOf(name, Date.now() + DEVICE_MS) };
     } catch (error) {
       // An unknown name may be a password that was typed into the wrong field.
       if (ConcordError.is(error)) this.#audit.denied({ ...action, caller: isKnown ? { user: name } : {} }, error);
@@ -54,10 +56,19 @@ export class SignIns {
     if (caller !== undefined) this.#audit.record({ operation: "signOut", from, caller });
   }
 
+  #deviceOf(name: string, expiresMs: number): string {
+    return `${expiresMs}.${createHmac("sha256", this.#key).update(`${expiresMs} ${name}`).digest("hex")}`;
+  }
+
+  #isDevice(name: string, given: string): boolean {
+    const expiresMs = Number(/^([1-9]\d{12})\.[\da-f]{64}$/.exec(given)?.[1]);
+    return expiresMs > Date.now() && timingSafeEqual(Buffer.from(given), Buffer.from(this.#deviceOf(name, expiresMs)));
+  }
+
   #inTurn<Result>(lane: string, work: () => Promise<Result>): Promise<Result> {
-    if (this.#strangers.waiting >= WAITING_MAX)
+    if (this.#unknownDevices.waiting >= WAITING_MAX)
       throw new ConcordError("CONCORD_TOO_MANY_LOGINS", "Too many sign-ins are waiting. Retry later");
-    return this.#strangers.run(() => {
+    return this.#unknownDevices.run(() => {
       const turn = pause(TURN_MS);
       return work().finally(() => turn);
     }, lane);

@@ -22,11 +22,11 @@ export class Users {
   readonly #renewals: Members;
   readonly #cache: LRUCache<string, Caller, string>;
   readonly #tokenFile: string | undefined;
-  readonly #loginKey: string;
+  readonly #signInKey: string;
 
   constructor(store: StoreAddress, prefix: string) {
     this.#tokenFile = store.tokenFile;
-    this.#loginKey = Buffer.from(prefix + AGENT_KEY).toString("base64");
+    this.#signInKey = prefix + AGENT_KEY;
     this.#members = new Members(store);
     this.#renewals = new Members(store);
     // Rejections are not cached, so invalid tokens cannot evict valid ones, and a new token works at once.
@@ -43,11 +43,19 @@ export class Users {
     return this.#cache.forceFetch(hash("sha256", token), { context: token });
   }
 
-  /** The store accepts only agents, and leaves it to the hub to limit their attempts. */
+  /**
+   * The store accepts only agents, and leaves it to the hub to limit their attempts. A member of 0.3.0 cannot tell an
+   * agent from root, but it rejects the unknown field before it checks the password.
+   */
   logIn(name: string, password: string): Promise<PersonToken> {
-    const call = post("/api/v1/login", { name, password });
-    const headers = { ...call.headers, "concord-login-key": this.#loginKey };
-    return this.#renewals.call(PersonToken, { ...call, headers }, this.#tokenFile && readTokenFile(this.#tokenFile));
+    const call = post("/api/v1/login", { name, password, signInKey: this.#signInKey });
+    const token = this.#tokenFile && readTokenFile(this.#tokenFile);
+    return this.#renewals.call(PersonToken, call, token).catch((error: unknown) => {
+      const { cause } = error as Error;
+      if (!(cause instanceof AggregateError) || !String(cause.errors).includes("signInKey")) throw error;
+      const message = "Signing in with a password needs a newer version of the hub's store. Upgrade its members";
+      throw new ConcordError("CONCORD_MEMBERS_TOO_OLD", message);
+    });
   }
 
   /** Revokes all logins of a login token's user, and returns that user. It ignores any other token. */

@@ -40,7 +40,7 @@ export const SignInRequest = Type.Object(
   {
     name: text("The agent's name."),
     password: Type.String({ writeOnly: true, description: "The agent's password." }),
-    device: optional(text("From this agent's last sign-in. Other clients cannot use up the attempts that have it.")),
+    device: optional(text("From this agent's last sign-in. It gives attempts that other clients cannot use up.")),
   },
   CLOSED,
 );
@@ -49,7 +49,7 @@ export type SignInRequest = Static<typeof SignInRequest>;
 export const Session = Type.Object({
   token: text("A token with the agent's permissions."),
   expiresAt: text("When the token expires, in UTC."),
-  device: text("Keep it for the next sign-in. It grants no access."),
+  device: text("Keep it for the next sign-in within 30 days. It grants no access."),
 });
 export type Session = Static<typeof Session>;
 

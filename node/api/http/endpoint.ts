@@ -207,7 +207,7 @@ export interface HeaderDescription {
   readonly schema: TSchema;
 }
 
-export type RequestHeader = "Idempotency-Key" | "If-Match" | "If-None-Match" | "Last-Event-ID" | "Concord-Login-Key";
+export type RequestHeader = "Idempotency-Key" | "If-Match" | "If-None-Match" | "Last-Event-ID";
 
 export const REQUEST_HEADERS: Readonly<Record<RequestHeader, HeaderDescription>> = {
   "Idempotency-Key": {
@@ -228,12 +228,6 @@ export const REQUEST_HEADERS: Readonly<Record<RequestHeader, HeaderDescription>>
   "Last-Event-ID": {
     description: "Revision of the last message received; the watch resumes after it. Overrides `revision`",
     schema: Type.Integer({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER - 1 }),
-  },
-  "Concord-Login-Key": {
-    description:
-      "A key that ends with `/sign-in`, in base64, for an application that logs its own users in. Only users whose role names exactly this " +
-      "key are accepted. If the caller is local or may write the key, it must limit the attempts itself",
-    schema: Type.String(),
   },
 };
 

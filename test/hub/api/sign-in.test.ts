@@ -1,8 +1,14 @@
-import type { IncomingMessage } from "node:http";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { createSecretKey } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
+import { json } from "node:stream/consumers";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { ignore } from "../../../common/concurrency.ts";
+import type { Audit } from "../../../hub/api/access/audit.ts";
 import type { ConcordError } from "../../../common/errors.ts";
 import { clientAddress, networkOf } from "../../../hub/api/access/client-address.ts";
-import { ATTEMPTS_PER_MINUTE } from "../../../hub/api/access/sign-ins.ts";
+import { ATTEMPTS_PER_MINUTE, SignIns } from "../../../hub/api/access/sign-ins.ts";
 import { Users } from "../../../hub/api/access/users.ts";
 import { listOf } from "../../../hub/delivery/http/addresses.ts";
 import { HubCluster } from "../../support/hub/cluster.ts";
@@ -92,12 +98,53 @@ test("guesses use up the attempts of their network, but not those of another one
   const guess = async (at: number) => (await signIn({ ...dee, password: `guess ${at}` }, `2001:db8::${at}`)).status;
   const statuses = await Promise.all(Array.from({ length: ATTEMPTS_PER_MINUTE + 1 }, (_, at) => guess(at)));
   expect(statuses.sort()).toEqual([...Array<number>(ATTEMPTS_PER_MINUTE).fill(401), 429]);
-  const { status, json } = await signIn(dee);
+  const { status, json: session } = await signIn(dee);
   expect(status).toBe(200);
-  const { device } = json;
+  const { device } = session;
   expect((await signIn(dee, "192.0.2.250, 2001:db8::1")).status).toBe(429);
   expect((await signIn({ ...dee, name: "cy", device }, "2001:db8::1")).status).toBe(429);
   expect((await signIn({ ...dee, device }, "2001:db8::1")).status).toBe(200);
+
+  const [expiresMs, hash] = String(device).split(".");
+  const extended = `${Number(expiresMs) + 1}.${hash}`;
+  expect((await signIn({ ...dee, device: extended }, "2001:db8::1")).status).toBe(429);
+  // A password of this length is rejected without a hash, which keeps the test fast.
+  for (let at = 1; at < ATTEMPTS_PER_MINUTE; at++) await signIn({ ...dee, password: "x".repeat(2000), device });
+  expect((await signIn({ ...dee, device }, "2001:db8::1")).status).toBe(429);
+  expect((await signIn({ ...dee, device })).status).toBe(200);
+});
+
+test("a device is known for 30 days", async () => {
+  const eve = { name: "eve", password: "" };
+  const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() - 31 * 86_400_000);
+  const users = { logIn: () => Promise.resolve({ token: "", expiresAt: "" }) } as unknown as Users;
+  const signIns = new SignIns(users, { record: ignore, denied: ignore } as unknown as Audit, createSecretKey(Buffer.alloc(32)), undefined);
+  const expired = await signIns.signIn(eve).finally(() => clock.mockRestore());
+  const current = await signIns.signIn(eve);
+  for (let at = 0; at < ATTEMPTS_PER_MINUTE; at++) await signIns.signIn(eve, "192.0.2.1");
+  await expect(signIns.signIn({ ...eve, device: expired.device }, "192.0.2.1")).rejects.toThrow("limit");
+  await signIns.signIn({ ...eve, device: current.device }, "192.0.2.1");
+});
+
+test("a member of 0.3.0 checks no password for the hub", async () => {
+  const member = createServer((request, response) => {
+    void json(request).then((body) => {
+      const unknown = Object.keys(body as object).find((field) => field !== "name" && field !== "password");
+      const problem = { code: "CONCORD_INVALID_ARGUMENT", detail: `Unknown field "${unknown}"` };
+      response.writeHead(unknown ? 400 : 200, { "content-type": "application/problem+json" });
+      response.end(JSON.stringify(unknown ? problem : { token: "root's", expiresAt: "" }));
+    });
+  });
+  await once(member.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => member.close().closeAllConnections());
+  const old = `http://127.0.0.1:${(member.address() as AddressInfo).port}`;
+  for (const [endpoints, code] of [
+    [[old], "CONCORD_MEMBERS_TOO_OLD"],
+    [[old, hub.storeUrl], "CONCORD_LOGIN_FAILED"],
+  ] as const) {
+    const users = new Users({ endpoints }, "hub/");
+    await expect(users.logIn("root", "right").finally(() => users.close())).rejects.toMatchObject({ code });
+  }
 });
 
 test("several hubs share the limit", async () => {

@@ -16,14 +16,12 @@ const login = endpoint({
   needsCredentials: false,
   summary: "Exchanges a user name and password for a token that is valid for 12 hours",
   description: "An API token is accepted in place of its user's password, and is returned unchanged.",
-  headers: ["Concord-Login-Key"],
   body: secretBody(LoginRequest),
   responses: [json("The token", LoginAnswer)],
   problems: [...PROBLEMS_OF_CLUSTER, ...PROBLEMS_OF_PASSWORDS, "CONCORD_AUTH_NOT_ENABLED"],
   async handle(exchange, { body }) {
-    const { name, password } = await body();
-    const header = exchange.request.headers["concord-login-key"]?.toString();
-    const key = header === undefined ? undefined : Buffer.from(header, "base64");
+    const { name, password, signInKey } = await body();
+    const key = signInKey === undefined ? undefined : Buffer.from(signInKey);
     const issued = await exchange.services.logins.login(exchange.principal(), name, password, { key });
     exchange.send({ token: issued.token, ...expiry(issued) } satisfies LoginAnswer);
   },
