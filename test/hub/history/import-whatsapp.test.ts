@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { mediaOf } from "../../../hub/history/transfer/formats/whatsapp-files.ts";
-import { parseStamp } from "../../../hub/history/transfer/formats/whatsapp-time.ts";
+import { dayInAnyCalendar, parseNumericStamp } from "../../../hub/history/transfer/formats/whatsapp-calendars.ts";
+import { type DateOrder, LOCALES, parseStamp, readDay } from "../../../hub/history/transfer/formats/whatsapp-time.ts";
 import { useImports, zipOf } from "../../support/hub/imports.ts";
 
 const { person, write, engine } = useImports();
@@ -58,6 +59,19 @@ test.each([
   const ann = person();
   await ann.import(`${header}Ann: at 5: fine`);
   expect(await ann.messages()).toMatchObject([{ time: "2023-06-20T15:04:00.000Z", sender: "Ann", text: "at 5: fine" }]);
+});
+
+test.each(["2023-06-04", "2023-06-20", "2017-06-20"])("reads %s in the Japanese calendar of each language", (day) => {
+  const time = Date.parse(day);
+  // Danish and Greek leave the era out.
+  for (const locale of LOCALES.filter((each) => each !== "da" && each !== "el")) {
+    const format = new Intl.DateTimeFormat(locale, { calendar: "japanese", dateStyle: "short", timeZone: "UTC" });
+    const stamp = parseNumericStamp(`${format.format(time)}, 15:04:00`);
+    const order = format.formatToParts(time).flatMap(({ type }) => (/^(day|month|year)$/.test(type) ? type[0] : []));
+    const read = stamp && readDay(stamp, order.join("") as DateOrder, dayInAnyCalendar);
+    expect([locale, read, stamp?.seconds]).toEqual([locale, time, 54_240]);
+  }
+  expect(dayInAnyCalendar("9", 6, 20)).toBeUndefined();
 });
 
 test("reads every hour of the 12-hour clock in many languages", () => {

@@ -37,6 +37,8 @@ function daysOfYear(year: number, { name, offset }: (typeof CALENDARS)[number]):
 
 export const dayInAnyCalendar: DayReader = (written, month, day) => {
   const year = Number(written);
+  // A Gregorian year has at least two digits, and Danish phones write a Japanese one without its era.
+  if (written.length === 1) return undefined;
   // Thai phones shorten the Buddhist year 2569 to 69.
   if (year >= 52 && year < 100) return dayOf(2500 + year - 543, month, day);
   const calendar = calendarOf(year);
@@ -69,9 +71,31 @@ const hoursInAnyLanguage: HoursOf = (word) => {
   return rarePeriods.get(word) ?? [];
 };
 
-/** The year is the first or the last number of a date, and its era stands before or after it. */
-const JAPANESE_ERA =
-  /(?<=^|[./-] ?\d\d?[./-] ?)(R|H|令和|平成|Reiwa|Heisei) ?(\d\d?|元)(?=[.,/年 -])|(?<=\d[./-] ?)(\d\d?) (R|H|Reiwa|Heisei)(?=[, ])/u;
+const REIWA = "R|Reiwa|令和|레이와|रेइवा|Рэйва|Реива|เรวะ|ر";
+const ERA = `${REIWA}|H|Heisei|平成|헤이세이|हेईसेई|Эпоха Хэйсэй|Хаисеи|เฮเซ|ه`;
+const JAPANESE_DATE = new RegExp(
+  String.raw`^(?:(?<before>${ERA}) ?)?(?<a>\d\d?|元)(?<mark>[./年-]) ?(?<b>\d\d?)(?:[./月-] ?| )(?:(?<inner>${ERA}) ?)?` +
+    String.raw`(?<c>\d\d?)(?!\d)日?(?:\.?(?: г\.)? \(?(?<after>${ERA})\)?(?=[, ]))?`,
+  "u",
+);
+
+/** Replaces a Japanese year with the Gregorian one. Most languages write the era beside the year, but not all. */
+function withoutJapaneseEra(plain: string): string {
+  const { 0: date = "", groups = {} } = JAPANESE_DATE.exec(plain) ?? {};
+  const { before, a = "", mark = "", b, inner, c = "", after, era = before ?? inner ?? after } = groups;
+  if (era === undefined) return plain;
+  const rest = plain.slice(date.length);
+  const yearOf = (year: string): number => (REIWA.split("|").includes(era) ? 2018 : 1988) + (year === "元" ? 1 : Number(year));
+  // Azerbaijani, Kazakh and Hindi begin with the era and the day.
+  const isDayFirst = /^(?:[RH] \d\d\.\d\d\.\d\d?(?![.\d])|\p{Script=Devanagari})/u.test(plain);
+  // Afrikaans, Lithuanian and Canadian French end with the day and the era, and differ from Dutch only in details.
+  const isNoYear = yearOf(c) < 2009 || yearOf(c) > new Date().getUTCFullYear();
+  const isDayLast = /\p{Script=Arabic}/u.test(era) || (mark === "-" && (isNoYear || a.length === 1 || era.length > 1 || rest.includes(" h ")));
+  const isYearFirst = before === undefined ? after !== undefined && isDayLast : !isDayFirst;
+  const numbers = isYearFirst ? [yearOf(a), b, c] : [a, b, yearOf(c)];
+  return mark === "年" ? `${numbers.join("/")} ${rest}` : numbers.join(mark) + rest;
+}
+
 const WORD = String.raw`[\p{L}\p{M}][\p{L}\p{M}.]{0,11}`;
 const DATE = String.raw`\d{1,4}[./-] ?\d\d?[./-] ?`;
 /** An era may be written before the date, before its last number, or after it. */
@@ -81,11 +105,7 @@ const ERAS = [`^${WORD} ?(?=${DATE})`, `(?<=${DATE})${WORD} ?(?=\\d)`, `(?<=${DA
 
 /** Parses a stamp whose date consists of numbers, in any calendar. */
 export function parseNumericStamp(text: string): Stamp | undefined {
-  const plain = plainStamp(text)
-    .replace(JAPANESE_ERA, (_, before?: string, first?: string, last?: string, after?: string) => {
-      const start = /^[R令]/.test(before ?? after ?? "") ? 2018 : 1988;
-      return String(start + (first === "元" ? 1 : Number(first ?? last)));
-    })
+  const plain = withoutJapaneseEra(plainStamp(text))
     .replace(/(\d+) ?[年년] ?(\d\d?) ?[月월] ?(\d\d?) ?[日일] ?/u, "$1/$2/$3 ")
     .replace(/^(\d\d?)([./-])(\d{4})\2(\d\d?)/, "$1$2$4$2$3");
   const stamp = parseStamp(plain);
