@@ -13,7 +13,7 @@ import { formatEvent, formatOutcome, oneLine } from "./format.ts";
 import type { Pattern } from "./lists/recipients.ts";
 import type { ListFlags } from "./lists/send-list.ts";
 import { integer, option, type Parser, repeatable, switchOption, TEXT } from "./options.ts";
-import { confirmSend, warningsOfTime } from "./send-warnings.ts";
+import { confirmTime } from "./send-time.ts";
 import { fittedTemplate, type TemplateFlags, templateOf } from "./templates.ts";
 
 interface SendFlags extends ListFlags, TemplateFlags {
@@ -91,7 +91,7 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
     .addOption(option("--type <type>", "the account's type, for a list with a token that may only send", TEXT))
     .addOption(switchOption("--skip-invalid", "send to the valid rows of a list that has invalid ones"))
     .addOption(switchOption("--dry-run", "check the list, and send nothing"))
-    .addOption(switchOption("-y, --yes", "after a warning, send without asking at a terminal"))
+    .addOption(switchOption("-y, --yes", "do not ask at a terminal if --at is in the past"))
     .addHelpText(
       "after",
       examples(
@@ -118,7 +118,7 @@ export function registerMessages(hub: Command, io: StreamingIo, setStatus: (stat
       if (flags.dryRun === true || (flags.country ?? flags.column ?? flags.nameColumn) !== undefined)
         throw usageError("--dry-run, --country and the columns apply to a list. Pass --csv, or remove them");
       const request = { ...contentOf(account, text, flags), to };
-      await confirmSend(warningsOfTime(flags.at), flags, io);
+      await confirmTime(flags.at, flags, io);
       await withHub(flags, async (at) => {
         if (request.template) request.template = await fittedTemplate(at, account, request.template);
         const accepted = await send(at, request, flags);

@@ -85,7 +85,9 @@ function fitted(template: Template, { headerPlaceholder: key = "1", buttons: wan
 
 /** Completes the template of a single message. The channel decides whether it is valid. */
 export async function fittedTemplate(hub: Hub, account: string, template: Template): Promise<Template> {
-  const all = (template.header ?? template.buttons) && (await listed(hub, account, ignore));
+  if ((template.header ?? template.buttons) === undefined) return template;
+  // Most headers need no list, so they are sent even if the channel does not return one.
+  const all = await (template.buttons ? listed(hub, account, ignore) : templatesOf(hub, account).catch(ignore));
   const found = all?.find(({ name, language }) => name === template.name && language === template.language);
   return found === undefined ? template : fitted(template, found);
 }
@@ -101,7 +103,7 @@ export async function checkedTemplate(
   hub: Hub,
   { account, sendAt, files, transactional }: Omit<SendRequest, "to">,
   given: Template,
-  warn: (text: string) => void,
+  { warn, onMismatch }: { warn: (text: string) => void; onMismatch: (error: ConcordError) => void },
 ): Promise<{ template: Template; found?: TemplateInfo }> {
   const all = await listed(hub, account, warn);
   if (all === undefined) return { template: given };
@@ -113,16 +115,22 @@ export async function checkedTemplate(
   if (found === undefined) throw rejection(`needs --language ${versions.map(({ language }) => language).join(" or ")}`);
   const { status, category, placeholders, header, headerPlaceholder, buttons = [] } = found;
   const template = fitted(given, found);
-  if (status !== "approved" && !(status === "pending" && Date.parse(sendAt ?? "") > Date.now()))
-    throw rejection(`is ${status}. Use one that the channel has approved`);
+  const unapproved = rejection(`is ${status}. Use one that the channel has approved`);
+  if (status !== "approved" && (status !== "pending" || sendAt === undefined)) throw unapproved;
+  if (status === "pending" && Date.parse(sendAt ?? "") <= Date.now()) onMismatch(unapproved);
   if (transactional === true && category === "marketing") throw rejection("is marketing. Remove --transactional");
   if (header === "location") throw rejection("has a location as its header. Send it through the API");
   if (header !== (files === undefined ? template.header?.type : "file"))
     throw rejection(`has ${header === undefined ? "no" : `a ${header}`} header to fill. Check --header and --file`);
   if (headerPlaceholder !== undefined && namesOf(template.header?.values).join() !== headerPlaceholder)
-    throw rejection(`needs --header ${headerPlaceholder}=…`);
-  if (buttons.length !== (template.buttons?.length ?? 0))
-    throw rejection(buttons.length === 0 ? "needs no --button" : `needs one --button for each of: ${buttonsOf(found)}`);
+    onMismatch(rejection(`needs --header ${headerPlaceholder}=…`));
+  if (buttons.length !== (template.buttons?.length ?? 0)) {
+    const error = rejection(
+      buttons.length === 0 ? "needs no --button" : `needs one --button for each of: ${buttonsOf(found)}`,
+    );
+    if (template.buttons !== undefined) throw error;
+    onMismatch(error);
+  }
   const values =
     template.values ?? (placeholders.length > 0 ? valuesOf(placeholders.map((name) => `${name}={{${name}}}`)) : []);
   if (namesOf(values).toSorted().join() !== placeholders.toSorted().join())

@@ -33,8 +33,10 @@ export const CampaignRetry = Type.Object(
 export type CampaignRetry = Static<typeof CampaignRetry>;
 
 export const SendForecast = Type.Object({
-  outcomes: Type.Array(Type.Enum(["send", "known", "opted_out", "window_closed"]), {
-    description: "What would become of each message. `known` means that its id has been used for this person.",
+  outcomes: Type.Array(Type.Enum(["send", "known", "opted_out", "window_closed", "unchecked"]), {
+    description:
+      "The outcome of each message. `known` means that its id has been used for this person, and `unchecked` that it " +
+      "would be accepted, but the caller may not read the person.",
   }),
   problems: Type.Array(Type.String(), { description: "A sentence for each account that is not active." }),
 });

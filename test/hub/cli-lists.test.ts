@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { ConcordError } from "../../common/errors.ts";
+import { optOut } from "../../hub/history/internal.ts";
 import type { Message, Page, TemplateInfo } from "../../hub/history/model/schema.ts";
 import { runAtHub } from "../support/hub/command.ts";
 import { sized } from "../support/depth.ts";
@@ -160,13 +161,13 @@ test.each([
   ["--template=order_update --language=en_US --value={{name}}", "needs --value 1=… --value 2=…"],
   ["--template=order_update --language=en_US --value=name --value=7", 'For that column, write "{{name}}"'],
   ["{{nam}}", 'no column for {{nam}}: line 1 has "name", "phone"'],
-  ["--template=parcel --language=en_US --header=x", 'one --button for each of: url "Track", code "Copy"'],
-  ["--template=parcel --language=en_US --header=town=x", "needs --header city=…"],
+  ["--template=parcel --language=en_US --header=x --dry-run", 'one --button for each of: url "Track", code "Copy"'],
+  ["--template=parcel --language=en_US --header=town=x --dry-run", "needs --header city=…"],
   ["--template=hello_world --language=en_US --button=x", "needs no --button"],
-  ["--template=photo --language=en_US --file=http://127.0.0.1/a.gif", "has the format document"],
+  ["--template=photo --language=en_US --file=http://127.0.0.1/a.gif --dry-run", "has the format document"],
   ["--template=map --language=en_US", "location as its header"],
   ["--template=cards --language=en_US --dry-run", "type carousel"],
-  ["--template=soon --language=en_US --at=2020-03-01T09:00Z", "is pending"],
+  ["--template=soon --language=en_US --at=2020-03-01T09:00Z --dry-run", "is pending"],
   ["--template=spring_sale --language=en_US --transactional", "is marketing"],
   ["Hi --dry-run", "No recipient has an open reply window"],
   ["Hi --at=2099-03-01T09:00Z --dry-run", "more than a year ahead"],
@@ -186,6 +187,15 @@ test.each([
   expect(await historyOf("4915120000021")).toEqual([]);
 });
 
+test.each([
+  ["--template=parcel --language=en_US --header=town=x", /needs --header.*\nWarning: .*needs one --button/],
+  ["--template=soon --language=en_US --at=2020-03-01T09:00Z --yes", /is pending/],
+  ["Hi", /open reply window/],
+])("a list that version 0.3.0 accepted gets only a warning: %s", async (flags, warning) => {
+  const argv = ["send", "shop", list("Gus;+4915120000023"), ...flags.split(" ")];
+  expect(await runAtHub(hub, argv, { typed: "n\n" })).toMatchObject({ status: 0, err: expect.stringMatching(warning) });
+});
+
 test("the commands list and fill a template's named header and its buttons", async () => {
   expect((await call("account", "templates", "shop")).out).toMatch(
     /parcel .* text \{\{city}} +url "Track", code "Copy"/,
@@ -197,17 +207,17 @@ test("the commands list and fill a template's named header and its buttons", asy
     list("Oslo;+4915120000041"),
     ...parcel,
     "--header={{name}}",
-    "--button=to/{{name}}",
+    "--button=tö/{{name}}",
     "--button=MAY",
   );
-  await call("send", "shop", "+4915120000042", ...parcel, "--header=Oslo", "--button=to/Oslo", "--button=MAY");
+  await call("send", "shop", "+4915120000042", ...parcel, "--header=Oslo", "--button=t%C3%B6/Oslo", "--button=MAY");
   for (const number of ["4915120000041", "4915120000042"])
     await expect
       .poll(() => meta.seen(number)[0]?.request.fields["template"])
       .toMatchObject({
         components: [
           { type: "header", parameters: [{ parameter_name: "city", text: "Oslo" }] },
-          { sub_type: "url", index: "2", parameters: [{ parameter_name: "order", text: "to/Oslo" }] },
+          { sub_type: "url", index: "2", parameters: [{ parameter_name: "order", text: "t%C3%B6/Oslo" }] },
           { sub_type: "copy_code", index: "3", parameters: [{ coupon_code: "MAY" }] },
         ],
       });
@@ -315,9 +325,31 @@ test("a transactional list reaches those who have only switched off offers", asy
   await expect.poll(() => hub.delivery.campaigns.get("plain")).toMatchObject({ reasons: { opted_out: 3 } });
   await expect.poll(() => hub.delivery.campaigns.get("service")).toMatchObject({ counts: { sent: 1, failed: 2 } });
   expect(meta.seen(offers)).toHaveLength(1);
+
+  // Version 0.3.0 stored the switch as "channel", even after a word.
+  const old = "4915120000064";
+  for (const number of [offers, word]) await hub.engine.erase(`whatsapp:${number}`);
+  const setOld = hub.engine.runner.defineWrite("test", async (person) => optOut(person, "channel"));
+  await receive(meta.message(old, "Hi"));
+  await setOld(hub.engine.pseudonymOf(`whatsapp:${old}`), undefined);
+  await stopOffers(old);
+  const message = {
+    account: "shop",
+    template: { name: "hello_world", language: "en_US" },
+    bulk: true,
+    transactional: true,
+  };
+  const outcomes = () =>
+    hub.delivery.forecasts.of(
+      [offers, word, old].map((to) => ({ ...message, to: `+${to}` })),
+      () => true,
+    );
+  expect(await outcomes()).toEqual(["send", "opted_out", "opted_out"]);
+  await hub.engine.erase(`whatsapp:${old}`);
+  expect(await outcomes()).toEqual(["send", "opted_out", "opted_out"]);
 });
 
-test("a dry run fails for an account that cannot send, and a send asks", async () => {
+test("a dry run fails for an account that cannot send, and a send warns", async () => {
   await hub.delivery.accounts.put("broken", { ...meta.account, phoneNumberId: "9", token: "expired" });
   await expect.poll(() => hub.delivery.accounts.get("broken")).toMatchObject({ state: "attention" });
   const argv = ["send", "broken", list("Al;+4915120000071"), ...SALE, "--value=name=x"];
@@ -325,8 +357,10 @@ test("a dry run fails for an account that cannot send, and a send asks", async (
     status: 1,
     err: expect.stringMatching(/needs attention.*new token/),
   });
-  expect((await runAtHub(hub, argv, { typed: "n\n" })).err).toContain("nothing was sent");
-  expect(await historyOf("4915120000071")).toEqual([]);
+  expect(await runAtHub(hub, argv, { typed: "n\n" })).toMatchObject({
+    status: 0,
+    err: expect.stringContaining("needs attention"),
+  });
 });
 
 test.each([
@@ -362,6 +396,9 @@ test("a list's names reach the directory, and replace no other name", async () =
   );
   expect(await names()).toEqual(["Una Zett", "Ann Example", "Mine", undefined]);
   expect((await call("people", "--search=vic zett")).out).toContain(numbers[1]);
+  await hub.engine.erase(`whatsapp:${numbers[0]}`);
+  await receive(meta.message(numbers[0]!, "Hi"));
+  expect((await call("people", "--search=una")).out).not.toContain(numbers[0]);
 });
 
 test("a list waits for a busy hub, and a repeat after a failure continues it", async () => {
@@ -407,6 +444,12 @@ test("a token that may only send can list its account's templates and send a lis
   expect((await call("send", "sandbox", ...flags.slice(0, 3), "Hi", "--type=sandbox", "--dry-run")).err).toContain(
     "CONCORD_PERMISSION_DENIED",
   );
+  expect((await call("send", "shop", ...flags, "--type=whatsapp", "--campaign=other", "--dry-run")).err).toContain(
+    "cannot read 1 of",
+  );
+  const body = { messages: [{ account: "shop", to: "+4915120000031", text: "Hi" }] };
+  const outcomes = async (as: string) => (await secured.call(as, "POST /v1/messages/check", body)).json["outcomes"];
+  expect([await outcomes(token), await outcomes(secured.token)]).toEqual([["unchecked"], ["window_closed"]]);
   expect((await secured.call(token, "GET /v1/accounts/sandbox/templates")).status).toBe(403);
 });
 

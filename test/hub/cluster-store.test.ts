@@ -55,7 +55,8 @@ test("an agent of a cluster signs in, and only a hub may try their password with
     // A forwarded request is not local.
     const headers = { "x-forwarded-for": "192.0.2.1" };
     const token = readFileSync(file, "utf8").trim();
-    return (await send(url, token, "POST /api/v1/login", { name: "ann", password: guess, signInKey: key }, headers)).status;
+    return (await send(url, token, "POST /api/v1/login", { name: "ann", password: guess, signInKey: key }, headers))
+      .status;
   };
   expect(await logIn(own, "other/data/sign-in", password)).toBe(401);
   const guesses = (file: string) => Promise.all(Array.from("abcdef", (each) => logIn(file, "shop/data/sign-in", each)));

@@ -4,7 +4,7 @@ import { FailedOptions, RetryReport, SendRequest } from "../../delivery/schema.t
 import { checkedName } from "../../history/model/input.ts";
 import { Message, pageOf, PageOptions, partialPageOf } from "../../history/model/schema.ts";
 import type { Admission } from "../access/access.ts";
-import { accountKey, ADMIN_KEY } from "../access/caller.ts";
+import { accountKey, ADMIN_KEY, personKey } from "../access/caller.ts";
 import { batchOf, batchSchemaOf, namesIn } from "../messages/batches.ts";
 import { type Call, json, type Route, route } from "../route.ts";
 
@@ -63,7 +63,7 @@ export const CAMPAIGN_ROUTES: readonly Route[] = [
       access.checkAccounts(admission, names);
       if (given.length === 0) throw invalidArgument('The request has no messages, expected {"messages": […]}');
       await checkCampaigns(call, given);
-      const outcomes = await delivery.forecasts.of(given);
+      const outcomes = await delivery.forecasts.of(given, (person) => admission.caller.may("read", personKey(person)));
       const accounts = await Promise.all([...new Set(names)].map((name) => delivery.accounts.get(name)));
       const problems = accounts.flatMap(({ name, state, problem = "" }) => {
         const cause = admission.caller.may("read", ADMIN_KEY) ? problem : "An administrator can see the cause";

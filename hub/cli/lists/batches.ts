@@ -17,6 +17,8 @@ interface Forecast {
   readonly optedOut: number[];
   readonly windowClosed: number[];
   readonly problems: Set<string>;
+  /** The number of accepted recipients whom the token may not read. */
+  unchecked: number;
 }
 
 export const doneOf = ({ accepted, known, rejected, forecast }: Progress): number =>
@@ -56,6 +58,7 @@ export async function submit(
     const call = { method: "POST", path: "/v1/messages/check", json, effect: "read" } as const;
     const { outcomes, problems } = JSON.parse(await connection.call(call, (each) => each.text())) as SendForecast;
     for (const problem of problems) into.problems.add(problem);
+    into.unchecked += outcomes.filter((outcome) => outcome === "unchecked").length;
     for (const [at, { line }] of batch.entries()) {
       if (outcomes[at] === "opted_out") into.optedOut.push(line);
       else if (outcomes[at] === "window_closed") into.windowClosed.push(line);

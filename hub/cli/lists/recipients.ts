@@ -43,6 +43,9 @@ const PLACEHOLDER = /\{\{([^{}]+)\}\}/g;
 /** The addresses of these channels are ids, and a phone number could be the id of a stranger. */
 const CHANNELS_WITH_IDS = new Set(["telegram", "messenger", "instagram"]);
 
+/** WhatsApp rejects the value of a link unless these characters are percent-encoded. */
+const UNSAFE_IN_LINK = /[^\w.~/?#=&%+,;@!$'()*-]/gu;
+
 const quoted = (text: string): string => `"${text.length > 40 ? `${text.slice(0, 40)}…` : text}"`;
 const isPhoneColumn = (name: string): boolean => PHONE_COLUMN.test(keyOf(name));
 
@@ -175,7 +178,10 @@ function mapTexts(pattern: Pattern, convert: (text: string) => string): Pattern 
       : Object.fromEntries(Object.entries(values).map(([name, value]) => [name, convert(value)]));
   if (template === undefined) return text === undefined ? pattern : { ...pattern, text: convert(text) };
   const header = template.header && { header: { ...template.header, values: all(template.header.values) } };
-  const buttons = template.buttons?.map((button) => ({ ...button, value: convert(button.value) }));
+  const buttons = template.buttons?.map((button) => {
+    const value = convert(button.value);
+    return { ...button, value: button.type === "url" ? value.replace(UNSAFE_IN_LINK, encodeURIComponent) : value };
+  });
   return {
     ...pattern,
     template: { ...template, values: all(template.values), ...header, ...(buttons && { buttons }) },

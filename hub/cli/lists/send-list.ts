@@ -11,7 +11,7 @@ import type { RemoteConnection } from "../../history/client/remote-connection.ts
 import { checkedFields } from "../../history/model/input.ts";
 import { type ClientFlags, connectOptions } from "../client.ts";
 import { oneLine } from "../format.ts";
-import { confirmSend, warningsOfTime } from "../send-warnings.ts";
+import { confirmTime } from "../send-time.ts";
 import { checkedTemplate } from "../templates.ts";
 import { doneOf, type Progress, submit } from "./batches.ts";
 import { headerFile, probed } from "./files.ts";
@@ -49,8 +49,14 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     // Accounts share the names of campaigns, and often those of templates.
     const campaign =
       given.campaign ?? `${given.account}-${given.template?.name ?? `text-${digestOf(given.text ?? "").slice(0, 8)}`}`;
-    const { template, found } = given.template ? await checkedTemplate(hub, given, given.template, warn) : {};
-    let files = given.files?.map((file) => (found ? headerFile(file, found) : file));
+    // Version 0.3.0 did not make these checks, so they reject only a dry run.
+    const onMismatch = (error: ConcordError): void => {
+      if (dryRun) throw error;
+      warn(`Warning: ${error.message}`);
+    };
+    const checks = { warn, onMismatch };
+    const { template, found } = given.template ? await checkedTemplate(hub, given, given.template, checks) : {};
+    let files = given.files?.map((file) => (found ? headerFile(file, found, onMismatch) : file));
     if (dryRun && files) files = await Promise.all(files.map((file) => probed(file, warn)));
     // All recipients get the same id, so a history accepts one message of a campaign, and the id reveals nothing.
     const pattern = { ...given, template, files, campaign, id: `list_${digestOf(campaign)}` } as Pattern;
@@ -70,12 +76,17 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
 
     const isLater = Date.parse(given.sendAt ?? "") > Date.now();
     const expected = isStopped && !dryRun ? undefined : await forecastOf(remote.connection, list, dryRun, io);
-    const { optedOut = [], windowClosed = [], problems = new Set<string>() } = expected?.forecast ?? {};
+    const { optedOut = [], windowClosed = [], problems = new Set<string>(), unchecked = 0 } = expected?.forecast ?? {};
     if (found?.needsNative !== undefined)
       problems.add(`The template has a part of the type ${found.needsNative}. Send it through the API, with native`);
     const nobody = dryRun || recipients.length <= SAMPLE ? "No recipient" : `None of the first ${SAMPLE} recipients`;
     const closed = windowClosed.length > 0 && expected?.accepted === 0 ? [`${nobody} ${CLOSED_WINDOW}`] : [];
-    if (dryRun || !isStopped) await confirmSend([...warningsOfTime(given.sendAt), ...problems, ...closed], flags, io);
+    if (dryRun && unchecked > 0)
+      warn(`Warning: this token cannot read ${unchecked} of the people, so their opt-outs and windows are not checked`);
+    if (dryRun || !isStopped) {
+      for (const problem of [...problems, ...closed]) warn(`Warning: ${problem}`);
+      await confirmTime(given.sendAt, flags, io);
+    }
     // People can still write before a later time, and so open their window.
     const failing = optedOut.length + (isLater ? 0 : windowClosed.length);
     const isFutile = dryRun && (problems.size > 0 || failing === recipients.length);
@@ -108,7 +119,7 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
       invalid: [...invalid, ...rejected],
       duplicates,
       ...(dryRun && { sendAt: isLater ? given.sendAt : undefined }),
-      ...(predicted && { sendable: predicted.accepted, optedOut, windowClosed, problems: [...problems] }),
+      ...(predicted && { sendable: predicted.accepted, optedOut, windowClosed, unchecked, problems: [...problems] }),
       messages: messages?.map((recipient) => {
         const { to, text, template: { values, header, buttons } = {} } = list.requestOf(recipient);
         return {
@@ -158,7 +169,7 @@ async function forecastOf(
   isDryRun: boolean,
   io: StreamingIo,
 ): Promise<Progress | undefined> {
-  const forecast = { optedOut: [], windowClosed: [], problems: new Set<string>() };
+  const forecast = { optedOut: [], windowClosed: [], problems: new Set<string>(), unchecked: 0 };
   const progress: Progress = { accepted: 0, known: 0, rejected: [], forecast };
   const recipients = isDryRun ? list.recipients : list.recipients.slice(0, SAMPLE);
   const show = (): void => io.progress(barOf(progress, recipients.length));

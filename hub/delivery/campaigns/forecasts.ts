@@ -32,8 +32,12 @@ export class Forecasts {
     );
   }
 
-  /** Throws the error that a send of this batch would get. */
-  async of(given: readonly unknown[]): Promise<Outcome[]> {
+  /**
+   * Throws the error that a send of this batch would get.
+   *
+   * @param mayRead - a dry run leaves no trace, and with `sendAt` it would reveal when a person last wrote
+   */
+  async of(given: readonly unknown[], mayRead: (person: string) => boolean): Promise<Outcome[]> {
     const { engine, resolver } = this.#context;
     engine.hubs.requireUpgraded("A dry run", "0.4.0");
     await this.#outbox.accept(given, { isBatch: true, isDryRun: true });
@@ -47,7 +51,8 @@ export class Forecasts {
       const sinceMs = windowMs && Math.max(Date.now(), Date.parse(sendAt ?? "") || 0) - windowMs;
       const kind = campaign === undefined ? { bulk: bulk === true } : { bulk: true, campaign };
       const question = { name, account: account.name, address, id, sinceMs, transactional, ...kind };
-      return this.#outcomeOf(engine.pseudonymOf(name), question);
+      const outcome = await this.#outcomeOf(engine.pseudonymOf(name), question);
+      return outcome === "known" || mayRead(name) ? outcome : "unchecked";
     });
   }
 }

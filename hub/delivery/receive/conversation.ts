@@ -90,7 +90,7 @@ export class Conversation {
 
   /** Applies only the opt-out that an event may contain, which needs none of the history's files. */
   async applyRefusal(event: ChannelEvent): Promise<void> {
-    if (event.kind === "notice" && event.optedOut === true) await optOut(this.#person, "channel", event.timeMs);
+    if (event.kind === "notice" && event.optedOut === true) await this.#optOut(event);
     if (event.kind !== "message" || event.synced === true || (event.sender ?? event.address) !== event.address) return;
     const { text = "" } = storable(event).content;
     if (this.#account.optOutWords.has(plainWords(text))) await optOut(this.#person, "word", event.timeMs);
@@ -250,6 +250,10 @@ export class Conversation {
     else if (optInWords.has(words)) await this.#optIn(event);
   }
 
+  #optOut({ timeMs }: Notice): Promise<void> {
+    return optOut(this.#person, this.#account.connector.optsOutOfMarketing === true ? "offers" : "channel", timeMs);
+  }
+
   #optIn({ address, aliases = [], timeMs }: ChannelEvent): Promise<void> {
     const names = [address ?? [], aliases].flat().map((each) => personAt(this.#account, each));
     return optIn(this.#person, timeMs, names);
@@ -273,8 +277,7 @@ export class Conversation {
     if (needsHistory === true && this.#person.key === undefined) return;
     const id = await this.#idFor("notice", JSON.stringify(native));
     if ((await findRow(this.#person, id)) !== undefined) return;
-    if (optedOut !== undefined && address)
-      await (optedOut ? optOut(this.#person, "channel", timeMs) : this.#optIn(notice));
+    if (optedOut !== undefined && address) await (optedOut ? this.#optOut(notice) : this.#optIn(notice));
     const content = await this.#contentOf({ channelId, native });
     this.#commit("stored", id, { role: "system", time: timeOf(timeMs), ...(address && { address }), ...content });
   }

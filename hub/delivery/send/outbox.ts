@@ -21,6 +21,7 @@ import { personSlice } from "../../load/time-slices.ts";
 import type { ActiveAccount } from "../accounts/accounts.ts";
 import type { Context } from "../context.ts";
 import { type Destination, personAt } from "../accounts/address-resolver.ts";
+import { hasShared } from "../accounts/periods.ts";
 import { DELIVERY_LIMITS, SendRequest, TypingRequest } from "../schema.ts";
 import { isNumber, noteAccepted, wasInternational } from "./international.ts";
 import { isInvalid, type Rejection, rejectionsIn, throwIfRejected } from "./rejections.ts";
@@ -278,6 +279,8 @@ function checkedRequest(context: Context, what: string, given: unknown, at: numb
       `${what}.${recipientName === undefined ? "transactional" : "recipientName"}`,
       "0.4.0",
     );
+  if (template?.buttons?.some(({ placeholder }) => placeholder !== undefined) === true)
+    context.engine.hubs.requireUpgraded(`${what}.template.buttons[].placeholder`, "0.4.0");
   if (recipientName !== undefined) checkedName(`${what}.recipientName`, recipientName);
   if (isOpen && (reaction ?? template) !== undefined)
     throw invalidArgument(`${what} is open, but a reaction or a template cannot grow. Leave out status`);
@@ -370,8 +373,8 @@ async function submit(context: Context, person: Person, submission: Submission):
   try {
     const appended = await appendMessages(person, name, inputs, { idempotencyKey, accept: complete, isDryRun, caller });
     for (const message of appended.messages) noteAccepted(person, message);
-    const recipientName = requests.findLast((each) => each.recipientName !== undefined)?.recipientName;
-    if (!isDryRun && recipientName !== undefined) await saveName(person, recipientName);
+    const named = requests.findLast((each) => each.recipientName !== undefined);
+    if (!isDryRun && named !== undefined) await saveName(context, person, named);
     return appended;
   } catch (error) {
     if (requests.length > 1 && isInvalid(error)) {
@@ -389,9 +392,12 @@ async function submit(context: Context, person: Person, submission: Submission):
 }
 
 /** The messages are committed by now, so a failure must not say that nothing has changed. */
-async function saveName(person: Person, recipientName: string): Promise<void> {
-  const { profile } = person.existingKey;
-  if (profile.recipientName === recipientName) return;
+async function saveName(context: Context, person: Person, request: Submission["requests"][number]): Promise<void> {
+  const { account, address, recipientName } = request;
+  const { name, profile } = person.existingKey;
+  // If the number has had two holders, the sender may have the name of the other one.
+  const isOnlyHolder = name === personAt(context.accounts.require(account), address) && !hasShared(profile.periods);
+  if (!isOnlyHolder || profile.recipientName === recipientName) return;
   await person.partition.fileStates.saveProfile(person, { ...profile, recipientName }).catch((cause: unknown) => {
     throw partlyAccepted(cause);
   });

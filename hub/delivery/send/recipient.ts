@@ -40,10 +40,9 @@ export async function readdressed(
 export function isBlocked(
   { optedOut }: Profile,
   { campaign, bulk, transactional }: Blockable,
-  { optOutWords, connector }: Pick<ActiveAccount, "optOutWords" | "connector">,
+  { optOutWords }: Pick<ActiveAccount, "optOutWords">,
 ): boolean {
-  if (optedOut === undefined) return false;
-  if (transactional === true && optedOut === "channel" && connector.optsOutOfMarketing === true) return false;
+  if (optedOut === undefined || (transactional === true && optedOut === "offers")) return false;
   return campaign !== undefined || (bulk === true && (optedOut === "request" || optOutWords.size > 0));
 }
 

@@ -10,6 +10,7 @@ import { isMissing } from "../../../common/objects/location.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { decrypt, encrypt } from "../keys/cipher.ts";
 import type { Activity, PersonKey } from "../keys/keys.ts";
+import { strongerOf } from "../keys/opt-outs.ts";
 import type { KeyEraser, Services } from "../partition/services.ts";
 import { holdersAmong } from "./holders.ts";
 import { Purge } from "./purge.ts";
@@ -237,11 +238,16 @@ export class Erasures implements KeyEraser {
   ): Promise<Removal> {
     const { keys } = this.#parts;
     const names = key === undefined ? [name ?? []].flat() : addressesOf({ key, activity });
-    const { optedOut: by, optedOutMs } = key?.profile ?? {};
+    let by = key?.profile.optedOut;
     // Replays apply the changes of an opt-out in the order of these times.
     let timeMs = await this.revocations.nextMs(pseudonym);
     if (endsOptOut || by !== undefined)
-      for (const each of names) timeMs = Math.max(timeMs, ((await keys.optOuts.read(each))?.removedMs ?? 0) + 1);
+      for (const each of names) {
+        const kept = await keys.optOuts.read(each);
+        timeMs = Math.max(timeMs, (kept?.removedMs ?? 0) + 1);
+        // Another history at this address may have left an opt-out that stops more.
+        by &&= strongerOf(by, kept?.by);
+      }
     return {
       ...request,
       id: this.records.idOf(key?.id ?? randomUUID()),
@@ -254,7 +260,7 @@ export class Erasures implements KeyEraser {
       lastMs: activity.lastMs,
       optOut: endsOptOut
         ? await keys.optOuts.ending(names)
-        : by && keys.optOuts.keeping(names, { by, timeMs: optedOutMs }),
+        : by && keys.optOuts.keeping(names, { by, timeMs: key?.profile.optedOutMs }),
     };
   }
 

@@ -3,8 +3,16 @@ import { op, when } from "../../../node/client/store/operations.ts";
 import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { Compare, Operation } from "../../../node/contract/operations.ts";
 
-/** The source of an opt-out: the channel's notice, one of the account's `optOutWords`, or a request. */
-export type OptOutSource = "channel" | "word" | "request";
+/**
+ * The sources of an opt-out, from the one that stops the fewest messages: the channel's switch for offers, any other
+ * notice of the channel, one of the account's `optOutWords`, and a request. Release 0.3.0 stored the switch as `channel`
+ * even if it followed a word, so only `offers` is known to be limited to marketing.
+ */
+const SOURCES = ["offers", "channel", "word", "request"] as const;
+export type OptOutSource = (typeof SOURCES)[number];
+
+export const strongerOf = (source: OptOutSource, other: OptOutSource = source): OptOutSource =>
+  SOURCES.indexOf(other) > SOURCES.indexOf(source) ? other : source;
 
 export interface OptOut {
   readonly by: OptOutSource;

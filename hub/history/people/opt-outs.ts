@@ -1,4 +1,4 @@
-import type { OptOutSource } from "../keys/opt-outs.ts";
+import { type OptOutSource, strongerOf } from "../keys/opt-outs.ts";
 import { addressesOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
 
@@ -10,8 +10,7 @@ const CLOCK_SKEW_MS = 86_400_000;
 /** @param timeMs - the time of the person's request, by the channel's clock */
 export async function optOut(person: Person, by: OptOutSource, timeMs?: number): Promise<void> {
   const { profile } = person.existingKey;
-  // A request stops more messages than a word, and a word more than a channel's notice. The strongest stays.
-  const optedOut = profile.optedOut === "request" || by === "channel" ? (profile.optedOut ?? by) : by;
+  const optedOut = strongerOf(by, profile.optedOut);
   const nowMs = Date.now();
   const givenMs = timeMs !== undefined && timeMs > nowMs + CLOCK_SKEW_MS ? nowMs : timeMs;
   const optedOutMs = givenMs === undefined ? profile.optedOutMs : Math.max(givenMs, profile.optedOutMs ?? 0);

@@ -118,7 +118,12 @@ test("a device is known for 30 days", async () => {
   const eve = { name: "eve", password: "" };
   const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() - 31 * 86_400_000);
   const users = { logIn: () => Promise.resolve({ token: "", expiresAt: "" }) } as unknown as Users;
-  const signIns = new SignIns(users, { record: ignore, denied: ignore } as unknown as Audit, createSecretKey(Buffer.alloc(32)), undefined);
+  const signIns = new SignIns(
+    users,
+    { record: ignore, denied: ignore } as unknown as Audit,
+    createSecretKey(Buffer.alloc(32)),
+    undefined,
+  );
   const expired = await signIns.signIn(eve).finally(() => clock.mockRestore());
   const current = await signIns.signIn(eve);
   for (let at = 0; at < ATTEMPTS_PER_MINUTE; at++) await signIns.signIn(eve, "192.0.2.1");
@@ -153,7 +158,9 @@ test("several hubs share the limit", async () => {
   const signIns = hubs.map(({ access }) => access.signIns);
   // These hubs have no address for their store, so an admitted attempt fails in another way.
   const attempts = Array.from({ length: ATTEMPTS_PER_MINUTE + 2 }, (_, at) =>
-    signIns[at % 2]!.signIn({ name: "a", password: "b" }, "192.0.2.1").catch((error: unknown) => (error as ConcordError).code),
+    signIns[at % 2]!.signIn({ name: "a", password: "b" }, "192.0.2.1").catch(
+      (error: unknown) => (error as ConcordError).code,
+    ),
   );
   expect((await Promise.all(attempts)).filter((code) => code === "CONCORD_TOO_MANY_REQUESTS")).toHaveLength(2);
 });
@@ -167,6 +174,9 @@ test.each([
   ["::ffff:192.0.2.1", "192.0.2.9", "192.0.2.1"],
   ["2001:db8::1", "192.0.2.9", "2001:db8:0:0"],
 ])("a request from %s that is forwarded for %s counts as %s", (remoteAddress, forwarded, network) => {
-  const request = { socket: { remoteAddress }, headers: { "x-forwarded-for": forwarded } } as unknown as IncomingMessage;
+  const request = {
+    socket: { remoteAddress },
+    headers: { "x-forwarded-for": forwarded },
+  } as unknown as IncomingMessage;
   expect(networkOf(clientAddress(request, listOf(["10.0.0.0/8"]))!)).toBe(network);
 });

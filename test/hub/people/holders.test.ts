@@ -50,6 +50,18 @@ test("a stranger's old history loses its number to an id that arrives without a 
   expect(await erase(`+${b}`)).toEqual(["false", [], [named(a), named(b)]]);
 });
 
+test("a sender's name for a number with two holders names neither", async () => {
+  const [a, b] = numbers();
+  await write(9, a, "first");
+  await move(8, a, b);
+  await write(7, a, "second");
+  const { person } = await shop.send("wa", a, { text: "offer", recipientName: "Ann" });
+  expect(person).toBe(named(`${a}~holder2`));
+  const { engine } = shop.hub;
+  for (const name of [named(a), named(`${a}~holder2`)])
+    expect((await engine.keyOf(engine.pseudonymOf(name)))?.profile).not.toHaveProperty("recipientName");
+});
+
 test("messages from a new number stay in the history that it has already", async () => {
   // The ids of histories are random, and must not decide.
   for (let count = 0; count < 5; count++) {

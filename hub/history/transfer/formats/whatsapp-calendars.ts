@@ -85,12 +85,15 @@ function withoutJapaneseEra(plain: string): string {
   const { before, a = "", mark = "", b, inner, c = "", after, era = before ?? inner ?? after } = groups;
   if (era === undefined) return plain;
   const rest = plain.slice(date.length);
-  const yearOf = (year: string): number => (REIWA.split("|").includes(era) ? 2018 : 1988) + (year === "元" ? 1 : Number(year));
+  const yearOf = (year: string): number =>
+    (REIWA.split("|").includes(era) ? 2018 : 1988) + (year === "元" ? 1 : Number(year));
   // Azerbaijani, Kazakh and Hindi begin with the era and the day.
   const isDayFirst = /^(?:[RH] \d\d\.\d\d\.\d\d?(?![.\d])|\p{Script=Devanagari})/u.test(plain);
   // Afrikaans, Lithuanian and Canadian French end with the day and the era, and differ from Dutch only in details.
   const isNoYear = yearOf(c) < 2009 || yearOf(c) > new Date().getUTCFullYear();
-  const isDayLast = /\p{Script=Arabic}/u.test(era) || (mark === "-" && (isNoYear || a.length === 1 || era.length > 1 || rest.includes(" h ")));
+  const isDayLast =
+    /\p{Script=Arabic}/u.test(era) ||
+    (mark === "-" && (isNoYear || a.length === 1 || era.length > 1 || rest.includes(" h ")));
   const isYearFirst = before === undefined ? after !== undefined && isDayLast : !isDayFirst;
   const numbers = isYearFirst ? [yearOf(a), b, c] : [a, b, yearOf(c)];
   return mark === "年" ? `${numbers.join("/")} ${rest}` : numbers.join(mark) + rest;
