@@ -76,6 +76,7 @@ const NAMED_SCHEMAS = Object.entries({
   NewMessageBatch: batchSchemaOf(history.NewMessage),
   SendBatch: batchSchemaOf(delivery.SendRequest),
   ConversationPage: history.partialPageOf(history.Conversation),
+  PersonPage: history.partialPageOf(history.PersonInfo),
   CampaignPage: pageOf(campaigns.CampaignInfo),
   TemplatePage: pageOf(history.TemplateInfo),
   AccountPage: pageOf(delivery.AccountInfo),

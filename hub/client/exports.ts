@@ -68,7 +68,6 @@ export type {
   PageOptions,
   PeopleOptions,
   PersonInfo,
-  PersonPage,
   PersonPatch,
   SqlResult,
   TemplateInfo,

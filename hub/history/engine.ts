@@ -203,7 +203,7 @@ export class Engine implements Backend {
     });
   }
 
-  async people(options: schema.PeopleOptions = {}): Promise<schema.PersonPage> {
+  async people(options: schema.PeopleOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
     return this.directory.list(options);
   }
 

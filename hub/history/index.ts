@@ -39,7 +39,6 @@ export type {
   PageOptions,
   PeopleOptions,
   PersonInfo,
-  PersonPage,
   PersonPatch,
   SqlResult,
 } from "./model/schema.ts";

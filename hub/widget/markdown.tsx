@@ -25,7 +25,7 @@ function nodesOf(tokens: Iterator<Token, undefined>, isInLink = false): Componen
     const { type, tag, content, level } = token;
     const url = String(token.attrGet("href") ?? token.attrGet("src") ?? "");
     const inner = nodesOf(token.nesting > 0 ? tokens : (token.children ?? []).values(), isInLink || tag === "a");
-    // A picture becomes a link, because loading it would send its URL, and any data in that, to a stranger.
+    // A picture becomes a link, because loading it would send its URL, and any data in that, to a third party.
     if (tag === "a" || (tag === "img" && !isInLink))
       nodes.push(<Link url={url}>{inner.length > 0 ? inner : url}</Link>);
     else if (tag === "img" || type === "inline" || token.hidden) nodes.push(inner);

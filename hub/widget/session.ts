@@ -2,9 +2,9 @@ import { computed, effect, type ReadonlySignal, type Signal, signal } from "@pre
 import { backoffMs, withJitter } from "../../common/timing.ts";
 import { type Chat, type ChatMessage, type ChatSnapshot, connect } from "../client/browser.ts";
 import { randomKey } from "../history/client/remote.ts";
-import { HUB_URL, setting } from "./settings.ts";
+import { HUB_URL, say, setting } from "./settings.ts";
 
-// The widget's state. It replaces a chat that has closed, and keeps what the visitor has written until the hub has it.
+// The widget's state. It replaces a chat that has closed, and keeps each message until the hub has it.
 
 type Written = Pick<ChatMessage, "id" | "time" | "choice" | "replyTo"> & { text: string; files: File[] };
 
@@ -64,8 +64,9 @@ export const messages: ReadonlySignal<ChatMessage[]> = computed(() => {
   );
 });
 
-/** Returns whether a message was rejected for what it is, so that sending it again would not help. */
+/** Returns whether the hub has rejected a message's content, so that sending it again would not help. */
 export const isRejected = (message: ChatMessage | undefined): boolean =>
+  message?.problem?.code !== "CONCORD_MEMBERS_TOO_OLD" &&
   [400, 403, 409, 413].includes(Number(message?.problem?.details["status"]));
 
 const forget = (isDone: (id: string) => boolean): void => {
@@ -101,6 +102,7 @@ async function deliver(through: Chat, written: Written): Promise<void> {
   // A reload keeps no files, so the visitor has to attach them again.
   if (!written.files.every((file) => file instanceof File)) {
     takeBack(written.id);
+    notice.value = say("attach-again");
     return;
   }
   if ((await through.send(text, options)).position > 0) forget((id) => id === written.id);
@@ -149,7 +151,7 @@ export async function run(): Promise<never> {
     try {
       const hub = await connect({ url: HUB_URL, token, timeoutMs: TIMEOUT_MS });
       author.value = hub.identity?.person ?? "";
-      // What someone else has left in this tab must not be sent in the visitor's name.
+      // The texts that someone else has left in this tab must not be sent in the visitor's name.
       if (![author.value, ""].includes(restored.person)) {
         forget((id) => restored.ids.includes(id));
         if (draft.value === restored.draft) draft.value = "";

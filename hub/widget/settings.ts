@@ -27,6 +27,7 @@ const TEXTS = {
   edit: "Edit",
   offline: "The chat is reconnecting. You can keep writing, and we will send your messages when it is back.",
   failed: "That could not be loaded. Please try again.",
+  "attach-again": "Your files were not sent. Please attach them again.",
   "too-long": "Your message is too long. Please shorten it to {} characters.",
   "too-large": "That file is too large. Please choose one below {} MB.",
   "too-many": "You can send up to {} files at a time.",

@@ -1,5 +1,5 @@
 import { ConcordError } from "../../../common/errors.ts";
-import { PeopleOptions, PersonInfo, PersonPage, PersonPatch } from "../../history/model/schema.ts";
+import { partialPageOf, PeopleOptions, PersonInfo, PersonPatch } from "../../history/model/schema.ts";
 import { withoutInternals } from "../../history/model/visibility.ts";
 import { type Caller, personKey } from "../access/caller.ts";
 import { json, type Route, route, warn } from "../route.ts";
@@ -26,7 +26,7 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
     priority: "read",
     summary: "Lists and searches the people who have a history",
     query: PeopleOptions,
-    response: json(PersonPage),
+    response: json(partialPageOf(PersonInfo)),
     responseHeaders: { Warning: "Present if the list is incomplete." },
     async handle({ engine, admission: { caller }, exchange, query }) {
       const page = await engine.directory.list(query, {

@@ -291,7 +291,7 @@ export class HistoryMethods implements AsyncDisposable {
   }
 
   /** Returns a page of the people who have a history, or of those who match a search. */
-  people(options?: schema.PeopleOptions): Promise<schema.PersonPage> {
+  people(options?: schema.PeopleOptions): Promise<schema.Page<schema.PersonInfo>> {
     return this.#page("people", (backend) => backend.people(options));
   }
 

@@ -186,9 +186,9 @@ export class RemoteBackend implements Backend {
     );
   }
 
-  async people(options: schema.PeopleOptions = {}): Promise<schema.PersonPage> {
+  async people(options: schema.PeopleOptions = {}): Promise<schema.Page<schema.PersonInfo>> {
     const path = pathOf("/v1/people", {}, this.#check("options", options, "people"));
-    return this.connection.call({ method: "GET", path, effect: "read" }, withWarning<schema.PersonPage>);
+    return this.connection.call({ method: "GET", path, effect: "read" }, withWarning<schema.Page<schema.PersonInfo>>);
   }
 
   async getPerson(person: string): Promise<schema.PersonInfo> {

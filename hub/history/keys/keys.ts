@@ -54,6 +54,8 @@ export interface Activity {
   waiting?: Stamp | undefined;
   /** The message since which the person waits for a human, if a human handles them. */
   asked?: Stamp | undefined;
+  /** The position of a human's latest reply. It is recorded only while the handling has `askedMs`. */
+  answered?: number | undefined;
 }
 
 /** One half of a link. It names the other history, and holds only if that history has the other half. */
@@ -86,6 +88,8 @@ export interface Handling {
   readonly since: number;
   readonly heldBy?: string | undefined;
   readonly reason?: PersonInfo["handoverReason"];
+  /** The time of a handover with an explicit reason, which starts a wait by itself. */
+  readonly askedMs?: number | undefined;
   /** The messages up to this change need no reply. */
   readonly doneAt?: number | undefined;
   /** The person's last change at that time. `step` counts the handlings since that change, from 1. */

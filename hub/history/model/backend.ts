@@ -16,7 +16,6 @@ import type {
   Page,
   PeopleOptions,
   PersonInfo,
-  PersonPage,
   PersonPatch,
   SqlAllQuery,
   SqlQuery,
@@ -146,7 +145,7 @@ export interface Backend {
   /** Returns the history that a write under this name reaches. Only a hub resolves addresses. */
   nameOf?(person: string): Promise<string>;
   erase(person: string, options?: EraseOptions): Promise<ErasureReport>;
-  people(options?: PeopleOptions): Promise<PersonPage>;
+  people(options?: PeopleOptions): Promise<Page<PersonInfo>>;
   getPerson(person: string): Promise<PersonInfo>;
   updatePerson(person: string, patch: PersonPatch): Promise<PersonInfo>;
   link(person: string, other: string): Promise<PersonInfo>;

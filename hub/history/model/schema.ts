@@ -259,12 +259,6 @@ export const PersonInfo = Type.Object({
 });
 export type PersonInfo = Static<typeof PersonInfo>;
 
-export const PersonPage = Type.Object({
-  ...partialPageOf(PersonInfo).properties,
-  total: optional(count("The number of all people who match, if you have asked for it and may read everybody.")),
-});
-export type PersonPage = Static<typeof PersonPage>;
-
 export const PeopleOptions = Type.Object(
   {
     search: optional(text("The beginnings of words of a name, or a phone number in any usual spelling.")),
@@ -272,7 +266,6 @@ export const PeopleOptions = Type.Object(
     optedOut: optional(Type.Boolean({ description: "Lists only the people who have opted out." })),
     handledBy: optional(Type.Enum(["bot", "human"], { description: "Lists only the people with this `handledBy`." })),
     heldBy: optional(text("Lists only the people whom this colleague holds, or nobody if it is empty.")),
-    total: optional(Type.Boolean({ description: "Adds `total` to the page." })),
     sort: optional(Type.Enum(["active"], { description: "Lists the most recently active people first." })),
     last: optional(Type.Boolean({ description: "Adds the message that has set `lastActive` to each person." })),
     ...pageFields,

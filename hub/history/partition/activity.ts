@@ -37,9 +37,12 @@ export const handoverOf = ({ profile }: PersonKey): number =>
 const doneAtOf = ({ profile }: PersonKey): number => profile.handling?.doneAt ?? 0;
 
 /** Returns the start of a person's wait. `done` leaves the activity as it is, until the next message. */
-export function waitOf(key: PersonKey, { asked, waiting, active }: Activity): Stamp | undefined {
+export function waitOf(key: PersonKey, { asked, waiting, active, answered = 0 }: Activity): Stamp | undefined {
   const since = key.profile.handledBy === "human" ? asked : waiting;
-  return since !== undefined && Math.max(since.position, active?.position ?? 0) > doneAtOf(key) ? since : undefined;
+  if (since !== undefined && Math.max(since.position, active?.position ?? 0) > doneAtOf(key)) return since;
+  const { askedMs: timeMs, since: position = 0 } = key.profile.handling ?? {};
+  const isAsked = timeMs !== undefined && position === handoverOf(key) && answered <= position;
+  return isAsked ? { timeMs, position } : undefined;
 }
 
 /** A `sender` tells that a human has written. So does a handover, unless a sent message has the role `assistant`. */
@@ -70,6 +73,8 @@ export function applyChange(activity: Activity, message: Message, key: PersonKey
     // A reply that had failed or was interrupted counts again.
     const since = activity.waiting ?? (isByHuman(message, key) ? activity.asked : undefined);
     if (since !== undefined && since.position < position) activity.stale = "recent";
+    else if (key.profile.handling?.askedMs !== undefined && (activity.answered ?? 0) < position)
+      activity.stale = "recent";
   }
 }
 
@@ -106,7 +111,10 @@ export function addToRecent(activity: Activity, message: Message, stamp: Stamp, 
     if (activity.asked === undefined || position <= handoverOf(key)) activity.asked = stamp;
   } else if (side === "reply" && (isInOrder(message) || !isBefore(timeMs, activity.waiting ?? activity.asked))) {
     activity.waiting = undefined;
-    if (isByHuman(message, key)) activity.asked = undefined;
+    if (isByHuman(message, key)) {
+      activity.asked = undefined;
+      if (key.profile.handling?.askedMs !== undefined) activity.answered = position;
+    }
   }
   if (!isActive(message)) return;
   // A channel's time in whole seconds can lie just before that of the message to which the person has replied.

@@ -231,8 +231,6 @@ export class Person {
     key.adopt(handling);
     this.partition.outdated.add(this.pseudonym);
     if (handling.isMoved) this.partition.services.broadcast.notifyHandover(handling, key.name);
-    // If this fails, the profile is saved before the journal forgets the record.
-    await this.partition.fileStates.saveProfile(this, key.profile).catch(ignore);
   }
 
   confirmCopies(changed: number): void {

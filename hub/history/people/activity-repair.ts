@@ -21,7 +21,7 @@ export async function repairActivity(person: Person): Promise<void> {
       const activity: Activity =
         first === 1
           ? { messages: 0, receivedMs: old.receivedMs }
-          : { ...old, stale: undefined, waiting: undefined, asked: undefined };
+          : { ...old, stale: undefined, waiting: undefined, asked: undefined, answered: undefined };
       for await (const { rows } of blocksIn(person, { first, last: person.tail.changed }, skips))
         for (const message of rows.filter(isLive).map(messageOf))
           if (first === 1) addMessage(activity, message, key);

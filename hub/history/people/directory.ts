@@ -6,7 +6,7 @@ import { checked, checkedName } from "../model/input.ts";
 import { LIMITS } from "../model/limits.ts";
 import { isListed, isUnreadable, leaveOut, missingField, type MissingPerson } from "../model/partial.ts";
 import { isLive, messageOf, withRole } from "../model/row.ts";
-import { PeopleOptions, type PersonInfo, type PersonPage, PersonPatch } from "../model/schema.ts";
+import { type Page, PeopleOptions, type PersonInfo, PersonPatch } from "../model/schema.ts";
 import { personSlice } from "../../load/time-slices.ts";
 import { ignoreDamage } from "../parquet/files.ts";
 import { ADDRESSES_MAX } from "../partition/activity.ts";
@@ -17,7 +17,7 @@ import { rowAt } from "../partition/reads.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 import { keyForWriting } from "../partition/writes.ts";
 import { completeActivity } from "./activity-repair.ts";
-import { changeHandling, checkSeen } from "./handling.ts";
+import { changeHandling, checkSeen, saveHandling } from "./handling.ts";
 import { infoFrom, infoOf } from "./info.ts";
 import type { Links } from "./links.ts";
 import { inheritOptOut, optIn, optOut } from "./opt-outs.ts";
@@ -93,7 +93,7 @@ export class PeopleDirectory {
    * Without a search, a filter or `sort`, the list has everybody in the order of their pseudonyms. A person who cannot be
    * read never fails it.
    */
-  async list(given: PeopleOptions, viewer: Viewer = {}): Promise<PersonPage> {
+  async list(given: PeopleOptions, viewer: Viewer = {}): Promise<Page<PersonInfo>> {
     const options = checked("options", PeopleOptions, given);
     const { last, cursor, limit = DEFAULT_LIMIT, ...query } = options;
     const { search, sort } = query;
@@ -102,9 +102,9 @@ export class PeopleDirectory {
     const after = placeIn(cursor, sort);
     const missing: MissingPerson[] = [];
     const { keys } = this.#people.services;
-    const { places, total } = Object.values<unknown>(query).some((value) => value !== undefined)
+    const places = Object.values<unknown>(query).some((value) => value !== undefined)
       ? await this.#gather({ ...query, after, limit: limit + 1 }, viewer, missing)
-      : { places: (await keys.pseudonyms(cursor ?? "", limit + 1)).map((pseudonym) => ({ pseudonym })), total: 0 };
+      : (await keys.pseudonyms(cursor ?? "", limit + 1)).map((pseudonym) => ({ pseudonym }));
     const items: PersonInfo[] = [];
     let [count, bytes] = [0, 0];
     // Without `last`, the largest page is small enough.
@@ -119,9 +119,7 @@ export class PeopleDirectory {
       }
     }
     const end = count < places.length ? places[count - 1] : undefined;
-    // The number includes the people whom a limited caller may not read.
-    const counted = query.total === true && viewer.mayRead === undefined && { total };
-    return { items, ...(end && { cursor: cursorOf(end, sort) }), ...counted, ...missingField(missing) };
+    return { items, ...(end && { cursor: cursorOf(end, sort) }), ...missingField(missing) };
   }
 
   async find(pseudonym: string, wanted: Wanted = {}): Promise<Described | undefined> {
@@ -176,11 +174,11 @@ export class PeopleDirectory {
     query: Omit<Query, "partition">,
     { mayRead, waitMs }: Viewer,
     missing: MissingPerson[],
-  ): Promise<Required<Pick<Found, "places" | "total">>> {
+  ): Promise<Found["places"]> {
     const { hubs } = this.#people.services;
     hubs.requireUpgraded("Searching, filtering and sorting people");
-    if ((query.handledBy ?? query.heldBy ?? query.total) !== undefined)
-      hubs.requireUpgraded("Listing people with handledBy, heldBy or total", "0.4.0");
+    if ((query.handledBy ?? query.heldBy) !== undefined)
+      hubs.requireUpgraded("Listing people with handledBy or heldBy", "0.4.0");
     const numbers = Array.from({ length: hubs.ownership.partitions }, (_, number) => number);
     const places: Found["places"] = [];
     // Only this hub knows the caller's permissions, so it asks for more until enough people have passed them.
@@ -195,8 +193,7 @@ export class PeopleDirectory {
       }
       const best = found.flatMap((each) => each.places).sort(orderOf(query.sort));
       for (const place of best.slice(0, limit)) if (mayRead?.(place.name) !== false) places.push(place);
-      const total = found.reduce((sum, part) => sum + (part.total ?? 0), 0);
-      if (places.length >= query.limit || best.length < limit) return { places: places.slice(0, query.limit), total };
+      if (places.length >= query.limit || best.length < limit) return places.slice(0, query.limit);
       after = best[limit - 1];
       waitMs &&= 0;
     }
@@ -212,7 +209,7 @@ export class PeopleDirectory {
     } catch (error) {
       const key = isUnreadable(error) ? await this.#people.keyOf(pseudonym).catch(ignoreDamage) : undefined;
       leaveOut(missing, key?.name, error);
-      // A program that reads whoever is listed then meets the error, and does not take the person for erased.
+      // A program that reads each listed person then gets the error, and does not assume an erasure.
       return key && { name: key.name, changed: 0, historyId: key.id };
     }
   }
@@ -245,6 +242,7 @@ export class PeopleDirectory {
     await changeHandling(person, patch);
     // A reply needs the lock that this holds, so none is stored after a takeover.
     if (handledBy === "human" && key.profile.handledBy === "human") this.onTakeover?.(key.id, lease);
+    await saveHandling(person);
   }
 }
 

@@ -8,8 +8,12 @@ import { blocksIn } from "../partition/reads.ts";
 
 // Changes who handles a person (ADR 58). The caller holds `person.writing`.
 
-/** Returns who holds a person and why. Version 0.3.0 changes `handledBy` alone, which outdates both. */
-export function holdOf({ handledBy, handledSince, handling }: Profile): Pick<Handling, "heldBy" | "reason"> {
+/** Returns who holds a person and why. Version 0.3.0 changes `handledBy` alone, which outdates that. */
+export function holdOf({
+  handledBy,
+  handledSince,
+  handling,
+}: Profile): Pick<Handling, "heldBy" | "reason" | "askedMs"> {
   return handling !== undefined && handling.by === handledBy && handling.since === handledSince ? handling : {};
 }
 
@@ -32,17 +36,31 @@ export async function changeHandling(person: Person, patch: PersonPatch): Promis
   const heldBy = by === "bot" ? undefined : patch.heldBy === undefined ? hold.heldBy : (patch.heldBy ?? undefined);
   const doneAt = patch.done === true ? changed : old?.doneAt;
   const isMoved = by !== before || heldBy !== hold.heldBy;
-  if (!isMoved && doneAt === old?.doneAt) return;
+  const endsWait = patch.done === true && hold.askedMs !== undefined;
+  if (!isMoved && !endsWait && doneAt === old?.doneAt) return;
   const firstReason = patch.reason ?? (heldBy === undefined ? "requested" : undefined);
+  const timeMs = Math.max(Date.now(), (old?.timeMs ?? 0) + 1);
+  const askedMs = before === "human" ? hold.askedMs : patch.reason && timeMs;
   await person.commitHandling({
     by,
     since: by === before ? handledSince : changed,
     heldBy,
     reason: by === "bot" ? undefined : before === "bot" ? firstReason : hold.reason,
+    askedMs: by === "bot" || patch.done === true ? undefined : askedMs,
     doneAt,
     changed,
     step: old?.changed === changed ? old.step + 1 : 1,
-    timeMs: Math.max(Date.now(), (old?.timeMs ?? 0) + 1),
+    timeMs,
     isMoved,
+  });
+}
+
+/** Saves a handling that only the journal has. Version 0.3.0 ignores its record, and a full store may trim it. */
+export async function saveHandling(person: Person): Promise<void> {
+  const { profile, savedProfile } = person.existingKey;
+  if (profile === savedProfile) return;
+  await person.partition.fileStates.saveProfile(person, profile).catch((cause: unknown) => {
+    const message = `The store did not confirm who handles the person: ${(cause as Error).message}. Repeat the request`;
+    throw new ConcordError("CONCORD_OUTCOME_UNKNOWN", message, { cause });
   });
 }

@@ -23,8 +23,6 @@ export interface Query extends Omit<PeopleOptions, "last" | "cursor"> {
 
 export interface Found {
   readonly places: (Place & Pick<Card, "name">)[];
-  /** With the option `total`, the number of all people who match. */
-  readonly total?: number;
   /** The entries of some people are still being built. */
   readonly isIncomplete: boolean;
   /** The people who may belong in the list, but cannot be read. An owner of 0.3.0 does not report them. */
@@ -50,20 +48,19 @@ export function placeIn(cursor: string | undefined, sort: Query["sort"]): Place 
 export async function select(partition: Partition, query: Query): Promise<Found> {
   const matcher = query.search === undefined ? undefined : await matcherFor(query.search);
   const read = ({ cards, unchecked, missing }: Roster): Found => ({
-    ...firstIn(cards, query, matcher),
+    places: firstIn(cards, query, matcher),
     isIncomplete: unchecked.size > 0,
     missing: [...missing.values()],
   });
   return readCards(partition, read, query.waitMs);
 }
 
-function firstIn(cards: Cards, query: Query, matcher: Matcher | undefined): Pick<Found, "places" | "total"> {
+function firstIn(cards: Cards, query: Query, matcher: Matcher | undefined): Found["places"] {
   const { waiting, optedOut, handledBy, heldBy, sort, after, limit } = query;
   const flagsOf = (...[waits, isOut, isHeld]: boolean[]): number =>
     (waits ? WAITING : 0) | (isOut ? OPTED_OUT : 0) | (isHeld ? WITH_HUMAN : 0);
   const checked = flagsOf(waiting !== undefined, optedOut !== undefined, handledBy !== undefined);
   const wanted = flagsOf(waiting === true, optedOut === true, handledBy === "human");
-  let total = 0;
   const order = orderOf(sort);
   const newestMs = (sort && after?.activeMs) ?? Infinity;
   let oldestMs = -Infinity;
@@ -72,12 +69,9 @@ function firstIn(cards: Cards, query: Query, matcher: Matcher | undefined): Pick
   let worst: Place | undefined;
   for (let row = 0; row < cards.all.length; row++) {
     const activeMs = cards.activeMs[row] ?? 0;
-    const isOutside = activeMs < oldestMs || activeMs > newestMs;
-    if ((isOutside && query.total !== true) || ((cards.flags[row] ?? 0) & checked) !== wanted) continue;
+    if (activeMs < oldestMs || activeMs > newestMs || ((cards.flags[row] ?? 0) & checked) !== wanted) continue;
     if (heldBy !== undefined && (cards.all[row]?.heldBy ?? "") !== heldBy) continue;
     if (matcher !== undefined && !cards.matches(row, matcher)) continue;
-    total += 1;
-    if (isOutside) continue;
     const { pseudonym, name } = cards.all[row] as Card;
     const place = { pseudonym, name, activeMs };
     if ((worst !== undefined && order(place, worst) > 0) || (after !== undefined && order(place, after) <= 0)) continue;
@@ -86,5 +80,5 @@ function firstIn(cards: Cards, query: Query, matcher: Matcher | undefined): Pick
     worst = best.at(-1);
     oldestMs = (sort && worst?.activeMs) ?? -Infinity;
   }
-  return { places: best.sort(order).slice(0, limit), total };
+  return best.sort(order).slice(0, limit);
 }

@@ -158,6 +158,15 @@ test("widget: it recovers from failures of the token route and the network, and 
   await page.unroute("**/messages");
   await expect.poll(() => hurry(() => storedTexts("cy"))).toEqual(["one", "two"]);
 
+  // A reload loses the files of an unsent message, and the visitor is told.
+  await page.route("**/files?*", (route) => route.abort());
+  await page.locator("[type=file]").setInputFiles({ name: "a.txt", mimeType: "text/plain", buffer: Buffer.from("a") });
+  await write(page, "With a file");
+  await sees(log(page), "a.txt");
+  await page.reload();
+  await sees(notice(page), "Please attach them again.");
+  expect(await field(page, "Message").inputValue()).toBe("With a file");
+
   // An erasure closes the chat, and revokes its token.
   await shops.hub.erase("cy");
   await expect.poll(() => page.getByRole("article").count()).toBe(0);

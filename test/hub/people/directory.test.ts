@@ -262,7 +262,7 @@ describe("a hub", () => {
     const events = (await client.followAll({ types: ["person.handover", "person.handback"] }))[Symbol.asyncIterator]();
     await shop.command("person", "handle", ANN, "human", "--held-by=Maria");
     expect((await events.next()).value).toMatchObject({ type: "person.handover", data: { heldBy: "Maria" } });
-    expect(await client.people({ heldBy: "Maria", total: true })).toMatchObject({ total: 1, items: [{ name: ANN }] });
+    expect(await client.people({ heldBy: "Maria" })).toMatchObject({ items: [{ name: ANN }] });
     const own = await shop.hub.personToken(ANN, { verbs: ["read"] });
     expect((await shop.hub.call(own, `GET ${of(ANN)}`)).text).not.toContain("Maria");
     await shop.command("person", "handle", ANN, "bot");

@@ -54,7 +54,7 @@ describe("a person's handling", () => {
     expect((await rig.engine.updatePerson("bob", { done: true })).waitingSince).toBeUndefined();
   });
 
-  test("a colleague takes a person whom a bot has handed over, and the list filters and counts them", async () => {
+  test("a colleague takes a person whom a bot has handed over, and the list filters them", async () => {
     const [first, second, third] = ["web:1", "web:2", "web:3"];
     for (const name of [first, second, third]) await say(name);
     const steps: [PersonPatch, string | undefined, string | undefined][] = [
@@ -70,16 +70,11 @@ describe("a person's handling", () => {
       expect([heldBy, handoverReason]).toEqual(expected);
     }
     expect((await rig.engine.updatePerson(second, { handledBy: "human" })).handoverReason).toBe("requested");
-    const list = async (options: PeopleOptions) => {
-      const { items, total } = await rig.engine.people({ search: "web", total: true, ...options });
-      return [total, ...items.map(({ name }) => name)];
-    };
-    expect(await list({ heldBy: "Tom" })).toEqual([1, first]);
-    expect(await list({ handledBy: "human", heldBy: "" })).toEqual([1, second]);
-    expect(await list({ handledBy: "bot" })).toEqual([1, third]);
-    const { cursor, total } = await rig.engine.people({ search: "web", sort: "active", limit: 1, total: true });
-    expect([total, (await list({ sort: "active", cursor }))[0]]).toEqual([3, 3]);
-    expect(await rig.engine.directory.list({ total: true }, { mayRead: () => false })).toEqual({ items: [] });
+    const list = async (options: PeopleOptions) =>
+      (await rig.engine.people({ search: "web", ...options })).items.map(({ name }) => name);
+    expect(await list({ heldBy: "Tom" })).toEqual([first]);
+    expect(await list({ handledBy: "human", heldBy: "" })).toEqual([second]);
+    expect(await list({ handledBy: "bot" })).toEqual([third]);
     await expect(rig.engine.updatePerson(third, { heldBy: "Tom" })).rejects.toThrow('Add "handledBy": "human"');
   });
 
@@ -88,12 +83,42 @@ describe("a person's handling", () => {
     await rig.engine.runner.use(rig.engine.pseudonymOf("cem"), ({ partition }) =>
       vi.spyOn(partition.fileStates, "saveProfile").mockRejectedValueOnce(new Error("Killed")),
     );
-    await rig.engine.updatePerson("cem", { handledBy: "human", heldBy: "Maria" });
+    const patch = rig.engine.updatePerson("cem", { handledBy: "human", heldBy: "Maria" });
+    await expect(patch).rejects.toMatchObject({ code: "CONCORD_OUTCOME_UNKNOWN" });
     for (let round = 0; round < 2; round++) {
       await rig.crashAndRestart();
       expect(await rig.engine.getPerson("cem")).toMatchObject({ handledBy: "human", heldBy: "Maria" });
       await rig.engine.flush();
     }
+  });
+
+  test("a handover is acknowledged only when the profile has it, also when it is repeated", async () => {
+    const pseudonym = rig.engine.pseudonymOf("eva");
+    await say("eva");
+    await rig.engine.runner.use(pseudonym, ({ partition }) =>
+      vi.spyOn(partition.fileStates, "saveProfile").mockRejectedValueOnce(new Error("The store is full")),
+    );
+    await expect(rig.engine.updatePerson("eva", { handledBy: "human" })).rejects.toThrow("Repeat");
+    await rig.engine.updatePerson("eva", { handledBy: "human" });
+    expect(await rig.engine.runner.use(pseudonym, ({ key }) => key?.savedProfile.handledBy)).toBe("human");
+  });
+
+  test("a handover with a reason starts a wait for someone who was answered or done", async () => {
+    const ask = () => rig.engine.updatePerson("finn", { handledBy: "human", reason: "requested" });
+    await say("finn");
+    await rig.engine.append("finn", [{ role: "assistant", sender: "Maria", text: "Text" }]);
+    expect((await rig.engine.updatePerson("finn", { handledBy: "human" })).waitingSince).toBeUndefined();
+    await rig.engine.updatePerson("finn", { done: true });
+    const { waitingSince } = await ask();
+    await say("finn", "assistant", "re_1_1_last_words");
+    await rig.engine.updatePerson("finn", { handledBy: "human", heldBy: "Maria" });
+    await rig.crashAndRestart();
+    expect((await rig.engine.people({ search: "finn", waiting: true })).items).toMatchObject([{ waitingSince }]);
+    const { id } = await say("finn", "assistant");
+    expect(await waitOf("finn")).toBeUndefined();
+    await rig.engine.delete("finn", id);
+    expect(await waitOf("finn")).toBe(waitingSince);
+    expect((await rig.engine.updatePerson("finn", { handledBy: "human", done: true })).waitingSince).toBeUndefined();
   });
 
   test("a person is named before their first message only with create", async () => {
@@ -161,7 +186,7 @@ describe("the events of handovers", () => {
     const take = async () => (await turns.next("desk", { waitMs: 20_000, attempts: 1 })).items[0]!;
     const { id, lease, ...turn } = await take();
     expect(turn).toMatchObject({ type: "person.handover", person: "ann", messages: [], handover: data });
-    expect(await turns.context("desk", { lease })).toEqual({ items: [] });
+    expect(await turns.context("desk", { lease })).toEqual({ items: [{ role: "user", text: "[no new message]" }] });
     await expect(turns.reply("desk", { lease, text: "Hello" })).rejects.toThrow("about a handover");
     await turns.fail("desk", { lease, problem: "The pager is down" });
     await expect.poll(async () => (await webhooks.failed("desk")).items).toMatchObject([{ data }]);

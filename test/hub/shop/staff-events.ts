@@ -73,6 +73,7 @@ export class Staff {
     const hold: Hold = { by, doneAt: patch.done === true ? changed : old.doneAt, told: [...old.told] };
     if (by === "human") {
       hold.heldBy = patch.heldBy ?? old.heldBy;
+      if (patch.done !== true) hold.askedAt = old.by === "human" ? old.askedAt : patch.reason && changed;
       hold.reason = old.by === "human" ? old.reason : (patch.reason ?? (patch.heldBy ? undefined : "requested"));
     }
     if (by !== old.by || hold.heldBy !== old.heldBy) {
@@ -122,8 +123,11 @@ export class Staff {
     }
     const needy = people.filter(({ handledBy, waitingSince }) => handledBy === "human" && waitingSince !== undefined);
     if (world.hasDamage || Object.keys(world.facts.holds).length === 0) return undefined;
-    const { body } = await this.#shop.call<{ total: number }>("GET /people?handledBy=human&waiting=true&total=true");
-    return body.total === needy.length ? undefined : new Violation("staff", "the count is wrong", String(body.total));
+    const { body } = await this.#shop.call<{ items: PersonInfo[] }>(
+      "GET /people?handledBy=human&waiting=true&limit=1000",
+    );
+    const { length } = body.items;
+    return length === needy.length ? undefined : new Violation("staff", "the count is wrong", String(length));
   }
 
   #receive({ path, headers, fields, body }: MockRequest): Violation | undefined {
@@ -148,7 +152,7 @@ export class Staff {
 }
 
 /** Returns whether a person must count as waiting, or undefined if the hub may decide. The newest message is first. */
-function mustWait(messages: readonly Message[], { by, doneAt }: Hold): boolean | undefined {
+function mustWait(messages: readonly Message[], { by, doneAt, askedAt }: Hold): boolean | undefined {
   const question = messages.find(({ direction, role }) => direction === "in" || (!direction && role === "user"));
   const position = question?.position ?? 0;
   const replies = messages.filter(
@@ -158,9 +162,12 @@ function mustWait(messages: readonly Message[], { by, doneAt }: Hold): boolean |
       !text?.startsWith(FALLBACK),
   );
   if (replies.some(({ status, changed }) => status === "failed" && changed > doneAt && doneAt > 0)) return undefined;
-  if (position <= doneAt) return false;
+  const isAsked =
+    askedAt !== undefined &&
+    !replies.some((each) => each.position > askedAt && each.status !== "failed" && each.sender !== undefined);
+  if (position <= doneAt) return isAsked ? undefined : false;
   const answers = replies.filter((each) => each.position > position && each.status !== "failed");
-  if (answers.some(({ sender }) => by === "bot" || sender !== undefined)) return false;
+  if (answers.some(({ sender }) => by === "bot" || sender !== undefined)) return isAsked ? undefined : false;
   return question?.text !== undefined && answers.every(({ id }) => id.startsWith("re_")) ? true : undefined;
 }
 
@@ -179,6 +186,9 @@ const change =
     site.killAfterMs = killAfterMs;
     const { ok, body } = await shop.call<PersonInfo>(`PATCH ${pathOf(person)}`, patch, { token: site.tokens.crm });
     if (ok) staff.apply(body, patch);
+    // The journal has taken the patch, and only then has the store been full.
+    else if (JSON.stringify(body).includes("did not confirm who handles"))
+      staff.apply((await shop.call<PersonInfo>(`GET ${pathOf(person)}`)).body, patch);
     return `${story} ${person} with ${JSON.stringify(patch)}${ok ? "" : ", which is refused"}`;
   };
 

@@ -88,6 +88,8 @@ export interface Consent {
 
 /** Who handles a history. */
 export interface Hold {
+  /** The last change before a handover with a reason, which starts a wait by itself. */
+  askedAt?: number | undefined;
   readonly by: "bot" | "human";
   heldBy?: string | undefined;
   reason?: string | undefined;
