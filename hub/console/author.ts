@@ -7,8 +7,8 @@ import { call } from "./api.ts";
 export const authorName = signal(stored("localStorage", "author") ?? "");
 effect(() => void store("localStorage", "author", authorName.value || undefined));
 
-/** Returns the `sender` of replies. The default is the user of the token. */
+/** Returns the `sender` of replies. The default is the user of the token, so it is empty until that is known. */
 export function useAuthor(): string {
   const { data } = useLoad((stop) => call<{ user?: string }>("GET", "v1/me", { signal: stop }), []);
-  return authorName.value.trim() || (data?.user ?? "Agent");
+  return authorName.value.trim() || (data === undefined ? "" : (data.user ?? "Agent"));
 }

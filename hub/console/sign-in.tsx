@@ -64,39 +64,35 @@ function rejection(error: ConcordError): string {
   return describeError(error.code === "CONCORD_OUTCOME_UNKNOWN" ? new ConcordError("CONCORD_UNREACHABLE") : error);
 }
 
-/** The token has a form of its own, so that a password manager sees one name and one password. */
+/** A user without a name pastes a token, so that a password manager sees one name and one password. */
 export function SignInForm(): VNode {
   const [name, setName] = useState("");
-  const [password, setPassword] = useState("");
-  const [token, setToken] = useState("");
+  const [secret, setSecret] = useState("");
   const [state, setState] = useState<ConcordError | "busy" | "idle">("idle");
-  const attempt = (work: () => Promise<void>) => (): void => {
+  const submit = (): void => {
     if (state === "busy") return;
     // This also removes the last error, so that a screen reader announces a repeated one.
     setState("busy");
-    work().catch((error: unknown) => setState(failureOf(error)));
+    const signingIn = name.trim() === "" ? signIn(secret.trim()) : signInWithPassword(name.trim(), secret);
+    signingIn.catch((error: unknown) => setState(failureOf(error)));
   };
   return (
     <>
       {!isSecureContext && <Note>This connection is not encrypted: others on the network can read what you send.</Note>}
       {typeof state === "object" && <Note tone="bad">{rejection(state)}</Note>}
-      <Form onSubmit={attempt(() => signInWithPassword(name.trim(), password))}>
-        <Field label="Name" name="username" autocomplete="username" value={name} onInput={setName} required autofocus />
+      <Form onSubmit={submit}>
+        <Field label="Name" name="username" autocomplete="username" value={name} onInput={setName} autofocus />
         <Field
-          label="Password"
+          label="Password or token"
+          hint="With a token, leave the name empty."
           type="password"
           name="password"
           autocomplete="current-password"
-          value={password}
-          onInput={setPassword}
+          value={secret}
+          onInput={setSecret}
           required
         />
         <button class="primary" aria-disabled={state === "busy"} children="Sign in" />
-      </Form>
-      <p class="or">or</p>
-      <Form onSubmit={attempt(() => signIn(token.trim()))}>
-        <Field label="Token" type="password" autocomplete="one-time-code" value={token} onInput={setToken} required />
-        <button aria-disabled={state === "busy"}>Sign in with token</button>
         <p class="muted small">Root's token is in the hub's data directory. With the default directory, run:</p>
         <Command text={PRINT_ROOT_TOKEN} />
       </Form>

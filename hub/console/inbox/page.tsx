@@ -74,7 +74,7 @@ function Person({ name, me }: { name: string; me: string }): VNode {
         </div>
         {person && (
           <div class="row actions">
-            {person.heldBy !== me && (
+            {me !== "" && person.heldBy !== me && (
               <button onClick={() => change({ handledBy: "human", heldBy: me })} children="Take over" />
             )}
             {isHuman && <button onClick={() => change({ handledBy: "bot" })} children="Hand back" />}

@@ -21,7 +21,7 @@ type Send = (content: object, files: readonly File[]) => Promise<boolean>;
 
 /** After a lost response, `send` repeats the message with the same id and uploads, so that it is sent only once. */
 export function useSend({ person, conversation, account, to }: Target): { saving: Saving; sender: string; send: Send } {
-  const [saving, sender] = [useSave(), useAuthor()];
+  const [saving, sender] = [useSave(), useAuthor() || "Agent"];
   const uploads = useMemo(() => new WeakMap<File, FileInfo>(), []);
   const send: Send = async (content, chosen) => {
     const { state } = await saving.run(async (id) => {

@@ -24,8 +24,6 @@ test("hub: an agent signs in, keeps a draft when the session ends, and signs out
   await type(page, { ...ann, password: "wrong" });
   await sees(page.getByRole("alert"), "name or password is incorrect");
   const hints = await page
-    .locator("form")
-    .first()
     .locator("input")
     .evaluateAll((inputs) => inputs.map((input) => input.getAttribute("autocomplete")));
   expect(hints).toEqual(["username", "current-password"]);
@@ -51,6 +49,6 @@ test("hub: an agent signs in, keeps a draft when the session ends, and signs out
   const second = await profile.tab(hub.url, "#/conversations");
   await button(second, "Preferences").click();
   await button(second, "Sign out").click();
-  await field(page, "Password").waitFor({ timeout: WAIT_MS });
+  await field(page, "Password or token").waitFor({ timeout: WAIT_MS });
   expect((await hub.call(token, "GET /v1/me")).status).toBe(401);
 });

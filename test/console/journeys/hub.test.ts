@@ -35,7 +35,7 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   profile.context.on("request", (request) => urls.push(request.url()));
   const page = await profile.context.newPage();
   await page.goto(`${url}/`);
-  await field(page, "Token").fill("cnc_wrong");
+  await field(page, "Password or token").fill("cnc_wrong");
   await page.keyboard.press("Enter");
   await sees(page.getByRole("alert"), "The token is invalid");
   await signInToHub(page, await run(page));
@@ -59,7 +59,7 @@ test("hub: a new user signs in behind a path prefix, chats with the keyboard, an
   await second.goto(`${url}/console`);
   await button(second, "Preferences").click();
   await button(second, "Sign out").click();
-  await field(page, "Token").waitFor();
+  await field(page, "Password or token").waitFor();
   expect(urls.filter((each) => each.includes(hub.token) || !each.startsWith(`${url}/`))).toEqual([]);
 });
 

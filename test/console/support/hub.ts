@@ -12,9 +12,9 @@ export const button = (within: Page | Locator, name: string): Locator =>
 export const field = (page: Page, name: string): Locator => page.getByLabel(name, { exact: true });
 
 export async function signInToHub(page: Page, token: string): Promise<void> {
-  await field(page, "Token").fill(token);
+  await field(page, "Password or token").fill(token);
   await page.keyboard.press("Enter");
-  await field(page, "Token").waitFor({ state: "detached" });
+  await field(page, "Password or token").waitFor({ state: "detached" });
 }
 
 /** Starts a hub with short retry times, and a server that acts as both a channel and an application. */
