@@ -17,7 +17,7 @@ async function outcomeOf(stream: AsyncIterable<unknown> | Iterable<unknown>, mus
   }
 }
 
-const BROKEN = /^retried: .*before the end of its answer/;
+const BROKEN = /^retried: .*aborted or has failed/;
 const FILTERED = /^final: .*refused or filtered/;
 const AFTER_TOOL = /^final: .*stopWhen/;
 const tools = { refund: tool({ inputSchema: jsonSchema({ type: "object" }), execute: () => "ok" }) };

@@ -8,14 +8,11 @@ const BROKEN = /^(error|interrupted|unknown|steered)$|deadline/i;
 /** The AI SDK waits two seconds before it repeats a step. A shorter delay may be the reader's own. */
 const RESTART_MS = 1000;
 
-const BROKEN_OFF = "The model's stream was aborted or has failed before the end of its answer";
-const UNKNOWN =
-  "The stream has neither strings nor the chunks of the AI SDK, LangChain or OpenAI's SDK. Pass a stream of its text";
-const WITHHELD = "The model's provider has refused or filtered the answer, so it was not sent. Let a human answer";
-const CUT = "The model's answer was cut off at its limit of tokens. Raise the limit, or ask for shorter answers";
-const AFTER_TOOL =
-  "The model's stream ended with a tool call, and no answer followed. Let the model continue after its tools: in the " +
-  "AI SDK, set or raise stopWhen, as in stopWhen: isStepCount(5)";
+const BROKEN_OFF = "The model's stream was aborted or has failed";
+const UNKNOWN = "The stream is not from the AI SDK, LangChain or OpenAI's SDK. Pass a stream of its text";
+const WITHHELD = "The model's answer was refused or filtered. Let a human answer";
+const CUT = "The model's answer was cut off at its limit of tokens. Raise the limit";
+const AFTER_TOOL = "The model's stream ended with a tool call. In the AI SDK, set or raise stopWhen";
 
 export interface AnswerHooks {
   /** Whether an answer fails if it has reached the limit of tokens, or has ended with a tool call. */
@@ -86,7 +83,7 @@ export class Answer {
     if (flaw !== undefined && (this.#hooks.mustBeWhole || (endsInTool && this.text === ""))) throw this.#final(flaw);
     if (this.text === "")
       throw invalidArgument(flaw ?? "The model's stream ended without text. Check the model's settings");
-    if (flaw !== undefined) this.flaw = invalidArgument(`${flaw}. The text was sent, because wholeAnswers is off`);
+    if (flaw !== undefined) this.flaw = invalidArgument(`${flaw}. It was sent, because wholeAnswers is off`);
   }
 
   /**

@@ -3,7 +3,7 @@ import { ConcordError, invalidArgument } from "../../common/errors.ts";
 import { pause } from "../../common/timers.ts";
 import type { EndpointRequest } from "../delivery/schema.ts";
 import type { LeasedTurn, NextRequest } from "../delivery/turn-schema.ts";
-import { NEXT_DEFAULTS, TURN_LIMITS, TURN_RULES } from "../delivery/turn-limits.ts";
+import { NEXT_DEFAULTS, TURN_BATCH, TURN_RULES } from "../delivery/turn-limits.ts";
 import { onAbort } from "../history/client/remote-attempt.ts";
 import { pauseMs } from "../history/client/remote-connection.ts";
 import type { Hub } from "./hub.ts";
@@ -105,7 +105,7 @@ class Worker {
   async #takeTurns(signal: AbortSignal): Promise<void> {
     const isStopped = (): boolean => signal.aborted;
     for (let failures = 0; !isStopped();) {
-      const limit = Math.min(this.#concurrency - this.#running.size, TURN_LIMITS.batch);
+      const limit = Math.min(this.#concurrency - this.#running.size, TURN_BATCH);
       if (limit <= 0) await this.#changed();
       else
         try {
@@ -188,7 +188,7 @@ class Worker {
 
   /** Confirms a turn together with those that finish shortly after it. */
   #confirm(lease: string): void {
-    if (this.#finished.length === TURN_LIMITS.batch) this.#finished = [];
+    if (this.#finished.length === TURN_BATCH) this.#finished = [];
     const leases = this.#finished;
     if (leases.push(lease) > 1) return;
     const send = (): Promise<unknown> => {
@@ -205,7 +205,7 @@ class Worker {
       this.#extending = undefined;
     }
     while (attempts.length > 0) {
-      const batch = attempts.splice(0, TURN_LIMITS.batch);
+      const batch = attempts.splice(0, TURN_BATCH);
       const leases = batch.map(({ turn }) => turn.lease);
       const lost = new Set((await this.#hub.extend(this.#name, { leases }).catch(ignore))?.lost);
       for (const attempt of batch)

@@ -12,9 +12,10 @@ export const NEXT_DEFAULTS = {
 /** The names of `TurnRules`. */
 export const TURN_RULES = ["groups", "silenceMs", "loopLimit", "outageMs", "fallbackText", "handOver"] as const;
 
+/** The most turns in one response, and the most leases in one request. */
+export const TURN_BATCH = 500;
+
 export const TURN_LIMITS = {
-  /** The turns in one response, and the leases in one request. */
-  batch: 500,
   messages: 100,
   /** The replies in one turn. */
   replies: 100,

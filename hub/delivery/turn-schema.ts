@@ -12,7 +12,7 @@ import {
   text,
 } from "../history/model/schema.ts";
 import { SendRequest } from "./schema.ts";
-import { NEXT_DEFAULTS, TURN_LIMITS } from "./turn-limits.ts";
+import { NEXT_DEFAULTS, TURN_BATCH, TURN_LIMITS } from "./turn-limits.ts";
 
 // The JSON of pulled endpoints.
 
@@ -48,7 +48,7 @@ export type TurnRules = Static<typeof TurnRules>;
 
 export const NextRequest = Type.Object(
   {
-    limit: setting("limit", 1, TURN_LIMITS.batch, "The most turns to take."),
+    limit: setting("limit", 1, TURN_BATCH, "The most turns to take."),
     waitMs: setting("waitMs", 0, 50_000, "How long to wait for a turn."),
     quietMs: setting("quietMs", 0, 60_000, "A turn starts when the person has written nothing for this long."),
     leaseMs: setting("leaseMs", 1000, 3_600_000, "A turn is retried if it is not extended for this long."),
@@ -82,7 +82,7 @@ export type TurnPage = Static<typeof TurnPage>;
 
 export const LeasesRequest = Type.Object(
   {
-    leases: Type.Array(lease, { maxItems: TURN_LIMITS.batch }),
+    leases: Type.Array(lease, { maxItems: TURN_BATCH }),
     final: optional(
       Type.Boolean({ description: "With `extend`: these turns are never retried, even after a restart." }),
     ),

@@ -21,7 +21,7 @@ import type { SendOptions } from "../send/outbox.ts";
 import { storableText } from "../storable.ts";
 import { DELIVERIES } from "../telemetry.ts";
 import { OTHER_HUBS_MS } from "../times.ts";
-import { NEXT_DEFAULTS, TURN_LIMITS, TURN_RULES } from "../turn-limits.ts";
+import { NEXT_DEFAULTS, TURN_BATCH, TURN_LIMITS, TURN_RULES } from "../turn-limits.ts";
 import * as schema from "../turn-schema.ts";
 import type { Endpoint, Endpoints } from "../webhooks/endpoints.ts";
 import type { PulledStep, Webhooks } from "../webhooks/webhooks.ts";
@@ -183,7 +183,7 @@ export class Turns implements PulledStep {
     for (const owed of [...this.#owed.values()]) await this.#handOver(owed);
     for (const [name, leases] of this.#leases) {
       const { rules } = this.#endpoints.find(name) ?? {};
-      if (rules !== undefined) await leases.expire({ ...NEXT_DEFAULTS, limit: TURN_LIMITS.batch, ...rules });
+      if (rules !== undefined) await leases.expire({ ...NEXT_DEFAULTS, limit: TURN_BATCH, ...rules });
     }
   }
 

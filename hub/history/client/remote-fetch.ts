@@ -1,5 +1,5 @@
 import { ConcordError, invalidArgument, isErrorCode } from "../../../common/errors.ts";
-import { LIMITS } from "../model/limits.ts";
+import { CLIENT_LIMITS } from "../model/client-limits.ts";
 import { type Attempt, checkedChunk, chunksIn, type Content, type Transport } from "./remote-attempt.ts";
 import { type ConnectOptions, hubUrl, RemoteConnection, TIMEOUT_MS } from "./remote-connection.ts";
 import { checkedToken } from "./remote-tokens.ts";
@@ -99,7 +99,7 @@ async function openSocket(url: URL, attempt: Attempt): Promise<AsyncIterable<str
     state.queue.push(data);
     state.queuedLength += data.length + 1;
     // A WebSocket cannot be paused. A slow reader finishes what it has, and then resumes with a new one.
-    if (state.queuedLength > LIMITS.pageBytes) close();
+    if (state.queuedLength > CLIENT_LIMITS.pageBytes) close();
     wake();
   };
   await changed();

@@ -1,6 +1,6 @@
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
 import { DECODED } from "./decoded.ts";
-import { LIMITS } from "./limits.ts";
+import { CLIENT_LIMITS } from "./client-limits.ts";
 
 // The checks of input that need no schema. They run in browsers too.
 
@@ -12,8 +12,8 @@ export const tooLarge = (message: string): ConcordError => new ConcordError("CON
 export function checkedName(what: string, name: unknown): string {
   if (typeof name !== "string" || name === "")
     throw invalidArgument(`${what} is ${name === "" ? "empty" : typeof name}, expected a non-empty string`);
-  if (name.length > LIMITS.nameBytes / 3 && utf8Length(name) > LIMITS.nameBytes)
-    throw invalidArgument(`${what} has ${utf8Length(name)} bytes, expected at most ${LIMITS.nameBytes}`);
+  if (name.length > CLIENT_LIMITS.nameBytes / 3 && utf8Length(name) > CLIENT_LIMITS.nameBytes)
+    throw invalidArgument(`${what} has ${utf8Length(name)} bytes, expected at most ${CLIENT_LIMITS.nameBytes}`);
   if (/[\p{Cc}\p{Cs}]/u.test(name))
     throw invalidArgument(`${what} contains a control character or half a surrogate pair, expected printable text`);
   return name;
@@ -40,16 +40,16 @@ export class JsonCopier {
   #value(value: unknown): unknown {
     if (typeof value === "object" && value !== null && DECODED.has(value)) return value;
     this.#bytes += 2 + (typeof value === "string" ? this.#bytesOf(value) : 0);
-    if (this.#bytes > LIMITS.requestBytes)
-      throw tooLarge(`The request has more than ${LIMITS.requestBytes} bytes. Split it`);
+    if (this.#bytes > CLIENT_LIMITS.requestBytes)
+      throw tooLarge(`The request has more than ${CLIENT_LIMITS.requestBytes} bytes. Split it`);
     if (typeof value === "string" && !value.isWellFormed())
       throw this.#invalidArgument(
         "contains half a surrogate pair. Split text between characters, or use toWellFormed()",
       );
     if (value === null || typeof value === "string" || typeof value === "boolean" || Number.isFinite(value))
       return value;
-    if (this.#path.length > LIMITS.jsonDepth)
-      throw this.#invalidArgument(`is nested more than ${LIMITS.jsonDepth} levels`);
+    if (this.#path.length > CLIENT_LIMITS.jsonDepth)
+      throw this.#invalidArgument(`is nested more than ${CLIENT_LIMITS.jsonDepth} levels`);
     if (Array.isArray(value)) return [...(value as unknown[])].map((item, at) => this.#part(at, item));
     if (value instanceof URL || (value instanceof Date && !Number.isNaN(value.getTime()))) return value.toJSON();
     const kind = typeof value === "number" ? value : Object.prototype.toString.call(value).slice("[object ".length, -1);
