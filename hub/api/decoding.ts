@@ -1,5 +1,5 @@
 import { type ConcordError, invalidArgument } from "../../common/errors.ts";
-import { DECODED } from "../history/model/decoded.ts";
+import { DECODED } from "../history/model/plain-input.ts";
 import { tooLarge } from "../history/model/input.ts";
 import { LIMITS } from "../history/model/limits.ts";
 import { MEMORY_BYTES } from "../load/memory.ts";

@@ -31,27 +31,34 @@ const SIGNATURE_HEADERS = {
   "webhook-signature": "`v1,` and the HMAC-SHA256 of `id.timestamp.body` in base64, as in Standard Webhooks.",
 };
 
-/** The request that the hub makes to an endpoint with a `url`. */
-const WEBHOOKS = {
-  event: {
-    post: {
-      operationId: "event",
-      summary: "Delivers an event to an endpoint. Each person's events arrive in order, at least once",
-      parameters: Object.entries(SIGNATURE_HEADERS).map(([name, description]) => ({
-        name,
-        in: "header",
-        required: true,
-        description,
-        schema: STRING,
-      })),
-      requestBody: { required: true, content: { [JSON_TYPE]: { schema: delivery.EndpointEvent } } },
-      responses: {
-        "2XX": { description: "The event is delivered" },
-        410: { description: "Pauses the endpoint, if it is the response for several people in a row" },
-        default: { description: "The event is retried with backoff" },
-      },
+/** Describes a request that the hub makes to an endpoint with a `url`. */
+const webhookOf = (operationId: string, summary: string, schema: TSchema): object => ({
+  post: {
+    operationId,
+    summary,
+    parameters: Object.entries(SIGNATURE_HEADERS).map(([name, description]) => ({
+      name,
+      in: "header",
+      required: true,
+      description,
+      schema: STRING,
+    })),
+    requestBody: { required: true, content: { [JSON_TYPE]: { schema } } },
+    responses: {
+      "2XX": { description: "The event is delivered" },
+      410: { description: "Pauses the endpoint, if it is the response for several people in a row" },
+      default: { description: "The event is retried with backoff" },
     },
   },
+});
+
+const WEBHOOKS = {
+  event: webhookOf(
+    "event",
+    "Delivers an event to an endpoint. Each person's events arrive in order, at least once",
+    history.MessageEvent,
+  ),
+  handover: webhookOf("handover", "Delivers a handover to an endpoint that names its type", history.HandoverEvent),
 };
 
 const { pageOf, Message } = history;

@@ -95,7 +95,7 @@ QUERIES = {"upload": {"name": "map.png"}}
 BODIES = {
     "append": MESSAGE,
     "send": {**RECIPIENT, **MESSAGE},
-    "checkMessages": {"messages": [{**RECIPIENT, **MESSAGE}]},
+    "checkMessages": {**RECIPIENT, **MESSAGE},
     "typing": RECIPIENT,
     "update": {"metadata": {}},
     "sql": {"sql": "select * from messages"},
@@ -121,6 +121,9 @@ def confine(case: Case) -> None:
         hooks.pin(body, "target", os.path.join(os.environ["CONTRACT_FOLDER"], new_name()))
     elif operation == "putEndpoint":
         hooks.pin(body, "url", MOCK_URL)
+    elif operation == "followAll" and hooks.is_valid(case, "query") and "types" in case.query:
+        # The stream must get the event that `start_of` causes.
+        case.query["types"] = "message.stored"
     elif operation == "next":
         shorten_waits(case)
     elif operation == "putAccount" and isinstance(body, dict) and body.get("type"):

@@ -272,11 +272,11 @@ test("a dry run changes nothing, and counts what the send then does", async () =
     "4915120000055",
     "4915120000056",
   ];
-  const [open, out, erased, mexican, known, stranger] = numbers as [string, string, string, string, string, string];
+  const [open, out, erased, mexican, known, unknown] = numbers as [string, string, string, string, string, string];
   for (const number of [open, out, known]) await receive(meta.message(number, "Hi"));
   for (const number of [out, erased, mexican]) await stopOffers(number);
   await hub.engine.erase(`whatsapp:${erased}`);
-  meta.closedWindows.add(stranger);
+  meta.closedWindows.add(unknown);
   const send = (some: string[], ...flags: string[]) =>
     call(
       "send",
@@ -293,7 +293,7 @@ test("a dry run changes nothing, and counts what the send then does", async () =
     "To be sent: 1, opted out: 3, outside the reply window: 1, already in the campaign: 1\nTime: now",
   );
   expect(err).toContain("Line 3: The person has opted out");
-  expect(await hub.engine.keyOf(hub.engine.pseudonymOf(`whatsapp:${stranger}`))).toBeUndefined();
+  expect(await hub.engine.keyOf(hub.engine.pseudonymOf(`whatsapp:${unknown}`))).toBeUndefined();
   expect((await send([out, erased], "--dry-run")).status).toBe(1);
   const later = new Date(Date.now() + 2 * 86_400_000).toISOString();
   const scheduled = await send([open], "--dry-run", `--at=${later}`, "-ojson");

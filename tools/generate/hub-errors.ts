@@ -16,6 +16,8 @@ export const HUB_ERROR_GROUPS: readonly (readonly [title: string, codes: Meaning
         "would reject the message. The error names the cause.",
       CONCORD_CREDENTIALS_MISSING: "The request has no token.",
       CONCORD_TOKEN_INVALID: "The token is unknown, expired or revoked, or a hook has a wrong signature.",
+      CONCORD_LOGIN_FAILED: "The name or the password of an agent is wrong.",
+      CONCORD_TOO_MANY_LOGINS: "Too many sign-ins are waiting. Try again later.",
       CONCORD_PERMISSION_DENIED:
         "The caller lacks [a permission](../hub/security.md#permissions), the web page is not in `--allow-origins`, or " +
         "Meta's challenge has a wrong `verifyToken`.",
@@ -70,6 +72,7 @@ export const HUB_ERROR_GROUPS: readonly (readonly [title: string, codes: Meaning
       CONCORD_CONFIGURATION_INVALID:
         "A setting or the configuration file is invalid, or the store, folder, key file and journal do not belong together.",
       CONCORD_USAGE: "The command line is invalid, or `concord hub migrate` found the hub still running.",
+      CONCORD_USER_EXISTS: "`concord hub agent add` found a user with that name.",
       CONCORD_DATA_DIR_LOCKED: "Another hub or `History.open` is using the data directory or the history.",
       CONCORD_RESTORE_UNFINISHED: "A restore to the data directory was interrupted. Run `concord hub restore` again.",
       CONCORD_DATA_NEWER: "A newer version wrote the data. Start that version, or a later one.",

@@ -1,8 +1,13 @@
 import { ConcordError, invalidArgument } from "../../../common/errors.ts";
-import { DECODED } from "./decoded.ts";
 import { CLIENT_LIMITS } from "./client-limits.ts";
 
 // The checks of input that need no schema. They run in browsers too.
+
+/**
+ * The parts of requests that the API has decoded. They are plain JSON within the limits of size and nesting, and no
+ * other code has them, so validation need not copy them.
+ */
+export const DECODED = new WeakSet<object>();
 
 const utf8Length = (text: string): number => new TextEncoder().encode(text).length;
 

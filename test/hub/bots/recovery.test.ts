@@ -191,7 +191,7 @@ test("a worker at one hub answers the people of all hubs, also through a handove
       (async function* () {
         yield "Re: ";
         if (turn.text === "two") await moved.promise;
-        yield content as string;
+        yield content;
       })(),
     );
   });

@@ -10,7 +10,7 @@ import { started } from "../../support/hub/delivery.ts";
 import { MockWhatsApp } from "../channels/whatsapp-mock.ts";
 import { Shop } from "./shop.ts";
 
-// What a model reads of messages that are more than a text.
+// These tests check how a model reads messages that are more than a text.
 
 const GROUP = "-1001";
 const BOB = { id: 8002, is_bot: false, first_name: "Bob" };
