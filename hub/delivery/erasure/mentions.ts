@@ -13,9 +13,10 @@ export interface Wanted {
   readonly name: string;
   /** The pseudonyms of their other addresses, which are not stored in any other form. */
   readonly aliases: readonly string[];
-  /** See `Removed`. A hub of an older release passes neither. */
+  /** See `Removed`. A hub of an older release passes none of these three. */
   readonly extent?: Extent;
   readonly otherwise?: number;
+  readonly measuredMs?: number | undefined;
   /** The time for which each address was theirs, by its pseudonym. */
   readonly spans?: Spans | undefined;
   /** See `Removal`. */
@@ -25,8 +26,8 @@ export interface Wanted {
 export const extentKeyOf = ({ id }: Pick<PersonKey, "id">): string => id.slice(0, 12);
 
 /** Returns the last position in a history that was written before the erasure. */
-export const lastErasedIn = (key: PersonKey, { extent, otherwise = Infinity }: Wanted): number =>
-  extent?.[extentKeyOf(key)] ?? otherwise;
+export const lastErasedIn = (key: PersonKey, { extent, otherwise = Infinity, measuredMs = Infinity }: Wanted): number =>
+  extent?.[extentKeyOf(key)] ?? (key.createdMs > measuredMs ? 0 : otherwise);
 
 /** Matches the strings of JSON, also when it is quoted inside other JSON. */
 const QUOTED = /(?<=")[^"\\]{1,256}(?=\\*")/g;

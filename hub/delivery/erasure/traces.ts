@@ -73,7 +73,7 @@ export class Traces implements Dependents {
   async forget(removed: Removed): Promise<Forgotten | undefined> {
     const { engine, resolver } = this.#context;
     const { name = this.#channelBehind(removed.channel), personId, isExpired, mentionedIn = [] } = removed;
-    const { addresses, extent, otherwise, hasIds } = removed;
+    const { addresses, extent, otherwise, measuredMs, hasIds } = removed;
     if (personId !== undefined) {
       await this.#dropTasks(engine.pseudonymOf(name), personId);
       // The retention removes nobody who has a waiting message, and a hub of 0.2.0 has no parked ones.
@@ -86,7 +86,8 @@ export class Traces implements Dependents {
     if (isExpired || channelOf(name) === "") return undefined;
     const own = personId === undefined ? {} : await resolver.aliases.of(personId);
     const spans = await resolver.spansOf(name, own, addresses);
-    const wanted = { name, aliases: [...Object.keys(own), ...addresses], spans, extent, otherwise, hasIds };
+    const aliases = [...Object.keys(own), ...addresses];
+    const wanted = { name, aliases, spans, extent, otherwise, measuredMs, hasIds };
     // After a repair, the waiting events are those of whoever has the name now.
     const events: string[] = [];
     if (otherwise > 0)

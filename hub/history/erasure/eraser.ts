@@ -294,6 +294,7 @@ function removedBy(erasure: Erasure): Omit<Removed, "name"> {
     hasIds: removal.hasIds,
     extent: Object.fromEntries(extent),
     otherwise: damaged === undefined ? floor : 0,
+    measuredMs: removal.extent === undefined ? undefined : removal.timeMs,
   };
 }
 

@@ -66,6 +66,8 @@ export interface Removed {
   readonly extent: Extent;
   /** The last change number to erase in a history that `extent` lacks. It is 0 when only repaired files are left. */
   readonly otherwise: number;
+  /** The time at which `extent` was measured. The erasure does not cover a history that began later. */
+  readonly measuredMs: number | undefined;
   /** The id of their history. Undefined if they had none, like someone who has written only in a group chat. */
   readonly personId: string | undefined;
   /** The retention has removed them, so what other histories have about them expires in its own time. */

@@ -32,6 +32,11 @@ test("a damaged history uses no attempt of a bot", () => {
   return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 0 })));
 });
 
+test("an erasure that a full store has delayed leaves a later group chat alone", () => {
+  const events = ["write", "full store", "erase", "free space", "write in a group", "retention"];
+  return expectPromisesKept(events.map((event) => ({ event, human: "ann", channel: "sms", choice: 0 })));
+});
+
 test("shrinking keeps only the steps that break the same rule", async () => {
   const steps = stepsOf(1);
   const [first, second, other] = [steps[3]!, steps[20]!, steps[30]!];
