@@ -26,7 +26,6 @@ export type {
   TurnContext,
   TurnPage,
 } from "../delivery/turn-schema.ts";
-export { describeMessage, type DescribeOptions } from "../history/client/describe.ts";
 export type { SqlAllOptions } from "../history/client/methods.ts";
 export type { ConnectOptions } from "../history/client/remote-connection.ts";
 export type { RemoteFollowOptions as FollowOptions } from "../history/client/remote-events.ts";

@@ -75,7 +75,7 @@ export class Mentions {
     return text !== undefined && (this.#addresses.has(text) || (this.#aliases.size > 0 && this.#isAlias.memo(text)));
   }
 
-  /** A member with another id than the person's is a stranger, even at the same number. */
+  /** A member with another id than the person's is someone else, even at the same number. */
   isAuthorOf({ sender, senderId }: Pick<MessageReceived, "sender" | "senderId">): boolean {
     return this.isAddress(senderId) || (this.isAddress(sender) && !(senderId !== undefined && this.#wanted.hasIds));
   }

@@ -1,4 +1,3 @@
-import { createParser, type EventSourceMessage } from "eventsource-parser";
 import { ConcordError } from "../../../common/errors.ts";
 import { problemError } from "../../../common/rejections.ts";
 import type { Following, FollowOptions } from "../model/backend.ts";
@@ -111,14 +110,19 @@ export function followRemote(
   return { started, [Symbol.asyncIterator]: () => iterator };
 }
 
+/** The hub writes each event's data as one line. A parser for any event stream would add a kilobyte to every page. */
 async function* eventsInStream(response: RemoteResponse): AsyncGenerator<HistoryEvent> {
-  const received: EventSourceMessage[] = [];
-  const parser = createParser({ onEvent: (message) => received.push(message) });
   const decoder = new TextDecoder();
+  let [unfinished, isProblem] = ["", false];
   for await (const chunk of response.chunks(SILENT_STREAM_MS)) {
-    parser.feed(decoder.decode(chunk, { stream: true }));
-    for (const { event, data } of received.splice(0)) {
-      if (event === "problem") throw problemError(200, data, "") ?? new ConcordError("CONCORD_INTERNAL");
+    const [first = "", ...others] = decoder.decode(chunk, { stream: true }).split("\n");
+    const lines = [unfinished + first, ...others];
+    unfinished = lines.pop() ?? "";
+    for (const line of lines) {
+      isProblem ||= /^event: ?problem\s*$/.test(line);
+      if (!line.startsWith("data:")) continue;
+      const data = line.slice("data:".length);
+      if (isProblem) throw problemError(200, data, "") ?? new ConcordError("CONCORD_INTERNAL");
       yield JSON.parse(data) as HistoryEvent;
     }
   }
