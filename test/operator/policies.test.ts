@@ -58,11 +58,13 @@ describe("the operator under a namespace's policies", () => {
     await shows(JOBS, "b-delete", '"limits":{"memory":"1Gi"}');
   });
 
-  test("a Job that the API server rejects is reported, and created once that ends", async () => {
+  test("a Job that the API server rejects is reported, and created once the cluster meets the policy", async () => {
     fake.createCluster("demo", { replicas: 1 });
     await fake.ready();
     const denial = { type: "answer", status: 403, message: "the label team is required" } as const;
-    fake.server.faults = ({ method, path }) => (method === "POST" && path.endsWith("/jobs") ? denial : undefined);
+    // The policy stays in force, because a request without the label can still arrive after the cluster has changed.
+    fake.server.faults = ({ method, path }, body) =>
+      method === "POST" && path.endsWith("/jobs") && !body.includes('"team":') ? denial : undefined;
     fake.createCustom("ConcordBackup", "b", { spec: BACKUP });
     const confirmClusterID = fake.members.clusters[0]!.id;
     fake.createOperation("back", { restore: { destination: DESTINATION, path: "1.snapshot", confirmClusterID } });
@@ -70,7 +72,6 @@ describe("the operator under a namespace's policies", () => {
     await fake.until("the operation to report it", () => fake.outcomeOf("back") === "Unknown JobRefused");
     expect(fake.isReady("demo")).toBe(true);
 
-    fake.server.faults = () => undefined;
     fake.kubelet.holdsJob = () => true;
     fake.patchCluster("demo", { spec: { backupPods: { labels: { team: "shop" } } } });
     await fake.until("the operation to run", () => fake.outcomeOf("back") === "Unknown Running");

@@ -46,7 +46,7 @@ interface Watcher {
 export class FakeApiServer {
   readonly storage = new Storage();
   readonly requests: SeenRequest[] = [];
-  faults: (request: SeenRequest) => Fault | undefined = () => undefined;
+  faults: (request: SeenRequest, body: string) => Fault | undefined = () => undefined;
   /** Called after a request that changed something. Returning true breaks the connection before the response. */
   breakAfterEffect: (request: SeenRequest) => boolean = () => false;
   readonly #server: http.Server;
@@ -151,7 +151,7 @@ export class FakeApiServer {
     const watch = url.searchParams.get("watch") === "true";
     const seen = { number: this.requests.length + 1, method, path: url.pathname, write: method !== "GET", watch };
     this.requests.push(seen);
-    const fault = this.faults(seen);
+    const fault = this.faults(seen, text);
     if (fault?.type === "silence") return;
     if (fault?.type === "reset" && fault.when === "before") {
       request.socket.destroy();
