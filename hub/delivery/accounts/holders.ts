@@ -140,15 +140,32 @@ export function consequencesOf(owner: Holder, others: readonly Holder[], sightin
   }
 
   periods.set(owner, own);
+  const proven = [owner, ...[...same].filter((each) => links.get(each) === true)];
+  const kept = proven.flatMap((holder) => numbersIn(periods.get(holder) ?? []).map((period) => ({ holder, period })));
+  for (const holder of [owner, ...same]) {
+    const takers = kept.filter((each) => each.holder !== holder).map(({ period }) => period);
+    periods.set(holder, regained(periods.get(holder) ?? [], takers));
+  }
   const all = [owner, ...same].map((holder) => ({ holder, before: periods.get(holder) ?? [] }));
   for (const { holder } of all)
     for (const { holder: source, before } of all.filter((each) => each.holder !== holder)) {
-      const isProven = [holder, source].every((each) => each === owner || links.get(each) === true);
+      const isProven = proven.includes(holder) && proven.includes(source);
       const ahead = before.filter((each) => untilOf(before, each) > timeMs && (isProven || !each.isStable));
       for (const each of ahead) periods.set(holder, followed(periods.get(holder) ?? [], each, timeMs));
     }
   return { periods, links };
 }
+
+/** Gives a history back the numbers that it has lost to these periods, which have turned out to be its own person's. */
+const regained = (periods: readonly Period[], takers: readonly Period[]): readonly Period[] =>
+  periods.map((period) => {
+    const { takenMs, ...rest } = period;
+    const taker = takers.find(
+      ({ sinceMs, addresses }) => sinceMs === takenMs && addresses.some((each) => period.addresses.includes(each)),
+    );
+    if (taker === undefined) return period;
+    return taker.takenMs === undefined ? rest : { ...rest, takenMs: taker.takenMs };
+  });
 
 /** Adds a period of another history of the same person, from `timeMs` on. It adds no further form of a number. */
 function followed(periods: readonly Period[], period: Period, timeMs: number): readonly Period[] {
