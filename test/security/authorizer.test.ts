@@ -126,13 +126,13 @@ describe("tokens", () => {
       expect(await get(bearing(token))).toBe("CONCORD_TOKEN_INVALID");
   });
 
-  test("a login survives one restart of its member, but not two", async () => {
+  test("a login survives several restarts of its member", async () => {
     const { leader, login, get } = await cluster();
     const old = await login();
-    for (const code of ["ok", "CONCORD_TOKEN_INVALID"]) {
+    for (let restarts = 0; restarts < 3; restarts += 1) {
       const restarted = servicesOf(leader);
       await login(restarted);
-      expect(await get(old, restarted)).toBe(code);
+      expect(await get(old, restarted)).toBe("ok");
     }
   });
 

@@ -37,6 +37,7 @@ import { IN_VALUES_MAX, LEVELS_MAX, TESTS_MAX, WHERE_BYTES_MAX } from "../../nod
 import { CORE_DEFAULTS } from "../../node/raft/config.ts";
 import { ALL_TENANTS_INDEXES_MAX, INDEXES_MAX, TENANT_INDEXES_MAX } from "../../node/runtime/queries/indexes.ts";
 import { SORTED_ROWS_MAX } from "../../node/runtime/queries/requests.ts";
+import { EARLIER_KEYS_MAX } from "../../node/service/access/login-keys.ts";
 import { LOGIN_LIMITS } from "../../node/service/access/password-checks.ts";
 import { TRANSPORT_LIMITS } from "../../node/transport/tcp/limits.ts";
 
@@ -382,6 +383,12 @@ export const LIMIT_GROUPS: readonly LimitGroup[] = [
         bound: `${ACCESS_LIMITS.objects.user}, ${ACCESS_LIMITS.objects.role} and ${ACCESS_LIMITS.objects.token}, in total ${ACCESS_LIMITS.bytes / MIB} MiB`,
         beyond: `A user has at most ${ACCESS_LIMITS.tokensOfUser} tokens. Additional ones are rejected with \`CONCORD_ACCESS_FULL\`.`,
         metrics: [REJECTED],
+      },
+      {
+        what: "Restarts of members that a login outlasts",
+        bound: `at least ${EARLIER_KEYS_MAX}`,
+        beyond: "The login is rejected with `CONCORD_TOKEN_INVALID`. Log in again.",
+        metrics: [REQUESTS],
       },
       {
         what: "Permissions per role, roles per user, and characters per name",

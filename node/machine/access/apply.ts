@@ -7,7 +7,7 @@ import type { AccessTable } from "./table.ts";
 import { markOfTenant, newTenants, roleOfTenant, tenantConflict, tenantOfObject } from "./tenants.ts";
 
 const DAY_MS = 86_400_000;
-/** Logins survive one restart of the member that signed them. */
+/** `service/access/login-keys.ts` saves the keys that this drops. Changing the number needs a new machine version. */
 const LOGIN_KEYS_KEPT = 2;
 
 /** The start of the day in UTC, unix ms. */

@@ -7,6 +7,7 @@ import type { Principal } from "../principal.ts";
 import { BoundedMap } from "./bounded-map.ts";
 import { userOfCertificate } from "./certificates.ts";
 import { Issuers, type JwtProof } from "./issuers.ts";
+import { isPublished, publishKey, type Signer } from "./login-keys.ts";
 import { limitedRoleOf } from "./without-users.ts";
 
 const LOGIN_MS = 12 * 3_600_000;
@@ -79,7 +80,7 @@ export class Credentials {
     const { memberId: member, isCutOff } = this.#node.header();
     if (this.#node.accessState()?.access.get("loginKeys", member)?.keys[0] !== publicKey) {
       this.#publishing ??= Promise.allSettled([
-        this.#node.propose({ type: "loginKey", member, publicKey }, { timeoutMs: options?.timeoutMs, actor: MEMBER }),
+        publishKey(this.#node, { member, publicKey }, options?.timeoutMs),
       ]).finally(() => (this.#publishing = undefined));
       if (!isCutOff) await this.#publishing;
     }
@@ -87,7 +88,7 @@ export class Credentials {
     return { token: signer.sign({ member, user, loginId, expiresMs }), expiresMs };
   }
 
-  #trusts({ member, publicKey }: Pick<LoginClaims, "member" | "publicKey">, access: AccessView): boolean {
-    return publicKey === this.#signer?.publicKey || access.get("loginKeys", member)?.keys.includes(publicKey) === true;
+  #trusts(signer: Signer, access: AccessView): boolean {
+    return signer.publicKey === this.#signer?.publicKey || isPublished(signer, access);
   }
 }

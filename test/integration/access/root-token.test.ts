@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "no
 import { join } from "node:path";
 import { afterEach, expect, onTestFinished, test } from "vitest";
 import { SILENT_LOGGER } from "../../support/silent-logger.ts";
+import { AdminClient } from "../../../node/client/index.ts";
 import { createApiToken } from "../../../node/security/api-token.ts";
 import { runCommand } from "../../support/command.ts";
 import { freePort, freeUrl } from "../../support/free-port.ts";
@@ -114,13 +115,19 @@ test("recover rejects a directory that is not a member's", async () => {
   expect(err).toContain("is not a member's data directory");
 });
 
-test("only the bootstrapping member has the token file, and any member can replace the token", async () => {
+/** Starts three members with auth on. `files` receives the path of each root token that they create. */
+async function startCluster() {
   const files: string[] = [];
   const info = (message: string, fields?: Readonly<Record<string, unknown>>): void => {
     if (message.endsWith("is in a file")) files.push(String(fields?.["file"]));
   };
   const cluster = await ServerCluster.start({ ...SILENT_LOGGER, info }, ["--auth=on"]);
   onTestFinished(async () => cluster.stop());
+  return { cluster, files };
+}
+
+test("only the bootstrapping member has the token file, and any member can replace the token", async () => {
+  const { cluster, files } = await startCluster();
   expect(files).toEqual([expect.stringMatching(/a\/root-token$/)]);
   const first = files[0]!;
   for (const at of cluster.urls) {
@@ -134,4 +141,28 @@ test("only the bootstrapping member has the token file, and any member can repla
   await cluster.servers[2]!.ready();
   await expect.poll(() => files.map(existsSync)).toEqual([false, true]);
   await expectAccess(tokenIn(files[1]!), true, cluster.urls[0]);
+});
+
+test("a login outlasts several restarts of its member, but not the member's removal", async () => {
+  const { cluster, files } = await startCluster();
+  const credentials = { token: tokenIn(files[0]!) };
+  await using admin = new AdminClient(cluster.urls[0]!, { credentials, timeoutMs: 60_000 });
+  await admin.access.putUser("ann", { roles: ["root"], password: "a long password" });
+  const logIn = async (): Promise<string> => {
+    await cluster.servers[2]!.ready();
+    const body = JSON.stringify({ name: "ann", password: "a long password" });
+    const headers = { "content-type": "application/json" };
+    const response = await fetch(`${cluster.urls[2]!}/api/v1/login`, { method: "POST", headers, body });
+    return ((await response.json()) as { token: string }).token;
+  };
+  const tokens = [await logIn()];
+  while (tokens.length < 4) {
+    await cluster.servers[2]!.stop();
+    await cluster.restart(2);
+    tokens.push(await logIn());
+  }
+  for (const token of tokens) for (const at of cluster.urls) await expectAccess(token, true, at);
+
+  await admin.remove(tokens[0]!.slice("cnl_".length, tokens[0]!.indexOf(".")));
+  for (const token of tokens) await expectAccess(token, false, cluster.urls[0]);
 });
