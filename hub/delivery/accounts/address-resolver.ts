@@ -95,6 +95,18 @@ export class AddressResolver {
     return owner?.name ?? this.#newName(account, report.addresses, holders);
   }
 
+  /**
+   * Returns the periods with which a report starts a history at a number that someone else has had. They are stored with
+   * the key, because until `learn` has run, the history would pass for a second one of the earlier holder's.
+   */
+  async firstPeriodsOf(account: ActiveAccount, name: string, report: Report): Promise<readonly Period[] | undefined> {
+    const { numbers, ids, timeMs: sinceMs } = sightingOf(account, report, []);
+    if (report.isIndirect === true || report.timeMs === undefined || !numbers.includes(addressIn(name)))
+      return undefined;
+    if (!LATER_HOLDER.test(name) && (await this.aliases.find(name)) === undefined) return undefined;
+    return withPeriod([{ addresses: numbers, sinceMs, isStable: false }], { addresses: ids, sinceMs, isStable: true });
+  }
+
   /** Returns the main history of a name that has a row, whether or not its person still has that address. */
   async mainOf(name: string): Promise<string | undefined> {
     return (await this.aliases.find(name))?.holders[0]?.key.name;
@@ -354,7 +366,8 @@ export class AddressResolver {
     const [first = "", ...others] = addresses;
     for (const address of [first, ...others.filter((each) => isStable(account, each))]) {
       const name = personAt(account, address);
-      if (holders.length === 0 || (await this.#keyOf(name)) === undefined) return name;
+      const key = holders.length === 0 ? undefined : await this.#keyOf(name);
+      if (key === undefined || idsIn(key.profile.periods ?? []).some((id) => addresses.includes(id))) return name;
     }
     for (let count = 2; ; count += 1) {
       const name = personAt(account, `${first}~holder${count}`);

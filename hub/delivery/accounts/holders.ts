@@ -77,14 +77,16 @@ function isStranger(tenure: Tenure, ids: readonly string[], { move, timeMs }: Si
 
 /** Returns the history that an event belongs to, or undefined if it is about a new person. */
 export function ownerOf(holders: readonly Holder[], sighting: Sighting): Holder | undefined {
-  const { numbers, ids, move } = sighting;
+  const { numbers, ids, move, timeMs } = sighting;
   for (const id of move?.isStable === true ? [...ids, move.to] : ids) {
     const [tenure] = tenuresOf(holders, id);
     if (tenure !== undefined) return tenure.holder;
   }
   for (const number of move?.isStable === false ? [...numbers, move.to] : numbers) {
     const present = presentAt(tenuresOf(holders, number), number, sighting);
-    if (present.length > 0 && !present.some((each) => isStranger(each, ids, sighting))) return present[0]?.holder;
+    // A history whose start is unknown overlaps those of earlier holders, which must not get its events.
+    const tenure = present.find(({ sinceMs, untilMs }) => sinceMs <= timeMs && timeMs < untilMs) ?? present[0];
+    if (tenure !== undefined && !present.some((each) => isStranger(each, ids, sighting))) return tenure.holder;
   }
   return undefined;
 }

@@ -26,6 +26,7 @@ import {
   newMessage,
   optIn,
   optOut,
+  type Period,
   type Person,
   placeOf,
   type Row,
@@ -52,8 +53,11 @@ export class Conversation {
   readonly #person: Person;
   readonly #name: string;
   readonly #account: ActiveAccount;
+  readonly #firstPeriods: readonly Period[] | undefined;
 
-  constructor(person: Person, name: string, account: ActiveAccount) {
+  /** @param firstPeriods - the periods that the history gets if an event starts it */
+  constructor(person: Person, name: string, account: ActiveAccount, firstPeriods?: readonly Period[]) {
+    this.#firstPeriods = firstPeriods;
     this.#person = person;
     this.#name = name;
     this.#account = account;
@@ -83,7 +87,7 @@ export class Conversation {
         return true;
       case "moved":
         // An alias must point to an existing history.
-        await keyForWriting(this.#person, this.#name);
+        await keyForWriting(this.#person, this.#name, this.#firstPeriods);
         return true;
     }
   }
@@ -307,7 +311,7 @@ export class Conversation {
    * because Telegram restarts a group's message ids when the group moves.
    */
   async #idFor(address: string, key: string = randomUUID()): Promise<string> {
-    const personKey = await keyForWriting(this.#person, this.#name);
+    const personKey = await keyForWriting(this.#person, this.#name, this.#firstPeriods);
     return `ms_${personKey.hash(JSON.stringify(["channel", this.#account.name, address, key]))}`;
   }
 

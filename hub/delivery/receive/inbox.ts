@@ -222,7 +222,9 @@ export class Inbox {
     let isErased: (event: ChannelEvent) => boolean = () => false;
     const written = engine.runner.write(pseudonym, async (person) => {
       person.admit(CHANNEL_CALLER + account.name);
-      const conversation = new Conversation(person, name, account);
+      const first = person.key === undefined ? routed[0]?.event : undefined;
+      const periods = first && (await resolver.firstPeriodsOf(account, name, reportIn(account, first)));
+      const conversation = new Conversation(person, name, account, periods);
       const isOld = synced.length > 0 ? await erasedAmong(engine, account, name, synced) : undefined;
       const erased = routed.filter(
         ({ event }) => isOld?.(event) === true || isErasedRepeat(engine, account, person, event),

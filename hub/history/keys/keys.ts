@@ -246,18 +246,22 @@ export class Keys {
    * Creates a person's key, or returns the existing one, which an attempt with an unknown outcome may have left. A new
    * history inherits the opt-out of an erased one.
    */
-  async create(name: string, kept: OptOut | undefined = this.optOuts.held(name)): Promise<PersonKey> {
+  async create(
+    name: string,
+    periods?: readonly Period[],
+    kept: OptOut | undefined = this.optOuts.held(name),
+  ): Promise<PersonKey> {
     const pseudonym = this.pseudonymOf(name);
     const row = this.#prefix + pseudonym;
     const id = randomBytes(ID_BYTES).toString("hex");
     const secret = randomBytes(2 * KEY_BYTES).toString("base64");
-    const inherited = kept && { profile: { optedOut: kept.by, optedOutMs: kept.timeMs } };
-    const stored = { name, id, secret, createdMs: Date.now(), ...inherited };
+    const profile = { ...(kept && { optedOut: kept.by, optedOutMs: kept.timeMs }), ...(periods && { periods }) };
+    const stored = { name, id, secret, createdMs: Date.now(), ...((kept ?? periods) && { profile }) };
     const value = encrypt(this.#wrapping, pseudonym, JSON.stringify(stored));
     const conditions = [when.missing(row), ...(kept === undefined ? [this.optOuts.lacks(name)] : [])];
     const { succeeded, revision } = await this.#store.txn({ if: conditions, then: [op.put(row, value)] });
     if (succeeded) return new PersonKey(stored, revision);
-    return (await this.find(pseudonym)) ?? this.create(name, await this.optOuts.read(name));
+    return (await this.find(pseudonym)) ?? this.create(name, periods, await this.optOuts.read(name));
   }
 
   /** Returns the write that saves a person's file state and profile. It does nothing if the key has been deleted. */

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { isoTime } from "../../../common/text/iso-time.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Acting, Appended, AppendOptions, UpdateOptions } from "../model/backend.ts";
-import type { PersonKey } from "../keys/keys.ts";
+import type { Period, PersonKey } from "../keys/keys.ts";
 import {
   canonicalText,
   deletedMessage,
@@ -32,9 +32,9 @@ import { personSlice } from "../../load/time-slices.ts";
 
 // Checks a write against the history and commits it. The caller holds `person.writing` and waits for durability.
 
-export async function keyForWriting(person: Person, name: string): Promise<PersonKey> {
+export async function keyForWriting(person: Person, name: string, periods?: readonly Period[]): Promise<PersonKey> {
   if (person.key !== undefined) return person.key;
-  person.key = await person.partition.services.keys.create(name);
+  person.key = await person.partition.services.keys.create(name, periods);
   person.partition.outdated.add(person.pseudonym);
   return person.key;
 }

@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { AddressResolver } from "../../../hub/delivery/accounts/address-resolver.ts";
 import { encrypt } from "../../../hub/history/internal.ts";
 import { TestDelivery } from "../../support/hub/delivery.ts";
 import { of, openShop, type Shop } from "../../support/hub/shop.ts";
@@ -60,6 +61,33 @@ test("a sender's name for a number with two holders names neither", async () => 
   const { engine } = shop.hub;
   for (const name of [named(a), named(`${a}~holder2`)])
     expect((await engine.keyOf(engine.pseudonymOf(name)))?.profile).not.toHaveProperty("recipientName");
+});
+
+test.each([undefined, "US.21"])(
+  "a next holder with the id %s stays apart if the hub dies before it learns",
+  async (id) => {
+    const [a, b, c] = numbers();
+    const first = { from_user_id: `US.${a}` };
+    await write(9, a, "first", first);
+    await move(8, a, b);
+    await move(6, b, c);
+    vi.spyOn(AddressResolver.prototype, "learn").mockResolvedValueOnce();
+    await write(5, b, "next", { from_user_id: id });
+    await write(7, b, "first, late", first);
+    await write(4, b, "next again", { from_user_id: id });
+    expect(await shop.texts(named(a))).toEqual(["first", "first, late"]);
+    expect(await shop.texts(named(b))).toEqual(["next", "next again"]);
+    expect(await shop.send("wa", b, { text: "reply" })).toMatchObject({ person: named(b), address: b });
+  },
+);
+
+test("a next holder's id leads to one history if the hub dies before it learns", async () => {
+  const [a, b] = numbers();
+  await write(9, a, "first", { from_user_id: "US.22" });
+  await write(8, b, "first again", { from_user_id: "US.22" });
+  vi.spyOn(AddressResolver.prototype, "learn").mockResolvedValueOnce();
+  for (const text of ["next", "next again"]) await write(5, b, text, { from_user_id: "US.23" });
+  expect(await shop.texts(named(b))).toEqual(["next", "next again"]);
 });
 
 test("messages from a new number stay in the history that it has already", async () => {
