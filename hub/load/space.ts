@@ -175,11 +175,9 @@ export class Space {
     if (space.unmeasured > limit && space.free < Infinity) void this.#measure();
   }
 
-  /** The condition never holds, so nothing is written. A store that accepts no writes rejects the request anyway. */
   async #probeStore(): Promise<string | undefined> {
     if (this.#sources === undefined) return undefined;
-    const key = `${this.#sources.prefix}probe`;
-    return this.#sources.store.txn({ if: [when.exists(key)], then: [op.put(key, "")] }, { timeoutMs: PROBE_MS }).then(
+    return probeWrites(this.#sources).then(
       () => undefined,
       (error: unknown) => `The store does not accept writes (${ConcordError.is(error) ? error.code : "unknown cause"})`,
     );
@@ -212,6 +210,12 @@ export class Space {
     if (historyDir !== undefined && this.#historyDisk !== this.#storeDisk)
       measureDisk(this.#historyDisk, await diskOf(historyDir), 0);
   }
+}
+
+/** Fails as a write to the store would. The condition never holds, so nothing is written. */
+export async function probeWrites({ store, prefix }: Pick<SpaceSources, "store" | "prefix">): Promise<void> {
+  const key = `${prefix}probe`;
+  await store.txn({ if: [when.exists(key)], then: [op.put(key, "")] }, { timeoutMs: PROBE_MS });
 }
 
 /** Returns the available bytes. */

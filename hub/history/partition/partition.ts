@@ -10,6 +10,7 @@ import { ID_BYTES } from "../keys/keys.ts";
 import { isStoreFull } from "../model/telemetry.ts";
 import { FileStates } from "./file-states.ts";
 import { fitted } from "../../load/memory.ts";
+import { probeWrites } from "../../load/space.ts";
 import type { AnyFeedItem, JournalListener } from "./listeners.ts";
 import { UnconfirmedMerges } from "./unconfirmed-merges.ts";
 import { ignore, Mutex } from "../../../common/concurrency.ts";
@@ -46,6 +47,8 @@ export class Partition {
   readonly outdated = new Set<string>();
   /** No saved activity lacks changes that have left the journal. See `confirmActivities`. */
   hasCurrentActivities = false;
+  /** A full store has rejected the last append, and `checkSpace` has not found space since. */
+  mayBeFull = false;
   /** The size of all records so far, without those that the next flush would only cause again. */
   newBytes: number;
   readonly #name: string;
@@ -111,6 +114,7 @@ export class Partition {
     }
     const partition = new Partition(services, claim, merges, start, { at: end, offset });
     partition.hasCurrentActivities = confirmed?.text() === `${start} ${services.restores.floor}`;
+    partition.mayBeFull = wasFull;
     // The claim's roster stays valid, except for the people whose changes may have been lost.
     if (former !== undefined)
       for (const pseudonym of [...former.outdated, ...former.#active.keys()]) partition.outdated.add(pseudonym);
@@ -160,6 +164,19 @@ export class Partition {
   checkRunning(): void {
     if (!this.claim.isValid) throw movedError();
     if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  /**
+   * Rejects a write while the store is still full. The journal would reject it too, but that stops the partition, so
+   * writes that keep coming would fail every read.
+   */
+  async checkSpace(): Promise<void> {
+    if (!this.mayBeFull) return;
+    await probeWrites(this.services).catch((error: unknown) => {
+      // The write itself reports any other failure, with its outcome.
+      if (isStoreFull(error)) throw error;
+    });
+    this.mayBeFull = false;
   }
 
   /** Returns the only object for this person, which may not be loaded yet. Pass it to `release` afterwards. */

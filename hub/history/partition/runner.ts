@@ -131,7 +131,8 @@ export class Runner {
         if (kind === "read") await person.settled();
         return result;
       }
-      if (person.admitting.isLocked || isBurst(person) || this.#flusher.isBehind(partition)) await this.#admit(person);
+      if (person.admitting.isLocked || isBurst(person) || partition.mayBeFull || this.#flusher.isBehind(partition))
+        await this.#admit(person);
       const startOffset = partition.writer.offset;
       let result: Result;
       try {
@@ -155,6 +156,7 @@ export class Runner {
     return person.admitting.run(async () => {
       // A long queue of writes would otherwise pass the check together, and then run as one step.
       if (isBurst(person)) await person.writing.run(() => personSlice(person.pseudonym));
+      await person.partition.checkSpace();
       await this.#flusher.admit(person.partition, person);
     });
   }

@@ -34,6 +34,21 @@ test("a full store rejects every kind of write as failed, and accepts writes aga
   expect(await texts(rig)).toEqual(["Later", "Kept"]);
 });
 
+test("writes that keep coming to a full store do not fail reads", async () => {
+  await using rig = await TestHistory.open({}, { quotaBytes: 2 ** 21 });
+  const { engine } = rig;
+  await engine.append("ann", [{ text: "Kept" }]);
+  await rig.fillStore();
+  const write = () => expect(engine.append("ann", [{ text: "Later" }])).rejects.toMatchObject(NO_SPACE);
+  await write();
+
+  for (let round = 0; round < 5; round++) {
+    const [, people, found] = await Promise.all([write(), engine.people({ sort: "active" }), texts(rig)]);
+    expect(people.items).toMatchObject([{ name: "ann" }]);
+    expect(found).toEqual(["Kept"]);
+  }
+});
+
 test("a full tenant rejects a write as failed", async () => {
   await using rig = await TestHistory.open();
   rejectEntry(rig, 0, "CONCORD_TENANT_FULL");
