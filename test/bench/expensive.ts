@@ -13,7 +13,7 @@ import { get, put } from "../support/session-tester.ts";
 /**
  * Sends the most expensive requests of each API to the leader of three members, four at a time, while another client
  * writes and reads. With `--cgroup DIRECTORY`, each member runs in a new memory cgroup of 512 MiB below that one.
- * It ends with the table of docs/operate/performance.md. The exit status is 1 if a figure misses its goal.
+ * It ends with a table of the results. The exit status is 1 if a figure misses its goal.
  */
 const AT_ONCE = 4;
 const WAIT_MS_MAX = 250;

@@ -15,7 +15,7 @@ import { followers, post } from "./server.ts";
 import { type Figures, SUBJECTS, type SubjectName, type Table } from "./subjects.ts";
 
 // npm run bench -- hub [--quick] [--dir=DIRECTORY] [--corpus=FILE] [--steady-seconds=SECONDS] [SECTION...]
-// docs/hub/performance.md describes the method. This runs on Linux only, because it reads /proc.
+// ../README.md describes the method. This runs on Linux only, because it reads /proc.
 
 const { values: options, positionals } = parseArgs({
   allowPositionals: true,

@@ -14,7 +14,7 @@ import { runScenario, type Scenario } from "./driver.ts";
 // npm run chaos -- hub --restores=N [--scale=kafka|concord] [--rate=100] [--seed=N]
 // npm run chaos -- hub --bots [--scale=kafka|concord] [--seconds=60] [--rate=100] [--seed=N]
 // npm run chaos -- hub --campaign[=100000] [--scale=kafka|concord] [--rate=20] [--seed=N]
-// docs/hub/testing.md describes the scenarios and their rules.
+// README.md describes the scenarios and their rules.
 
 const { values } = parseArgs({
   args: process.argv.slice(2).map((word) => (word === "--campaign" ? "--campaign=100000" : word)),

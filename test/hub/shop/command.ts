@@ -11,7 +11,7 @@ import type { Step } from "./step.ts";
 
 // npm run chaos -- hub-shop [--seeds=1-100,417] [--scale=concord|kafka] [--checkout=DIR] [--shrink] [--workers=N]
 //   [--without=REGEX] [--wait=SECONDS] [--verbose]
-// docs/hub/testing.md describes the model.
+// README.md describes the model.
 
 const { values } = parseArgs({
   options: {
