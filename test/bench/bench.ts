@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import type { Api, Operation } from "./callers.ts";
 import { compare, DATA, type Row, withClusters } from "./comparison.ts";
@@ -29,8 +28,8 @@ const { values } = parseArgs({
     kinds: { type: "string" },
     /** Runs only the rows whose label matches this regular expression, such as "put 64$". */
     only: { type: "string", default: "" },
-    /** The directory for the curves. The default is that of the manual. */
-    plots: { type: "string", default: fileURLToPath(new URL("../../docs/operate/performance", import.meta.url)) },
+    /** The directory for the curves. */
+    plots: { type: "string", default: tmpdir() },
     /** The directory for CPU profiles of Concord's members. */
     profile: { type: "string" },
   },
