@@ -155,9 +155,9 @@ scenario(
   },
 );
 
-/** Follows "On Kubernetes" in docs/hub/backups.md, and runs its commands for a history on a volume. */
+/** Follows "Restore on Kubernetes" in docs/hub/runbooks.md, and runs its commands for a history on a volume. */
 async function restoreAsInManual(name: string, backup: string): Promise<void> {
-  const block = (text: string): string => shellBlock("docs/hub/backups.md", text);
+  const block = (text: string): string => shellBlock("docs/hub/runbooks.md", text);
   const script = ["current=/var/lib/concord/", "concord del", "replaced-"].map((text) =>
     block(text).replace(/^backup=\S+/, `backup=${backup}`),
   );

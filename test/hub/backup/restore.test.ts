@@ -160,7 +160,7 @@ describe("a restore", () => {
   test("by the manual's commands for Kubernetes deletes nothing if a check fails, and can be repeated", async () => {
     const at = temporaryPaths();
     const follow = (text: string, before = "") => {
-      const block = shellBlock("docs/hub/backups.md", text).replace("/var/lib/concord", at("volume"));
+      const block = shellBlock("docs/hub/runbooks.md", text).replace("/var/lib/concord", at("volume"));
       return new Child("sh", ["-c", before + block]).exited;
     };
     const refused = await follow("concord del", 'concord() { echo "$@"; false; }\n');
