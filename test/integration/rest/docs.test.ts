@@ -35,7 +35,7 @@ const hasRecentCurl = spawnSync("curl", ["--url-query", "a=b", "--version"]).sta
 
 test.runIf(hasRecentCurl)("the manual's REST examples for queries and writes succeed in order", async () => {
   await server.node.raiseVersion();
-  const blocks = ["queries", "conditional-writes", "diff-and-revert"]
+  const blocks = ["queries", "indexes", "conditional-writes", "diff-and-revert"]
     .flatMap((page) => fencedBlocks(`docs/develop/${page}.md`, "sh").map(({ code }) => code))
     .filter((code) => code.includes("$API"));
   // The test's server replaces the address of `npm start`.
