@@ -1,4 +1,4 @@
-# Build this in a copy of the folder, after installing concord-kv there. See docs/operate/joining.md.
+# Build this in a copy of the folder, after installing concord-kv there. See docs/operate/joining-recipes.md.
 FROM node:24-bookworm-slim
 WORKDIR /app
 COPY node_modules node_modules

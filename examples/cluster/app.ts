@@ -1,4 +1,4 @@
-// Runs one replica in each container. See docs/operate/joining.md.
+// Runs one replica in each container. See docs/operate/joining-recipes.md.
 import { Concord } from "concord-kv";
 import { serve } from "./serve.ts";
 

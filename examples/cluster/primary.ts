@@ -1,4 +1,4 @@
-// Runs three workers with node:cluster, and replaces them one at a time on SIGHUP. See docs/operate/joining.md.
+// Runs three workers with node:cluster, and replaces them one at a time on SIGHUP. See docs/operate/joining-recipes.md.
 import cluster from "node:cluster";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-// Runs one replica in each worker of pm2 or node:cluster. See docs/operate/joining.md.
+// Runs one replica in each worker of pm2 or node:cluster. See docs/operate/joining-recipes.md.
 import { statSync, utimesSync } from "node:fs";
 import { Concord, ConcordError } from "concord-kv";
 import { serve } from "./serve.ts";

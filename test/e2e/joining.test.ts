@@ -10,10 +10,10 @@ import { kubectl, list, pollFor, run } from "./support/kubectl.ts";
 import { Load, type LoadResult } from "./support/load.ts";
 import { type Figures, scenario } from "./support/scenario.ts";
 
-// These scenarios run the Deployment of docs/operate/joining.md, which needs neither the operator nor a volume.
+// These scenarios run the Deployment of docs/operate/joining-recipes.md, which needs no operator or volume.
 
 const NAMESPACE = "concord-e2e-joining";
-const PAGE = "docs/operate/joining.md";
+const PAGE = "docs/operate/joining-recipes.md";
 const EXAMPLE = join(ROOT, "examples/cluster");
 const IMAGE = `concord-example:${Date.now()}`;
 

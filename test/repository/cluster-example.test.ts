@@ -12,9 +12,10 @@ import { temporaryFolder } from "../support/folder.ts";
 import { freePort } from "../support/free-port.ts";
 import { ROOT, shellBlock, textOf } from "./documents.ts";
 
-// These tests run the files and commands of docs/operate/joining.md. test/e2e/joining.test.ts runs its Deployment.
+// These tests run the manual's recipes and recovery steps for `join`. test/e2e/joining.test.ts runs the Deployment.
 
-const PAGE = "docs/operate/joining.md";
+const PAGE = "docs/operate/joining-recipes.md";
+const RECOVERY_PAGE = "docs/operate/troubleshooting.md";
 const SECRET = "the secret of the manual's tests";
 
 test.each(["serve.ts", "kubernetes.yaml", "compose.yaml", "pm2.json"])(
@@ -121,7 +122,7 @@ test.runIf(canIsolate())("the Compose service keeps its data when all addresses 
 
 /** Runs the manual's shell block that contains `text`, with the given client URL. */
 async function runBlock(text: string, cwd: string, clientUrl = ""): Promise<void> {
-  const script = shellBlock(PAGE, text);
+  const script = shellBlock(RECOVERY_PAGE, text);
   const bin = temporaryFolder();
   symlinkSync(EXECUTABLE, join(bin, "concord"));
   const env = { ...process.env, PATH: bin + delimiter + (process.env["PATH"] ?? "") };
