@@ -196,7 +196,7 @@ export async function startHub(
       shares: new Shares(room),
     }),
   );
-  // The API waits for its requests, among which are those of workers that wait for turns.
+  // Closing the API waits for open requests, so first end those of workers that are waiting for turns.
   parts.defer(() => delivery.turns.stop());
   const { ownership } = engine.hubs;
   // The partitions are handed over first, because other hubs reach this one through the API's port.

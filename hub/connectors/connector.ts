@@ -106,7 +106,7 @@ export interface Sent {
   readonly status?: "delivered" | "read" | undefined;
 }
 
-/** The person sees the text that an open message has so far. */
+/** The result of a preview: the person can see the open message's text so far. */
 export interface Shown {
   readonly result: "shown";
   /** The channel's id of the message that shows it. The hub stores it, and passes it on as `previewId`. */
@@ -200,7 +200,7 @@ export interface MessageReceived extends Addressed, Loose<Content> {
    * that event may have an empty `address`.
    */
   readonly placeholder?: true | undefined;
-  /** How far a `synced` echo got. */
+  /** The delivery status of a `synced` echo. */
   readonly status?: Receipt["status"] | undefined;
 }
 
@@ -227,7 +227,7 @@ export interface Receipt extends Addressed {
   readonly channelId?: string | undefined;
   readonly upToMs?: number | undefined;
   readonly error?: Failure | undefined;
-  /** Becomes the account's problem, if the error needs its owner. */
+  /** Shown as the account's problem. Set it if the account's owner must act on the error. */
   readonly problem?: string | undefined;
 }
 
@@ -237,7 +237,9 @@ export interface Moved extends Addressed {
   readonly to: string;
 }
 
-/** Anything that no person wrote. It is stored with the role `system`, for the person or else for the account. */
+/**
+ * An event that no person wrote. It is stored with the role `system`, in the person's history or else in the account's.
+ */
 export interface Notice extends Loose<Addressed> {
   readonly kind: "notice";
   readonly native: unknown;
@@ -295,7 +297,11 @@ export interface Checked<Settings> {
 export interface Connector<Settings = Record<string, unknown>> {
   /** The `type` of its accounts. */
   readonly name: string;
-  /** The hub reads only the members that this release had, so any other name is free for your own use. @default "0.3.0" */
+  /**
+   * The release that this connector targets. The hub ignores members added later, so you can use their names.
+   *
+   * @default "0.3.0"
+   */
   readonly writtenFor?: "0.2.0" | "0.3.0" | "0.4.0";
   /** A JSON Schema of an object. `writeOnly: true` marks a secret. */
   readonly settings: TSchema;
@@ -318,13 +324,14 @@ export interface Connector<Settings = Record<string, unknown>> {
   apiEnds?(settings: Settings): string | undefined;
   /** Normalizes an address that a caller typed. Throws an error with the cause if it is invalid. */
   address?(given: string): string;
-  /** Returns whether a caller typed a phone number with the mark of a country code. It sets `international`. */
+  /** Returns whether a typed phone number is marked as having a country code, as by `+`. It sets `international`. */
   isInternational?(given: string): boolean;
   /** Returns whether an address is a group chat. An erasure searches those, and chats whose messages have a `sender`. */
   isGroup?(address: string): boolean;
   /**
-   * Returns whether an address is an id that the channel never gives to another person. It decides whose an event is, and
-   * two such ids are two people unless a `moved` event connects them. Any other address can change hands.
+   * Returns whether an address is an id that the channel never reassigns. Such an id determines which person an event
+   * belongs to, and two of them are different people unless a `moved` event connects them. Other addresses can be
+   * reassigned.
    */
   isStable?(address: string): boolean;
   /** Returns whether only one member of a group sees a message. A bot gets it only in private turns of that member. */
@@ -341,9 +348,11 @@ export interface Connector<Settings = Record<string, unknown>> {
   preview?(message: Outgoing, account: Account<Settings>): Exchange<Shown | Retry | Rejected>;
   /** Throws an error that names the cause if the channel cannot make this change. `message` has the new text. */
   validateChange?(change: "edit" | "delete", message: Outgoing, account: Account<Settings>): void;
-  /** Gives the part number `part`, whose id is `channelId`, its share of the new text. A repeat must succeed. */
+  /**
+   * Updates the part with the number `part` and the id `channelId` to its piece of the new text. Must be idempotent.
+   */
   edit?(message: Outgoing, account: Account<Settings>): Exchange<Changed | Retry | Rejected>;
-  /** Deletes the part whose id is `channelId`. The message may have no content any more. A repeat must succeed. */
+  /** Deletes the part whose id is `channelId`. The message's content may already be gone. Must be idempotent. */
   delete?(message: Outgoing, account: Account<Settings>): Exchange<Changed | Retry | Rejected>;
   /** Returns whether a hook is authentic. Without this method, a hook needs a token that may send with the account. */
   verify?(hook: Hook, account: Account<Settings>): boolean;

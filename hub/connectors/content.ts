@@ -64,7 +64,7 @@ const ALIASES: Readonly<Record<string, RegExp>> = {
   "application/vnd.ms-excel": /^application\/(x-)?(ms-?)?excel$/,
   "application/vnd.ms-powerpoint": /^application\/(x-)?(ms-?)?powerpoint$/,
 };
-/** These types say less than a file's extension. Programs that look at the content take an Office file for a ZIP. */
+/** Generic media types, for which the file extension is more reliable. Content sniffers report Office files as ZIP. */
 const VAGUE_TYPE = /^(binary\/octet-stream|application\/(unknown|(x-|force-)?download|(x-)?zip(-compressed)?))$/;
 
 function formatOf(type: string, guessed: string): string {

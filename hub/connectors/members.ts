@@ -23,8 +23,9 @@ const ADDED: Readonly<Partial<Record<keyof Connector, Release | `${Release} ${"s
 };
 
 /**
- * Returns the members of a loaded connector that are meant for the hub. A connector may have used a name for itself
- * before a release gave it a meaning. One that names no release can be of 0.2.0 or 0.3.0, so the form of a member decides.
+ * Returns a view of a loaded connector with only the members that the hub may use. An older connector may have a member
+ * of its own whose name a later release added to the interface. Without `writtenFor`, the connector may target 0.2.0 or
+ * 0.3.0, so a member added in 0.3.0 is used only if it has the expected type.
  */
 export function membersOf(connector: Readonly<Record<string, unknown>>): Connector {
   const newest = RELEASES.indexOf(RELEASES.find((each) => each === connector["writtenFor"]) ?? "0.3.0");

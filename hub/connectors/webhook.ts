@@ -54,7 +54,7 @@ export const webhook: Connector<Static<typeof Settings>> = {
 
 const isOk = ({ status }: HttpResponse): boolean => status >= 200 && status <= 299;
 
-/** @param key - is the same for each attempt */
+/** @param key - the source of the webhook id, which must be the same for each attempt */
 function requestFor(given: Outgoing, { settings }: Service, key: string, change?: string): HttpRequest {
   const { reference, original, native, channelChange, ...message } = given;
   const fields = merged({ ...message, part: undefined, replyToChannelId: original?.channelId }, native);

@@ -1,4 +1,7 @@
-/** The numbers of one person differ only near their start, as in Brazil, Mexico and Argentina. */
+/**
+ * How many trailing digits to compare. Forms of one number differ only near the start, as in Brazil, Mexico and
+ * Argentina.
+ */
 export const SAME_DIGITS = 8;
 /** Matches a phone number in any usual spelling. */
 export const PHONE_NUMBER = /\+?\d(?:[ ().-]{0,2}\d){6,20}/g;
@@ -6,8 +9,8 @@ export const PHONE_NUMBER = /\+?\d(?:[ ().-]{0,2}\d){6,20}/g;
 const SHORTEST = 4;
 
 /**
- * Removes a person's address and text from a channel's description of a problem. The account shows that description,
- * and other people's messages keep it when they expire, so an erasure would not reach it.
+ * Removes a person's address and text from a channel's description of a problem. That description is shown on the
+ * account and stored in other people's expired messages, where an erasure would not find it.
  */
 export function anonymous(
   problem: string,

@@ -316,7 +316,7 @@ export class Delivery {
         await this.#logged("cleanup of campaigns", () => this.campaigns.prune(this.#stopping.signal));
       }),
     ]);
-    // A restore has brought back what erased people wrote in group chats. The background job repeats what fails here.
+    // A restore can bring back erased people's messages in group chats. If this fails, the background job retries it.
     await within(OTHER_HUBS_MS, engine.finishErasures().catch(ignore));
     this.#keepers.use(this.accounts.start());
   }
@@ -340,7 +340,9 @@ export class Delivery {
     if (isAboutMessage(item)) noteFailure(this.#context, item);
   }
 
-  /** Creates the work that follows from the state of a message. Unlike an event, it may be repeated at any time. */
+  /**
+   * Creates the tasks that a message's state requires. Unlike emitting an event, this is safe to repeat at any time.
+   */
   #found(item: Changed): void {
     this.#sender.consume(item);
     this.#downloads.consume(item);

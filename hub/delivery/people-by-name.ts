@@ -1,11 +1,8 @@
-/**
- * What a name is looked up for. `whole` is an erasure or an export, which must not overlook another history of the same
- * person.
- */
+/** The purpose of a name lookup. `whole` is an erasure or an export, which must find every history of the person. */
 export type NameUse = "history" | "upload" | "token" | "whole";
 
 export interface PeopleFound {
-  /** The people whom the name stands for. If it is empty, the name stands for itself. */
+  /** The people that the name resolves to. If it is empty, the name is used as given. */
   readonly fits: readonly string[];
   /** Other histories that have a form of the same address. */
   readonly related: readonly string[];

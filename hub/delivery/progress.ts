@@ -9,7 +9,7 @@ import {
   SENDING_STATUSES,
 } from "../history/internal.ts";
 
-// The rules for how an outgoing message moves forward, whatever the order of responses and receipts.
+// The rules for an outgoing message's status changes. Responses and receipts can arrive in any order.
 
 /** A status update for an outgoing message. */
 export interface Progress {
@@ -28,7 +28,9 @@ export interface Step {
   readonly part?: Change["part"];
 }
 
-/** A part records the whole message and causes an event, until that would add up to this many characters. */
+/**
+ * Each sent part records the whole message and emits an event. Once the copies exceed this size, only ids are recorded.
+ */
 const REPEATED_MAX = 64 * 1024;
 
 export const rankOf = (status: Message["status"]): number => (SENDING_STATUSES as readonly string[]).indexOf(status);
@@ -81,7 +83,9 @@ export function commitProgress(person: Person, row: Row, progress: Progress): Me
   return steps.reduce((_, step) => commitStep(person, row, step), old);
 }
 
-/** Returns whether only the id of a part is recorded. An older hub may become the owner, and needs the message. */
+/**
+ * Returns whether to record only a part's id. Never true while an older hub, which needs the message, could take over.
+ */
 const isLong = ({ tail, partition }: Person, row: Row, message: Message): boolean =>
   (tail.sending.has(row.position) || partsOf(message).length * row.json.length > REPEATED_MAX) &&
   partition.services.hubs.ownership.olderHubs("0.4.0").length === 0;

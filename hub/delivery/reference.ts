@@ -17,7 +17,7 @@ export interface Reference {
 export const referenceTo = (key: PersonKey, pseudonym: string, position: number): string =>
   `${pseudonym}.${position}.${key.hash(`reference ${position}`)}`;
 
-/** Returns the end of a reference, which tells the retries of a campaign's message apart. Each has its own expiry. */
+/** Returns the suffix of a reference that distinguishes the retries of a campaign message by their expiry times. */
 export const roundOf = ({ campaign, expires = "" }: Message): string =>
   campaign === undefined ? "" : `.${Date.parse(expires) || 0}`;
 

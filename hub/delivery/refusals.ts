@@ -4,18 +4,21 @@ import { ConcordError } from "../../common/errors.ts";
 import { type Engine, isStoreFull } from "../history/internal.ts";
 import type { Times } from "./times.ts";
 
-/** `writes` may have included an opt-out, and `workers` are other calls, on which a bot may have depended. */
+/**
+ * The kind of rejected request. `writes` may have included an opt-out. `workers` are other calls that a bot may have
+ * needed.
+ */
 type Kind = "writes" | "workers";
 
 const WORKER_OPERATIONS = new Set(["reply", "context", "extend", "confirm"]);
-/** A refused poll is repeated within a minute, unless its account has changed or its channel is down. */
+/** A rejected poll is retried within a minute, unless its account has changed or its channel is down. */
 const POLL_WAIT_MS = 120_000;
 
 /** Returns whether an error is about the state of the hub, and not about the request. */
 export const isHubsFault = (error: unknown): error is ConcordError =>
   isStoreFull(error) || (ConcordError.is(error) && (error.retryable || error.outcome === "unknown"));
 
-/** Knows when any hub of the cluster has last refused work for reasons of its own (adr/0054). */
+/** Tracks when any hub in the cluster last rejected work because of its own state, such as a full store (adr/0054). */
 export class Refusals {
   readonly #engine: Engine;
   readonly #times: Times;
@@ -42,12 +45,14 @@ export class Refusals {
     if (this.#isSaved) this.#lastMs.writes = performance.now();
   }
 
-  /** How long bulk messages have to wait at least, so that a refused opt-out can arrive first. */
+  /** The remaining time that bulk messages must wait, so that the channel can first redeliver a rejected opt-out. */
   get bulkWaitMs(): number {
     return Math.max(0, this.#times.catchUpMs - this.msSince("writes"));
   }
 
-  /** The time by which bulk messages expire. It stands still after a refusal, until they have had a chance to be sent. */
+  /**
+   * The clock for the expiry of bulk messages. It stops after a rejected write, until they have had time to be sent.
+   */
   get bulkClockMs(): number {
     const sinceMs = this.msSince("writes");
     return Date.now() - (sinceMs < 2 * this.#times.catchUpMs ? sinceMs : 0);
@@ -58,7 +63,9 @@ export class Refusals {
     return performance.now() - Math.max(...kinds.map((kind) => this.#lastMs[kind]));
   }
 
-  /** Records the refusals that continue. It runs with each checkpoint. */
+  /**
+   * Renews the record of ongoing rejections, and saves whether bulk messages must wait. It runs with each checkpoint.
+   */
   async update(): Promise<void> {
     for (const [name, atMs] of this.#polls) if (atMs < performance.now() - POLL_WAIT_MS) this.#polls.delete(name);
     if (this.#engine.space.isRefusingWrites || this.#polls.size > 0) this.#note("writes");
@@ -68,7 +75,7 @@ export class Refusals {
     await saved.then(() => (this.#isSaved = isWaiting), ignore);
   }
 
-  /** Takes the error of a request to the API. One caller's rate limit says nothing about the hub. */
+  /** Records a failed API request if the hub was at fault. One caller's rate limit does not count. */
   noteFailure(operation: string, error: unknown): void {
     if (isStoreFull(error)) this.#note(operation === "receiveHook" ? "writes" : "workers");
     else if (WORKER_OPERATIONS.has(operation) && isHubsFault(error) && error.code !== "CONCORD_TOO_MANY_REQUESTS")
@@ -87,7 +94,7 @@ export class Refusals {
     if (this.#polls.delete(account)) this.#note("writes");
   }
 
-  /** A hub of 0.3.0 rejects the call, and continues as it always has. */
+  /** Records a rejection and notifies all hubs. A 0.3.0 hub rejects the notification and keeps its old behavior. */
   #note(kind: Kind): void {
     const nowMs = (this.#lastMs[kind] = performance.now());
     if (nowMs - this.#toldMs[kind] < this.#times.retryMs / 10) return;

@@ -12,7 +12,9 @@ export interface Times extends Timing {
   readonly streamAbandonedMs: number;
   /** How long a shutdown waits for running calls. */
   readonly graceMs: number;
-  /** How long bulk messages wait after the hub has refused writes, while channels repeat them. */
+  /**
+   * How long bulk messages wait after the hub has rejected writes, so that channels can redeliver those hooks first.
+   */
   readonly catchUpMs: number;
 }
 

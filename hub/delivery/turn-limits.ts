@@ -1,4 +1,4 @@
-// The numbers of pulled endpoints. They are apart from the schemas, so that a client can use them without typebox.
+// The defaults and limits of pulled endpoints. They are separate from the schemas, so that clients do not need typebox.
 
 export const NEXT_DEFAULTS = {
   limit: 1,

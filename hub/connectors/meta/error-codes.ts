@@ -6,8 +6,8 @@ export type Reaction = Pick<Retry, "cause"> | Pick<Rejected, "reason" | "isUnkno
 
 export interface ErrorRow {
   /**
-   * Separated by spaces: a code, a range such as `200-299`, or `code/subcode`. `10/` is code 10 without a subcode, and
-   * `/2018300` is that subcode of any code. The most exact entry wins.
+   * A space-separated list of codes, ranges such as `200-299`, or `code/subcode` pairs. `10/` is code 10 without a
+   * subcode, and `/2018300` is that subcode of any code. The most specific entry wins.
    */
   readonly codes: string;
   readonly meaning: string;
@@ -26,7 +26,10 @@ export const SOURCES = {
 const rowsFrom = (source: ErrorRow["source"], ...rows: [codes: string, Reaction, meaning: string][]): ErrorRow[] =>
   rows.map(([codes, reaction, meaning]) => ({ codes, meaning, reaction, source }));
 
-/** The error can concern one person or all of them, so the other conversations decide. */
+/**
+ * An error that may affect one person or the whole account. The hub tells which by whether other conversations fail
+ * too.
+ */
 export const UNKNOWN: Reaction = { reason: "channel", isUnknown: true };
 
 const SHARED = [

@@ -35,7 +35,7 @@ export function failureOf(error: unknown, table: ErrorTable): Failure {
   return { reason, ...(code && { code }), ...(detail && { detail }) };
 }
 
-/** Returns the account's problem if the error of a receipt needs its owner, as a failed payment does. */
+/** Returns the account's problem if its owner must act on a receipt's error, such as a failed payment. */
 export function problemInReceipt(error: unknown, table: ErrorTable): string | undefined {
   const { code = "", meaning, detail } = describe(error, table);
   const needsOwner = meaning && "cause" in meaning && meaning.cause === "attention";

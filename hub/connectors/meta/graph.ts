@@ -129,8 +129,8 @@ export const NO_ORIGINAL = {
 } as const;
 
 /**
- * Returns the problem in a response to an account's check, if it needs the owner. Providers implement only a part of the
- * API, so an error that an unknown path would cause is not one.
+ * Returns the problem in a response to an account's check, if the owner must act on it. Providers implement only part
+ * of the API, so errors that an unsupported path could cause are ignored.
  */
 export function problemOfCheck(response: HttpResponse, errors: ErrorTable): Retry | undefined {
   const problem = problemOf(response, errors);
@@ -138,7 +138,7 @@ export function problemOfCheck(response: HttpResponse, errors: ErrorTable): Retr
   return isFromMeta && problem?.result === "retry" && problem.cause === "attention" ? problem : undefined;
 }
 
-/** Says what a problem prevents. An invalid token prevents everything, so it needs no introduction. */
+/** Prefixes a problem with its consequence. An invalid token breaks everything, so that problem gets no prefix. */
 export const introduced = (introduction: string, problem: Retry | undefined): Retry | undefined =>
   problem && !isInvalidToken(problem.code) ? { ...problem, detail: `${introduction} ${problem.detail}` } : problem;
 

@@ -5,13 +5,16 @@ import { split } from "../text/split.ts";
 import { byLine, marked, type Markers, plainText, type Span, type Styled, unstyled } from "../text/styled.ts";
 import { visibleText } from "./graph.ts";
 
-// The texts of Meta's channels, which have no field for formatting.
+// Renders and splits text for Meta's channels, whose APIs have no separate field for formatting.
 
 const MARKERS = { bold: "*", italic: "_", strike: "~", code: "`", block: "```" };
 const ENDS_IN_WORD = /[\p{L}\p{N}\p{M}]$/u;
 const STARTS_IN_WORD = /^[\p{L}\p{N}\p{M}]/u;
 
-/** WhatsApp has no escapes, and shows a marker that it does not accept. A span that it would misread stays plain. */
+/**
+ * Returns WhatsApp's markers for a span, or undefined if WhatsApp would misread them. It has no escape syntax, and
+ * displays invalid markers literally.
+ */
 function markersOf(text: string, { style, start, end }: Span): Markers | undefined {
   if (style === "link") return undefined;
   if (style === "quote") return start === 0 || text[start - 1] === "\n" ? ["> ", ""] : undefined;
@@ -30,7 +33,7 @@ function markersOf(text: string, { style, start, end }: Span): Markers | undefin
 
 const whatsappText = (piece: Styled): string => marked(byLine(piece), (span) => markersOf(piece.text, span));
 
-/** Meta does not say what a character is. A piece that fits in UTF-16 units fits in code points too. */
+/** Measures a text in UTF-16 units. Meta does not define "character", and this is never less than the code points. */
 const units = (text: string): number => text.length;
 
 // Messenger renders markers only in some of its apps, and Instagram in none.
@@ -60,6 +63,6 @@ const layOut = remembered((source: string, channel: Channel, isMarkdown: boolean
   return pieces.map(render).filter(Boolean);
 });
 
-/** Returns the texts that show a message. Without `splits` there is at most one, which may be too long. */
+/** Returns a message's rendered text in pieces. Without `splits` there is at most one, which may be too long. */
 export const textsOf = (draft: Draft, channel: Channel, layout: Layout = {}): readonly string[] =>
   layOut(visibleText(draft) ?? "", channel, draft.format === "markdown", layout);

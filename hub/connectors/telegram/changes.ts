@@ -10,7 +10,7 @@ import { send } from "./send.ts";
 import { TEXT_LENGTH } from "./text.ts";
 import { messageIn } from "./updates.ts";
 
-// Drafts and edits are made from the requests of `send`, so they have the same formatting, parts and remedies.
+// Drafts and edits reuse the requests that `send` builds, so they share its formatting, parts and fallbacks.
 
 const TEXT_FIELDS = ["chat_id", "text", "parse_mode", "entities"];
 const DRAFT_FIELDS = [...TEXT_FIELDS, "message_thread_id"];
@@ -29,10 +29,10 @@ const only = (names: readonly string[], fields: Fields): Fields =>
   Object.fromEntries(Object.entries(fields).filter(([name]) => names.includes(name)));
 
 const success = (result: Fields): HttpResponse => ({ status: 200, headers: {}, text: "", json: { ok: true, result } });
-/** Ends a `send` with a rejection, for which it knows no remedy. */
+/** Builds a fake error response that makes `send` return a rejection without trying a fallback. */
 const refusal = (description: string): HttpResponse => ({ ...success({}), status: 400, json: { description } });
 
-/** Runs `send`, but passes the fields of each of its requests to another step. */
+/** Runs `send`, but passes the fields of each request to `instead`, which supplies the response. */
 function* sendThrough(
   message: Outgoing,
   bot: Bot,
@@ -44,7 +44,7 @@ function* sendThrough(
   return step.value;
 }
 
-/** Gives a message the content of a request to send. A message that has it already counts as edited. */
+/** Edits a message to have the content of a send request. Telegram's "not modified" error counts as success. */
 function* editInstead(bot: Bot, id: string, fields: Fields): Exchange<HttpResponse> {
   const message_id = Number(id);
   // An edit removes the buttons unless it repeats them. It accepts no other kind of keyboard.
@@ -54,7 +54,7 @@ function* editInstead(bot: Bot, id: string, fields: Fields): Exchange<HttpRespon
   return NOT_MODIFIED.test(descriptionOf(response)) ? success({ message_id }) : response;
 }
 
-/** Sends a message. Its first part takes the place of its preview, unless somebody has deleted that. */
+/** Sends a message. Its first part replaces the preview, unless the preview has been deleted. */
 export function* sendOverPreview(message: Outgoing, bot: Bot): Exchange<Sent | Retry | Rejected> {
   const { previewId, part, address } = message;
   if (previewId === undefined || part > 0) return yield* send(message, bot);
@@ -70,7 +70,7 @@ export function* sendOverPreview(message: Outgoing, bot: Bot): Exchange<Sent | R
 
 const NO_PREVIEW: Rejected = { result: "rejected", reason: "content", detail: "This message has no preview" };
 
-/** A preview stays in the chat if its stream is never completed, so it must not look like a whole answer. */
+/** Appends an ellipsis to a preview, which stays in the chat if its stream never completes and must not look final. */
 function unfinished(fields: Fields): Fields {
   const text = `${textOf(fields["text"]) ?? ""} …`;
   return text.length <= TEXT_LENGTH ? { ...fields, text } : fields;
@@ -96,7 +96,7 @@ export function* preview(message: Outgoing, bot: Bot): Exchange<Shown | Retry | 
   // No edit can put a file above the text, or add everything that `native` may ask for.
   if ((files ?? location ?? message.native) !== undefined) return NO_PREVIEW;
   const sent = yield* sendThrough({ ...rest, part: 0 }, bot, function* (fields) {
-    // The message that is sent in the end follows a group to its new id, and tells the hub about that.
+    // Skip the preview if the group has a new id. The final send follows the move and reports it to the hub.
     if (fields["chat_id"] !== chatFieldsOf(message.address).chat_id) return refusal("The group has moved");
     if (message.previewId !== undefined) return yield* editInstead(bot, message.previewId, unfinished(fields));
     return yield call(bot, "sendMessage", unfinished(fields));
@@ -116,7 +116,7 @@ export function validateChange(change: "edit" | "delete", message: Outgoing): vo
     throw invalidArgument(`the text needs ${needed} messages on Telegram, but the original has ${message.part}`);
 }
 
-/** The entities in `native` point into the old text. */
+/** Removes the entities from `native`, because their offsets refer to the old text. */
 function withoutOffsets(message: Outgoing): Outgoing {
   const { entities, caption_entities, ...native } = fieldsOf(message.native);
   return { ...message, native };

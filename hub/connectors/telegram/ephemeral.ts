@@ -8,7 +8,7 @@ import { messageIn } from "./updates.ts";
 
 const PREFIX = "ephemeral/";
 
-/** Ephemeral messages have ids of their own. The prefix still marks one after its content has been deleted. */
+/** Prefixes the separate id of an ephemeral message, so that it is recognizable even after its content is deleted. */
 export const ephemeralId = (id: string): string => PREFIX + id;
 
 export const isEphemeralMessage = (message: Fields): boolean =>
@@ -28,7 +28,9 @@ export const isEphemeral = (message: Message | undefined): boolean =>
 export interface Ephemeral {
   /** Undefined if the message must not be public, but its receiver is unknown. */
   readonly receiver: string | undefined;
-  /** The message or the press that this one answers. It lets a bot that is no administrator write for 15 seconds. */
+  /**
+   * The message or button press being answered. With it, a bot that is not an administrator may reply for 15 seconds.
+   */
   readonly messageId?: unknown;
   readonly pressId?: unknown;
 }

@@ -65,7 +65,7 @@ export const BAD_FORMATTING = beginning(
 );
 export const TEXT_TOO_LONG = beginning("message (caption )?is too long");
 
-/** The Bot API server names this pause for its limits on a bot's running requests and uploads. */
+/** The `retry_after` that the Bot API server returns when a bot has too many concurrent requests or uploads. */
 const BOT_PAUSE_SECONDS = 60;
 
 /** @param chat - the chat to which the request sent a message */
@@ -78,7 +78,7 @@ export function failureOf(response: HttpResponse, chat = ""): Retry | Rejected {
     return { result: "retry", cause, afterMs, code, detail: `Telegram responded with "${detail}". ${next}` };
   };
   if (status === 429) {
-    // A group's own limit is counted by the minute, so it can name the same pause.
+    // A group's rate limit is per minute, so it can have the same `retry_after`.
     const cause = seconds === BOT_PAUSE_SECONDS && !isGroup(chat) ? "account" : "conversation";
     return retry(cause, "If this continues, lower the account's send rate");
   }
@@ -90,7 +90,7 @@ export function failureOf(response: HttpResponse, chat = ""): Retry | Rejected {
   // from one that does not serve this bot.
   if (status === 404 || status === 421 || status < 400)
     return retry("attention", "Check the account's `token` and `apiUrl`");
-  // Only this file waits, so that one that never returns delays no other.
+  // Retry only this file, so that a file that stays unavailable does not delay the others.
   if (chat === "" && INTERRUPTED_DOWNLOAD.test(detail)) return retry("conversation", "The hub keeps trying");
   const [, reason = status === 413 ? "content" : undefined] =
     MESSAGE_ERRORS.find(([pattern]) => pattern.test(detail)) ?? [];

@@ -12,7 +12,7 @@ type Content = {
   readonly plain?: Fields | undefined;
 } & ({ readonly method: string } | { readonly file: MessageFile });
 
-/** One message on Telegram, with its share of `native`. */
+/** One Telegram message, with the fields of `native` that apply to it. */
 export type Part = Content & { readonly native: Fields };
 
 const oneOf = (names: string): RegExp => new RegExp(`^(${words(names).join("|")})$`);
@@ -89,7 +89,10 @@ function halvesOf(text: string): string[] {
   return index === 0 ? [text] : [text.slice(0, index), text.slice(index)];
 }
 
-/** The caller cannot know whether the text becomes a caption, so either name of its entities is right. */
+/**
+ * Renames `entities` to `caption_entities` or the reverse, because the caller cannot know if the text becomes a
+ * caption.
+ */
 function withEntities(native: Fields, isCaption: boolean): Fields {
   if (native["caption"] !== undefined) return native;
   const { entities, caption_entities, ...rest } = native;

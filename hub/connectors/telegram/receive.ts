@@ -61,7 +61,7 @@ function eventsOf(native: unknown, { settings }: Bot): ChannelEvent[] {
   const mentioned = (isGroup(chat) && mentions(item, message.text ?? "", settings)) || undefined;
   const isComplete = (message.text ?? message.files ?? message.location) && !hasMore(item);
   const content = { ...message, mentioned, native: isComplete ? undefined : native, channelId: channelIdOf(item) };
-  // In a business chat, whatever the customer has not written is from the owner or from one of their bots.
+  // In a business chat, any message that is not from the customer is from the owner or one of the owner's bots.
   const byAccount = connection !== undefined && base.sender !== chat;
   const { channelId } = content;
   if (type.startsWith("edited_") && channelId !== undefined)
@@ -73,7 +73,9 @@ function eventsOf(native: unknown, { settings }: Bot): ChannelEvent[] {
 
 const namesIn = (message: Fields): string[] => Object.keys(message).filter((name) => message[name] !== null);
 
-/** Tells who has written a message, if it is the shop's own. An anonymous administrator writes as the group itself. */
+/**
+ * Returns `postedBy` for a post of the business, channel or group itself. Anonymous administrators post as the group.
+ */
 function posterOf(message: Fields, chat: string): MessageReceived["postedBy"] {
   const isByOwner = Boolean(message["business_connection_id"]) && idOf(fieldsOf(message["from"])["id"]) !== chat;
   const isAutomatic = Boolean(message["sender_business_bot"] ?? message["is_from_offline"]);
@@ -89,7 +91,7 @@ function mentions(message: Fields, text: string, settings: Bot["settings"]): boo
   const users = [originalOf(message)["from"], ...entities.map((entity) => fieldsOf(entity)["user"])];
   if (message["direct_messages_topic"] || users.some((user) => idOf(fieldsOf(user)["id"]) === botIdOf(settings)))
     return true;
-  // Until the first check has found the bot's name, that of any bot counts.
+  // Until the first check has stored the bot's username, a mention of any bot counts.
   const own = settings.botUsername?.toLowerCase();
   const names = text.toLowerCase().match(/(?<=@)\w+/g) ?? [];
   return names.some((name) => (own === undefined ? name.endsWith("bot") : name === own));
@@ -140,7 +142,7 @@ function pressOf(query: Fields, native: unknown): Partial<MessageReceived> | und
   const press = { key: `press/${id}`, choice, text, replyTo: channelIdOf(message), thread: threadOf(message) };
   // All subscribers of a channel would see the answer.
   if (fieldsOf(message["chat"])["type"] === "channel") return { ...press, mentioned: false };
-  // An answer needs the update to find its way to this person.
+  // Keep the update in `native`, because a reply needs it to reach this person.
   if (isEphemeralMessage(message)) return { ...press, channelId: ephemeralId(press.key), native };
   return (message["direct_messages_topic"] ?? message["business_connection_id"]) ? { ...press, native } : press;
 }

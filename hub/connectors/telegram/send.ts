@@ -63,7 +63,9 @@ function sentOf({ address, part }: Outgoing, { chat, parts, ephemeral }: Attempt
   };
 }
 
-/** Returns the attempt that avoids an error, if there is one. Each remedy is tried once. */
+/**
+ * Returns a modified attempt that works around an error, or undefined if there is none. Each fallback is tried once.
+ */
 function nextAttempt(message: Outgoing, attempt: Attempt, response: HttpResponse): Attempt | undefined {
   const { chat, parts, ephemeral, asDocument } = attempt;
   const [movedTo, description] = [idOf(parametersOf(response)["migrate_to_chat_id"]), descriptionOf(response)];

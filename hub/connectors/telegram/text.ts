@@ -58,7 +58,9 @@ function textOf(piece: Styled, spans = piece.spans.filter(isEntity)): Text {
   return { text: piece.text, entities: entities.length > 0 ? entities : undefined, plain: plainText(piece) };
 }
 
-/** Formats one message. If it has too many entities, the links come first. If those are too many, they become text. */
+/**
+ * Formats a text as one message. If it has too many entities, links take priority. Too many links are written as text.
+ */
 function undivided(markdown: string): Text {
   const linked = parseMarkdown(markdown, webUrlOf);
   if (areWithinLimits(linked.spans.filter(isEntity))) return textOf(linked);

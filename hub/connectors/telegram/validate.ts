@@ -18,8 +18,8 @@ const REACTIONS = new Set(
 export const emojiOf = (reaction: string): string => reaction.replaceAll("\ufe0f", "");
 
 /**
- * Returns the length to which Telegram applies its limits: code points, after formatting is parsed. Whatever may be
- * markup is left out, so the result never counts too much.
+ * Returns the length that Telegram checks against its limits: code points, after formatting is parsed. Anything that
+ * may be markup is excluded, so the result is never an overestimate.
  */
 function lengthOf(text: string, parseMode: unknown): number {
   const mode = textOf(parseMode)?.toLowerCase();

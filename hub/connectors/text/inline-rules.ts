@@ -1,6 +1,6 @@
 import type { MarkdownIt } from "markdown-it";
 
-/** Corrects the emphasis rules that misread a model's text. The channels and the chat widget share them. */
+/** Adjusts emphasis rules that misparse typical language model output. The channels and the chat widget share them. */
 export function addInlineRules(parser: MarkdownIt): void {
   // A bare URL stays as it is, although a path such as `/__init__.py` looks like emphasis.
   const AFTER_SCHEME = /(?<=https?):\/\/[\w.~:/?#@!$&'()+,;=%-]*[a-z\d/=#%-]/iy;

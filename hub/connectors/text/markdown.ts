@@ -3,7 +3,9 @@ import { addInlineRules } from "./inline-rules.ts";
 import { References } from "./references.ts";
 import { isBlank, type Span, type Style, type Styled, styled, targetAfter, unstyled } from "./styled.ts";
 
-/** markdown-it drops what is nested too deeply, so from this level on, each line is only text. A list uses two. */
+/**
+ * markdown-it drops deeply nested content, so from this level on, lines are treated as text. A list uses two levels.
+ */
 const DEEPEST_LEVEL = 16;
 /** The characters that can start a token: line breaks, markers and bullets. Each costs about as much as a hundred letters. */
 const TOKEN_START = /[\n*_`[<>&\\]|\r(?!\n)|~~|(?:[-+]|\d[.)])[ \t]/g;
@@ -29,7 +31,7 @@ addInlineRules(parser);
 
 const EMPHASIS: Readonly<Record<string, Style>> = { strong: "bold", em: "italic", s: "strike" };
 const INLINE_STYLES = Object.values(EMPHASIS);
-/** Any other label of a code block may be a word of the message, and becomes the block's first line. */
+/** Known language labels of code blocks. Any other label may be part of the message, so it becomes the first line. */
 const LANGUAGES = new Set(
   `bash bat c c# c++ clojure cmd console cpp cs csharp css csv dart diff docker dockerfile elixir env erlang go golang
   graphql groovy haskell hcl html http ini java javascript js json json5 jsonc jsx julia kotlin latex lua makefile
@@ -102,7 +104,9 @@ class Writer {
     this.#spans.push({ style, start, end: this.#length });
   }
 
-  /** Channels allow no other formatting around code, so that ends before it and starts again after it. */
+  /**
+   * Writes code. Channels allow no other formatting around it, so open styles end before the code and resume after it.
+   */
   #code(content: string, style: Style, language?: string): void {
     if (content === "") return;
     const before = this.#length;
@@ -126,7 +130,8 @@ class Writer {
   #item({ info }: Token): void {
     const list = this.#lists.at(-1) ?? { count: 0 };
     list.first ??= info;
-    // A list that repeats its first number is counted. Any other number may mean something, so it stays.
+    // Items that repeat the list's first number are numbered in sequence. Any other number may be intended, so it is
+    // kept.
     const number = info === list.first && list.count > 0 ? Number(info) + list.count : info;
     list.count += 1;
     const indent = this.#isAfterBullet ? "" : "   ".repeat(this.#lists.length - 1);
@@ -198,8 +203,8 @@ class Writer {
 }
 
 /**
- * Parses any text as Markdown. HTML stays text. So does a source that would show nothing, such as `[]()`, and one with
- * so much markup that parsing it would block the hub.
+ * Parses any text as Markdown, treating HTML as text. Returns the source unstyled if it would render as nothing, such
+ * as `[]()`, or if it has so much markup that parsing would block the hub.
  */
 export function parseMarkdown(source: string, linkRule: LinkRule = () => undefined): Styled {
   const tokens = source.split(TOKEN_START, TOKENS_MAX + 2).length - 1;

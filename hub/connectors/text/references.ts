@@ -4,7 +4,10 @@ import type { Env, MarkdownIt, Token } from "markdown-it";
 // takes a line such as `[Note]: important` for one. Here, a definition stays text until a link has shown its target.
 
 const DEFINITION = /^ *\[([^[\]]+)\]: *<?(https?:\/\/[^\s<>]+)>?(?: +"([^"]*)")? *$/i;
-/** The label of a definition, and a citation such as `[1]`, whose number would merge with the text as a link. */
+/**
+ * Matches brackets that must stay text: a definition's label, or a citation such as `[1]`, which would lose its
+ * brackets.
+ */
 const NOT_A_LINK = /\[\^?\d+\](?!\()|(?<=^|\n)\[[^[\]\n]+\]:/y;
 
 /** One long target could be used thousands of times. Links beyond this many characters stay text. */

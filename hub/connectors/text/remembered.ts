@@ -1,15 +1,15 @@
-/** A shorter text has so few parts that it is simply prepared again for each. */
+/** Shorter texts are not cached. They have so few parts that preparing them again for each part is cheap. */
 const SHORTEST = 4096;
 /** The total length of the texts whose results are kept. */
 const CAPACITY = 4 * 1024 * 1024;
-/** One text has results for at most this many options, which can differ for each recipient. */
+/** The most results cached for one text. Each is for one set of options, which can differ between recipients. */
 const VARIANTS = 8;
-/** An erasure does not reach this cache, so a text must leave it soon. WhatsApp may take 6 seconds for each part. */
+/** Entries expire quickly, because an erasure does not clear this cache. WhatsApp may take 6 seconds for each part. */
 const UNUSED_MS = 10_000;
 
 /**
- * Keeps the latest results of a pure function of long texts, for as long as they are in use. A connector is asked for
- * each part of a message separately, and would otherwise parse the whole text each time.
+ * Memoizes a pure function of long texts while they are in use. A connector is called once for each part of a message,
+ * and would otherwise parse the whole text each time.
  */
 export function remembered<Options extends unknown[], Result>(
   prepare: (text: string, ...options: Options) => Result,
@@ -22,7 +22,7 @@ export function remembered<Options extends unknown[], Result>(
   };
   return (text, ...options) => {
     if (text.length < SHORTEST) return prepare(text, ...options);
-    // The text itself is the key, because finding the same string again does not read it.
+    // The text itself is the key, because looking up the same string again does not rescan its characters.
     const [results, variant] = [entries.get(text)?.results ?? new Map<string, Result>(), JSON.stringify(options)];
     const result = results.get(variant) ?? prepare(text, ...options);
     if (results.size === VARIANTS) results.clear();

@@ -71,7 +71,7 @@ function firstCut(window: Styled, most: number, room: Room): number {
     for (const places of breaksIn(window)) {
       const at = places.findLast(isAllowed);
       if (at === undefined) continue;
-      // An early break is worth a short piece only if it keeps what follows in one piece.
+      // Accept a break in the first half only if it keeps the text up to the next break in one piece.
       const next = places.find((place) => place > most) ?? text.length;
       const cut = characterAt(at);
       const isWorthIt = at >= most / 2 || fits(next, startAfter(text, at, false));

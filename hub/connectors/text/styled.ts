@@ -1,4 +1,4 @@
-// A text with its formatting, in a form that belongs to no channel.
+// A channel-independent representation of formatted text.
 
 /** Of two spans with the same extent, the style that comes first here is the outer one. */
 const STYLES = ["quote", "link", "bold", "italic", "strike", "code", "block"] as const;

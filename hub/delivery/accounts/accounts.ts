@@ -204,7 +204,7 @@ function schemaOf({ settings }: Connector): TSchema {
   return { ...settings, type: "object", properties, additionalProperties: false };
 }
 
-/** Omits the settings that a connector declares. They are its own, even if a later hub has one of the same name. */
+/** Omits the fields that a connector declares as settings. These take precedence over hub settings added later. */
 function undeclared<Fields extends object>({ settings }: Connector, fields: Fields): Partial<Fields> {
   const declared = rules.fieldsOf(settings);
   return Object.fromEntries(
@@ -222,7 +222,9 @@ function checkHeaders(headers: Readonly<Record<string, string>>): void {
 
 const notLoaded = (type: string): string => `The connector "${type}" is not loaded. Start the hub with --connectors`;
 
-/** Keeps an account's waiting messages until its connector is loaded again. The channel repeats the rejected hooks. */
+/**
+ * Returns a placeholder for a connector that is not loaded. Messages keep waiting, and the channel retries the hooks.
+ */
 function standIn(type: string): Connector {
   const reject = (): never => {
     throw new Error(notLoaded(type));

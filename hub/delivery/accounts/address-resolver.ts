@@ -23,7 +23,7 @@ interface PeriodsChange {
   readonly periods: readonly Period[];
 }
 
-/** The suffix in the name of a history whose address is already the name of an earlier holder's. */
+/** The suffix of a history's name when an earlier holder of the address already has the plain name. */
 const LATER_HOLDER = /~holder\d+$/;
 
 /** Returns the name for a new person who first appears with this address. */
@@ -37,8 +37,8 @@ export const isAddress = (account: ActiveAccount, address: unknown): address is 
 export const channelOf = (name: string): string => name.slice(0, name.indexOf(":") + 1);
 
 /**
- * Returns the names of the rows that lead to people whose address is this number written with separators. No message is
- * routed by them. Two are enough to tell that the number fits more than one person.
+ * Returns the names of the index rows for people whose address is this number written with separators. These rows are
+ * never used to route messages. Two are enough to detect that the number matches more than one person.
  *
  * @param number - the channel's prefix and the digits
  */
@@ -96,8 +96,8 @@ export class AddressResolver {
   }
 
   /**
-   * Returns the periods with which a report starts a history at a number that someone else has had. They are stored with
-   * the key, because until `learn` has run, the history would pass for a second one of the earlier holder's.
+   * Returns the initial periods of a new history whose number had an earlier holder. They are stored with the key,
+   * because until `learn` has run, the history would otherwise look like a second history of that holder.
    */
   async firstPeriodsOf(account: ActiveAccount, name: string, report: Report): Promise<readonly Period[] | undefined> {
     const { numbers, ids, timeMs: sinceMs } = sightingOf(account, report, []);
@@ -107,7 +107,7 @@ export class AddressResolver {
     return withPeriod([{ addresses: numbers, sinceMs, isStable: false }], { addresses: ids, sinceMs, isStable: true });
   }
 
-  /** Returns the main history of a name that has a row, whether or not its person still has that address. */
+  /** Returns the main history in a name's alias row, whether or not its person still has that address. */
   async mainOf(name: string): Promise<string | undefined> {
     return (await this.aliases.find(name))?.holders[0]?.key.name;
   }
@@ -123,7 +123,7 @@ export class AddressResolver {
     return { person: holder.name, address: currentAddress(holder.periods, address) ?? address };
   }
 
-  /** Returns the present address of a history's person who has had this one, or undefined if they have none left. */
+  /** Returns the current address of a person who once had `address`, or undefined if they have no address left. */
   async addressOf(account: ActiveAccount, key: PersonKey, address: string): Promise<string | undefined> {
     const { periods, aliases } = key.profile;
     if ((periods ?? aliases) === undefined) return address;
@@ -149,7 +149,9 @@ export class AddressResolver {
     });
   }
 
-  /** Records what a channel has reported about the person of a history. A repeat completes an interrupted call. */
+  /**
+   * Records what a channel has reported about a history's person. If it is interrupted, calling it again completes it.
+   */
   async learn(account: ActiveAccount, person: string, report: Report): Promise<void> {
     for (const address of report.addresses)
       if (isSpelled(account, address)) await this.#noteSpelling(account, person, address);
@@ -167,11 +169,12 @@ export class AddressResolver {
     const key = await this.#keyOf(person);
     const holders = await this.holdersOf(account, report.addresses, key && [key]);
     const [sender] = holders;
-    // A response that a move has overtaken must not move the person back.
+    // If the person has moved since the send, its late response must not move them back.
     if (key === undefined || sender === undefined || currentAddress(sender.periods, address) !== address) return;
     const sighting = sightingOf(account, report, holders);
     const owner = ownerOf(holders, sighting);
-    // The channel has named the recipient, so it has proven whose a history is that has just begun with this address.
+    // The response identifies the recipient, which proves that a history just created for this address belongs to
+    // `owner`.
     const isBegun = person === personAt(account, address) && key.createdMs > sighting.timeMs - OLDER_MS;
     if (owner !== undefined && owner !== sender && isBegun && idsIn(sender.periods).length === 0)
       await this.#engine.links.linkForChannel(person, owner.name, true);
@@ -190,15 +193,15 @@ export class AddressResolver {
     for (const holder of holders) await this.#takeFrom(account, holder, sender, sighting.timeMs);
   }
 
-  /** Lets a name that is not an address lead to a history. */
+  /** Makes a name that is not an address resolve to a history, unless it already resolves to one. */
   async point(name: string, person: string): Promise<void> {
     const key = (await this.mainOf(name)) === undefined ? await this.#keyOf(person) : undefined;
     if (key !== undefined) await this.aliases.save(name, { holders: [{ key }] });
   }
 
   /**
-   * Returns when each address belonged to an erased person. If its row does not list them, that is whenever no other
-   * holder had it.
+   * Returns the time span in which each address belonged to an erased person. If the address's row does not list the
+   * person, the span is the time in which no other holder had the address.
    *
    * @param own - the result of `Aliases.of`
    */
@@ -231,8 +234,8 @@ export class AddressResolver {
   }
 
   /**
-   * Records that a history has lost a number to someone with another id, who has no history yet. Returns false if it has
-   * not had the number by then.
+   * Records that a history's number was reassigned to a person with a different id, who has no history yet. Returns
+   * false if the history did not have the number by `timeMs`.
    */
   async #takeFrom(account: ActiveAccount, holder: Known, address: string, timeMs: number): Promise<boolean> {
     const at = holder.periods.findLastIndex(
@@ -244,7 +247,7 @@ export class AddressResolver {
     return true;
   }
 
-  /** An erased name may be another form of a second history's number, which must not keep it. */
+  /** Removes an erased name from another history that lists it as an alternative form of its own number. */
   async #dropForm(name: string): Promise<void> {
     const [{ key } = {}, ...others] = (await this.aliases.find(name))?.holders ?? [];
     const [old = [], address] = [key?.profile.periods, addressIn(name)];
@@ -269,10 +272,10 @@ export class AddressResolver {
     const owner = { ...first, periods: withStart(first.periods, report) };
     const { periods, links } = consequencesOf(owner, others, sighting);
 
-    // The owner comes last, because a repeat finds the others through the number that the owner had before.
+    // Save the owner last, because a retry finds the other histories through the owner's previous number.
     const holders = [...others, owner].map((holder) => ({ ...holder, periods: periods.get(holder) ?? [] }));
     const touched = new Set(addresses);
-    // Most events tell nothing new.
+    // Most events contain no new information, so nothing needs to be written.
     const isAlone = others.length === 0 && !hasShared(first.periods) && report.to === undefined;
     const isIndexed = (address: string) => first.mainFor.includes(address) || personAt(account, address) === person;
     if (isAlone && isSame(key.profile.periods, periods.get(owner)) && [...addresses].every(isIndexed)) return true;
@@ -316,7 +319,8 @@ export class AddressResolver {
     const old = key.profile.periods;
     const isOnlyName = periods.length === 1 && periods[0]?.addresses.length === 1 && periods[0].isShared !== true;
     if (isSame(old ?? before, periods) || (old === undefined && isOnlyName)) return true;
-    // An older owner would reject this, and with it the channel's event. The rows then tell what they can.
+    // An older hub that owns the partition would reject this call, and thus the channel's event. Only the alias rows
+    // are updated in that case.
     if (!hubs.owns(hubs.partitionOf(pseudonym)) && hubs.ownership.olderHubs("0.4.0").length > 0) return true;
     return this.#savePeriods(pseudonym, { id: key.id, old, periods });
   }
@@ -361,7 +365,7 @@ export class AddressResolver {
     });
   }
 
-  /** Returns a name that no other person has. A repeat gets the same one until `learn` has recorded its history. */
+  /** Returns a name that no other person has. Retries get the same name until `learn` has recorded its history. */
   async #newName(account: ActiveAccount, addresses: readonly string[], holders: readonly Known[]): Promise<string> {
     const [first = "", ...others] = addresses;
     for (const address of [first, ...others.filter((each) => isStable(account, each))]) {

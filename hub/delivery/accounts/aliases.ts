@@ -5,7 +5,9 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import { writeAsOwner } from "../../cluster/ownership.ts";
 import { decrypt, encrypt, type Engine, type ForPerson, type PersonKey } from "../../history/internal.ts";
 
-/** The times between which an address was a person's. A missing one means that no other holder is known there. */
+/**
+ * The time span in which an address belonged to a person. A bound is absent if no other holder is known on that side.
+ */
 export interface Span {
   readonly afterMs?: number | undefined;
   readonly untilMs?: number | undefined;
@@ -43,7 +45,7 @@ const entriesOf = ({ pseudonym, personId, afterMs, untilMs, others = [] }: Row):
   ...others,
 ];
 
-/** The rows that lead from an address to the histories that have had it. */
+/** Stores the alias rows, which map each address to the histories that have had it. */
 export class Aliases {
   readonly #engine: Engine;
   readonly #store: KeyValueStore;
@@ -75,7 +77,7 @@ export class Aliases {
     this.#rows.clear();
   }
 
-  /** Returns false if the address with this pseudonym can only lead to itself. Only its owner may call this. */
+  /** Returns whether the address with this pseudonym has an alias row. Only the hub that owns it may call this. */
   async has(pseudonym: string): Promise<boolean> {
     return (await this.#row(pseudonym)) !== undefined;
   }
@@ -127,7 +129,7 @@ export class Aliases {
     if (row !== undefined) await this.#clean(pseudonym, row.text());
   }
 
-  /** Removes the people from this hub's rows who have expired, or were erased without `clean`. */
+  /** Removes people who have expired, or were erased without `clean`, from this hub's rows. */
   async sweep(signal: AbortSignal): Promise<void> {
     const { hubs } = this.#engine;
     for await (const page of this.#pages()) {
@@ -137,7 +139,7 @@ export class Aliases {
     }
   }
 
-  /** Any hub may do this, because an invalid entry in the owner's cache means the same as none. */
+  /** Any hub may clean a row, because the owner ignores invalid entries that remain in its cache. */
   async #clean(pseudonym: string, text: string): Promise<void> {
     const row = JSON.parse(text) as Row;
     const valid = (await this.#validIn(row)).map(({ entry }) => entry);

@@ -1,10 +1,12 @@
 import type { Period } from "../../history/internal.ts";
 import { idsIn, numbersIn, untilOf, withPeriod, withShared } from "./periods.ts";
 
-// Decides whose an event is, and what it tells about who has had which address when (ADR 49). A "number" is any
-// address that is not stable.
+// Determines which person an event belongs to, and updates the record of who had each address at what time (ADR 49). In
+// this file, a "number" is any address that is not stable.
 
-/** A history that began this long before its number changed hands is not the new holder's. It allows for wrong clocks. */
+/**
+ * A history that began this long before its number was reassigned is not the new holder's. It allows for clock skew.
+ */
 export const OLDER_MS = 86_400_000;
 
 /** A history, and what is known about its addresses. */
@@ -67,7 +69,7 @@ const hasOneOf = ({ periods }: Holder, ids: readonly string[]): boolean =>
 const isOlder = ({ holder: { periods, firstMs = Infinity }, period }: Tenure, timeMs: number): boolean =>
   Math.min(period.sinceMs || Infinity, period === numbersIn(periods)[0] ? firstMs : Infinity) < timeMs - OLDER_MS;
 
-/** Returns whether the history of a tenure is known to be another person's than the one who has these ids. */
+/** Returns whether a tenure's history is known to belong to someone other than the person with these ids. */
 function isStranger(tenure: Tenure, ids: readonly string[], { move, timeMs }: Sighting): boolean {
   const { holder, period } = tenure;
   if (hasOneOf(holder, ids)) return false;
@@ -102,8 +104,8 @@ export const numbersAt = ({ periods }: Holder, timeMs: number): readonly string[
   numbersIn(periods).find((each) => each.sinceMs <= timeMs && timeMs < untilOf(periods, each))?.addresses ?? [];
 
 /**
- * Applies an event to its owner's history. Other histories at the same numbers either lose them, or are taken for the
- * same person's and follow their moves.
+ * Applies an event to its owner's history. Any other history with the same numbers either loses them, or is treated as
+ * the same person's and gets the same address changes.
  */
 export function consequencesOf(owner: Holder, others: readonly Holder[], sighting: Sighting): Consequences {
   const { numbers, move, timeMs } = sighting;
@@ -158,7 +160,7 @@ export function consequencesOf(owner: Holder, others: readonly Holder[], sightin
   return { periods, links };
 }
 
-/** Gives a history back the numbers that it has lost to these periods, which have turned out to be its own person's. */
+/** Undoes a history's loss of numbers to `takers`, which are periods that have turned out to be the same person's. */
 const regained = (periods: readonly Period[], takers: readonly Period[]): readonly Period[] =>
   periods.map((period) => {
     const { takenMs, ...rest } = period;

@@ -9,7 +9,7 @@ import type { Accounts } from "./accounts.ts";
 import { type AddressResolver, spellingRowsOf } from "./address-resolver.ts";
 import { hasShared } from "./periods.ts";
 
-/** How long one of several hubs remembers that a name is exact. This saves a read of the store for each request. */
+/** How long a hub among several caches that a name needs no alias lookup. This saves a store read for each request. */
 const EXACT_MS = 2000;
 const EXACT_NAMES = 50_000;
 const NOBODY: PeopleFound = { fits: [], related: [] };
@@ -65,7 +65,9 @@ export class Names implements PeopleByName {
     return { fits, related: all.filter((person) => !fits.includes(person)) };
   }
 
-  /** Finds the histories that have had these addresses. One that has the name itself comes first among equals. */
+  /**
+   * Finds the histories that have had these addresses. If two rank equally, the one named after the address is first.
+   */
   async #lookUp(names: readonly string[], use: NameUse): Promise<PeopleFound> {
     const [fits, related]: [string[], string[]] = [[], []];
     for (const name of new Set(names.filter(isName))) {

@@ -3,7 +3,7 @@ import type { Period } from "../../history/internal.ts";
 // A history's periods are two timelines in one list: that of its numbers, and that of its stable ids. Each period lasts
 // until the next of its kind begins, so events give the same result in whatever order they arrive.
 
-/** The time of a move that an earlier release has recorded without one. */
+/** The placeholder time for a move that an earlier release recorded without a timestamp. */
 export const LONG_AGO = 1;
 const PERIODS_MAX = 64;
 
@@ -26,7 +26,7 @@ export function untilOf(periods: readonly Period[], period: Period): number {
   return Math.min(next?.sinceMs ?? Infinity, period.takenMs ?? Infinity);
 }
 
-/** Returns where the person who has had this address is now, or undefined if they have lost every address. */
+/** Returns the current address of the person who once had `address`, or undefined if they have lost every address. */
 export function currentAddress(periods: readonly Period[], address: string): string | undefined {
   const period = lastWith(periods, address);
   if (period === undefined || untilOf(periods, period) === Infinity) return address;
@@ -58,7 +58,7 @@ export function withPeriod(periods: readonly Period[], seen: Period, replaced?: 
   return all.sort((a, b) => a.sinceMs - b.sinceMs).slice(-PERIODS_MAX);
 }
 
-/** Records that another history has had a period's address too, and from `takenMs` on for another person. */
+/** Marks a period's address as shared with another history and, if `takenMs` is given, as reassigned at that time. */
 export const withShared = (periods: readonly Period[], at: number, takenMs = Infinity): readonly Period[] =>
   periods.map((period, index) => {
     const first = Math.min(takenMs, period.takenMs ?? Infinity);

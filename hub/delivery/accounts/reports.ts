@@ -8,13 +8,13 @@ import { currentAddress, idsIn, lastWith, LONG_AGO, numbersIn } from "./periods.
 
 /** The addresses that a channel has reported for one person. */
 export interface Report {
-  /** The first names the history of a new person. */
+  /** If the person is new, their history is named after the first address. */
   readonly addresses: readonly string[];
   /** The address that replaces the first. */
   readonly to?: string | undefined;
-  /** By the channel's clock. Without it, the report is newer than all others. */
+  /** The time of the report on the channel's clock. If it is absent, the report counts as the newest. */
   readonly timeMs?: number | undefined;
-  /** The person may have had the addresses long before the report, as with a receipt, so it moves nobody. */
+  /** The addresses may be outdated, as in a receipt, so the report never changes a person's current address. */
   readonly isIndirect?: boolean;
   /** The report is about an earlier message, so it cannot be the first about a new holder of the address. */
   readonly isReceipt?: boolean;
@@ -41,7 +41,9 @@ export function sightingOf(
   };
 }
 
-/** Returns the part of a report that may be recorded for a history. An older hub can pass it a stranger's event. */
+/**
+ * Returns the part of a report that may be recorded for a history. An older hub may route another person's event to it.
+ */
 export function compatible(account: ActiveAccount, periods: readonly Period[], report: Report): Report {
   const { addresses, to, isIndirect } = report;
   const [ids, known] = [addresses.filter((address) => isStable(account, address)), idsIn(periods)];
@@ -54,7 +56,9 @@ export function compatible(account: ActiveAccount, periods: readonly Period[], r
   return { addresses: [...(isCurrent ? numbers : []), ...(known.length === 0 ? ids : [])], isIndirect };
 }
 
-/** Gives a history's only number the time of its first report, so that an earlier report of another one is no move. */
+/**
+ * Dates a history's only number from its first report, so that an older report of another number is not read as a move.
+ */
 export function withStart(periods: readonly Period[], { addresses, timeMs }: Report): readonly Period[] {
   const [only, another] = numbersIn(periods);
   if (timeMs === undefined || only?.sinceMs !== 0 || another !== undefined) return periods;

@@ -11,7 +11,7 @@ import type { ActiveAccount } from "./accounts.ts";
 const TIMEOUT_MS = 30_000;
 /** Callers share a result for this long, so that they cannot use up the channel's rate limit. */
 const FRESH_MS = 20_000;
-/** How long a list supplies the texts of messages, if it has their template and if it lacks it. */
+/** How long a cached list is used for template texts, depending on whether it contains the requested template. */
 const TEXTS_MS = { known: 600_000, unknown: 60_000 } as const;
 /** Messages wait for a new list only this long after it was requested. */
 const WAIT_MS = 2000;

@@ -14,7 +14,7 @@ export function plainWords(text: string): string {
   return words?.join(" ") ?? folded.replace(/[\s\p{Default_Ignorable_Code_Point}]/gu, "");
 }
 
-/** Returns the plain forms of a list of words. A connector may have declared the setting with another type. */
+/** Returns the `plainWords` forms of a word list. The setting can have another type if a connector has declared it. */
 export function wordsIn(setting: unknown): Set<string> {
   const words = Array.isArray(setting) ? setting.filter((word) => typeof word === "string") : [];
   return new Set(words.map(plainWords).filter((word) => word !== ""));

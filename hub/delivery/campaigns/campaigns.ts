@@ -129,7 +129,10 @@ export class Campaigns {
     }
   }
 
-  /** Pauses the campaigns that a restore holds if messages wait in them, and releases the others. One hub does this. */
+  /**
+   * Reviews the campaigns on hold after a restore: pauses those with waiting messages and resumes the rest. One hub
+   * does this.
+   */
   async reviewHeld(): Promise<void> {
     const { campaigns, engine } = this.#context;
     const held = campaigns.all().filter(([id, { isRemoved }]) => isRemoved !== true && campaigns.isHeld(id));
@@ -170,7 +173,7 @@ export class Campaigns {
     return failedMessagesBelow(context, this.ledger.failedPrefix(context.campaigns.idOf(name)), options);
   }
 
-  /** Makes failed messages wait again. It can be repeated, because it changes only those that are still failed. */
+  /** Queues failed messages again. It is safe to repeat, because it changes only messages that are still failed. */
   async retry(name: string, given: unknown = {}): Promise<RetryReport> {
     const { campaigns, store, checkpointAll } = this.#context;
     const { reasons = RETRYABLE.filter((reason) => reason !== "opted_out") } = checked("request", CampaignRetry, given);
@@ -244,7 +247,7 @@ export class Campaigns {
   }
 }
 
-/** Returns whether the message waits again. The caller holds the person's lock. */
+/** Returns whether the message was queued again. The caller holds the person's lock. */
 async function retry(context: Context, person: Person, failed: Retried): Promise<boolean | "delayed"> {
   const row = await rowFor(person, failed);
   if (row?.status !== "failed") return false;

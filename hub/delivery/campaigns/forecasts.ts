@@ -18,7 +18,7 @@ interface Question extends Blockable {
   readonly sinceMs: number | undefined;
 }
 
-/** Tells what would become of messages, by the rules of the outbox and the sender. It changes nothing. */
+/** Predicts the outcome of messages for a dry run, using the rules of the outbox and the sender. It changes nothing. */
 export class Forecasts {
   readonly #context: Context;
   readonly #outbox: Outbox;
@@ -35,7 +35,8 @@ export class Forecasts {
   /**
    * Throws the error that a send of this batch would get.
    *
-   * @param mayRead - a dry run leaves no trace, and with `sendAt` it would reveal when a person last wrote
+   * @param mayRead - whether the caller may read a person. A dry run leaves no trace, and with `sendAt` it could reveal
+   *   when the person last wrote.
    */
   async of(given: readonly unknown[], mayRead: (person: string) => boolean): Promise<Outcome[]> {
     const { engine, resolver } = this.#context;

@@ -8,7 +8,7 @@ import { type Context, type Pointer, rowFor } from "../context.ts";
 import type { Backlog, Changed } from "../queue/backlog.ts";
 import { pagesBelow } from "../queue/rows.ts";
 
-/** The rows of a failed message are kept for this long, and so is a campaign in which nothing waits or changes. */
+/** How long the rows of failed messages are kept, and campaigns that have no waiting messages or changes. */
 export const KEEP_MS = 30 * 86_400_000;
 /** The row of a sent message is kept for this long. Later receipts are not counted. */
 export const KEEP_SENT_MS = 7 * 86_400_000;
@@ -187,7 +187,7 @@ export class Ledger {
       const failedKey = this.#failedKey(id, key);
       if (isErased) writes.push(op.delete(key));
       if (isFailure(old?.[1]) && (isDeleted || !isFailure(state))) writes.push(op.delete(failedKey));
-      // A retry can be held back again before it was counted as waiting, and the next one needs that time.
+      // A retried message can be held back again before it was counted as waiting. The next retry needs the new time.
       const isUnchanged = state === old?.[1] && !(isNews && state === "held_back");
       if (isUnchanged || campaigns.find(id) === undefined) continue;
       if (!isErased) writes.push(op.put(key, JSON.stringify([id, state, changed, Date.now()] satisfies Counted)));

@@ -6,7 +6,7 @@ import { encodeTask, type Task, tasksBetween } from "../queue/backlog.ts";
 
 // Removes an erased person from the events of other histories. An event that remains keeps its id and its place.
 
-/** Returns the message itself to leave its event alone, and undefined to drop it. */
+/** Returns the edited message, the same object to leave the event unchanged, or undefined to drop the event. */
 export type Edit = (message: Message, key: PersonKey) => Message | undefined | Promise<Message | undefined>;
 
 /** Edits the waiting events of a history that this hub owns, and saves them. */
@@ -57,7 +57,8 @@ async function edited(key: PersonKey, payload: Task["payload"], edit: Edit): Pro
   if (change === undefined || !("message" in change)) return payload;
   const { type, timeMs } = change;
   const message = await edit(change.message, key);
-  // The record of a deletion lists the members although its message does not, and no event needs them.
+  // A deletion's record lists the group members even though its message does not. Events do not need them, so rewrite
+  // it.
   if (message === change.message && message.copyTo?.length === change.copyTo?.length) return payload;
   return message && encrypt(key.cipher, "journal", JSON.stringify({ type, timeMs, message }));
 }

@@ -13,7 +13,7 @@ export interface Wanted {
   readonly name: string;
   /** The pseudonyms of their other addresses, which are not stored in any other form. */
   readonly aliases: readonly string[];
-  /** See `Removed`. A hub of an older release passes none of these three. */
+  /** See `Removed`. Older hubs do not send this field or the next two. */
   readonly extent?: Extent;
   readonly otherwise?: number;
   readonly measuredMs?: number | undefined;
@@ -56,7 +56,7 @@ export class Mentions {
     this.#aliases = new Set(aliases);
   }
 
-  /** Leaves out the addresses that were someone else's at this time. */
+  /** Returns a matcher without the addresses that belonged to someone else at this time. */
   at(timeMs: number): Mentions {
     const { spans = {}, ...wanted } = this.#wanted;
     const isOutside = ({ afterMs = -1, untilMs = Infinity }: Span): boolean => timeMs <= afterMs || timeMs > untilMs;
@@ -81,8 +81,9 @@ export class Mentions {
   }
 
   /**
-   * Returns the message without the person: itself if it does not name them, and undefined if it must be deleted.
-   * Another member's message loses only its quote of them, and the contact cards and JSON that name them.
+   * Removes the person from a message. Returns the same object if it does not mention them, and undefined if it must be
+   * deleted. Another member's message loses only its quote of the person, and the contact cards and JSON that name
+   * them.
    */
   async removedFrom(message: Message, key: PersonKey): Promise<Message | undefined> {
     if (message.position > lastErasedIn(key, this.#wanted)) return message;
@@ -102,7 +103,10 @@ export class Mentions {
     return message.role === "system" || typeof native === "string" ? undefined : rest;
   }
 
-  /** Like `removedFrom`, for someone else's event that waits for the history of a group chat or an account. */
+  /**
+   * Like `removedFrom`, but for another person's event that is waiting to be stored in a group's or an account's
+   * history.
+   */
   async removedFromEvent(event: ChannelEvent): Promise<ChannelEvent | undefined> {
     const { address, sender = address, quote, contacts, native } = event as MessageReceived;
     if (address && sender === address && (quote?.sender ?? address) === address) return event;

@@ -41,9 +41,8 @@ interface Searched {
 }
 
 /**
- * Lists the histories that hold other people's data, which are the group chats of channels, the notices of accounts and
- * people's separate chats, and removes an erased person from them. The list names no member, so it needs no erasure
- * itself.
+ * Tracks the histories that contain other people's data, and removes an erased person from them. These are group chats
+ * on channels, account notices and people's separate chats. The list names no members, so it needs no erasure itself.
  */
 export class SharedHistories {
   readonly #context: Context;
@@ -78,7 +77,10 @@ export class SharedHistories {
     return account === undefined || personAt(account, "") === channelOf(wanted.name);
   }
 
-  /** Leaves out the histories that cannot be measured. An erasure covers all of their messages. */
+  /**
+   * Returns the last change number of each relevant history. One that cannot be read is omitted, and is later searched
+   * in full.
+   */
   async extentFor(name: string): Promise<Extent> {
     const { engine, store } = this.#context;
     const extent: Record<string, number> = {};

@@ -25,9 +25,9 @@ export interface TracesParts {
   readonly replaceSetAside: (account: string, task: Task, event: ChannelEvent | undefined) => void;
 }
 
-/** Removes what the delivery has about a person outside their own history. */
+/** Removes the data that delivery keeps about a person outside their own history. */
 export class Traces implements Dependents {
-  /** The retention has removed someone whose aliases are still stored. */
+  /** Whether retention has removed a person whose aliases are still stored. */
   hasExpiredAliases = false;
   readonly #context: Context;
   readonly #parts: TracesParts;
@@ -36,7 +36,7 @@ export class Traces implements Dependents {
   readonly #editEvents: ForPerson<string, void>;
   readonly #prepare: AtOwner<Wanted & { readonly partition: number }, string[] | undefined>;
   readonly #scanning = new Mutex();
-  /** The next search of the failed messages and events, which serves all who wait for it. */
+  /** The next scan of failed messages and events. All erasures that are waiting for a scan share it. */
   #nextScan: { readonly personIds: Set<string>; readonly done: Promise<void> } | undefined;
 
   constructor(context: Context, parts: TracesParts) {
@@ -88,14 +88,14 @@ export class Traces implements Dependents {
     const spans = await resolver.spansOf(name, own, addresses);
     const aliases = [...Object.keys(own), ...addresses];
     const wanted = { name, aliases, spans, extent, otherwise, measuredMs, hasIds };
-    // After a repair, the waiting events are those of whoever has the name now.
+    // After a repair, any waiting events belong to the current holder of the name, so they are kept.
     const events: string[] = [];
     if (otherwise > 0)
       await engine.hubs.forEachPartition(async (partition) => {
         events.push(...((await this.#prepare(partition, { ...wanted, partition })) ?? []));
       });
     const found = await this.#parts.shared.search(wanted);
-    // The aliases go last, because a repeat needs them.
+    // Remove the aliases last, because a retry needs them.
     if (personId !== undefined) await resolver.unlink(name, own);
     return { ...found, events: [...found.events, ...events] };
   }
@@ -142,8 +142,8 @@ export class Traces implements Dependents {
   }
 
   /**
-   * Drops the person's deferred events in a partition, and makes sure that all of its shared histories are listed.
-   * Returns the digests of those events, which a hub of an older release does not.
+   * Drops the person's deferred events in a partition, and ensures that all its shared histories are listed. Returns
+   * the digests of the dropped events. Older hubs return none.
    */
   async #prepareHere(partition: number, wanted: Wanted): Promise<string[]> {
     const { engine, backlogs, queues } = this.#context;

@@ -33,7 +33,8 @@ export async function openAgent(connections: Connections): Promise<Agent> {
 }
 
 /**
- * Describes why a request failed, in words that follow its host. The error itself can contain the path or a header.
+ * Describes why a request failed, as a phrase to append to the host name. The original error message is not used,
+ * because it can contain the path or a header.
  *
  * @param hasHead - whether the head of the response has been read
  */

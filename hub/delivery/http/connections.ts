@@ -46,7 +46,10 @@ export class Connections {
     return this.#secured(socket, origin);
   }
 
-  /** A proxy gets a name only if that name is allowed, because it could resolve any other to a private address. */
+  /**
+   * Returns the addresses to connect to. A proxy gets the host name only if that name is explicitly allowed, because it
+   * could resolve any other name to a private address.
+   */
   async #destinations(host: string, isProxied: boolean): Promise<string[]> {
     if (isProxied && this.#guard.allowsName(host)) return [host];
     return this.#guard.resolve(host).catch((error: unknown) => {

@@ -36,7 +36,10 @@ export interface CallContext {
   readonly signal?: AbortSignal | undefined;
   /** Returns a redirect as a response, for a caller that follows it. */
   readonly returnsRedirects?: boolean;
-  /** The request is written only while this is valid, because the next owner may have sent it and later ones. */
+  /**
+   * The request is written only while this claim is valid, because the next owner may already have sent it and later
+   * ones.
+   */
   readonly claim?: Pick<Claim, "isValid"> | undefined;
   /** Is called before the first byte of a request is written. */
   readonly onWrite?: () => void;
@@ -146,7 +149,7 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
   #isStreamed: boolean;
   /** Present from the write of the request to the end of the call. */
   #controller: Dispatcher.DispatchController | undefined;
-  /** The bytes that are left of a streamed body with a stated length. */
+  /** The bytes of the body that have not arrived yet, or NaN if the response has no `Content-Length`. */
   #unreadBytes = NaN;
   #chunks: Buffer[] = [];
   #bytes = 0;
@@ -183,7 +186,7 @@ class Call implements Dispatcher.DispatchHandler, Cancelable {
       const headers = this.#headers();
       const text = (json === undefined ? this.#request.body : JSON.stringify(json)) ?? null;
       const body = form === undefined ? text : await this.#multipart(form, headers);
-      // This lets the pool take back finished connections, and notice those that their servers have just closed.
+      // Waiting lets the pool reclaim finished connections, and notice those that their servers have just closed.
       await afterPolling();
       if (!this.#isEnded) agent.dispatch({ origin, path, method, headers, body, idempotent: false }, this);
     } catch (error) {

@@ -10,9 +10,9 @@ const REMEMBERED_NAMES = 10_000;
 export class UnreachableError extends Error {}
 
 /**
- * Resolves names with the system's resolver, so that `/etc/hosts` and search domains apply. It has only a few threads,
- * and a lookup that hangs keeps its thread. So callers share the lookup of a name, and names that may hang leave
- * threads for those that are known to respond.
+ * Resolves names with the system's resolver, so that `/etc/hosts` and search domains apply. It has few threads, and a
+ * lookup that hangs blocks one. Callers therefore share the lookup of a name, and slow or new names cannot use all
+ * threads.
  */
 export class Lookups {
   readonly #lookUp: (host: string) => Promise<string[]>;
@@ -79,7 +79,7 @@ export class Lookups {
   }
 }
 
-/** All hubs of a process share libuv's threads, of which it gives half to lookups. */
+/** The shared resolver of all hubs in a process. libuv uses at most half of its thread pool for lookups. */
 export const LOOKUPS = new Lookups(
   async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
   Math.ceil((Number(process.env["UV_THREADPOOL_SIZE"]) || 4) / 2),

@@ -14,18 +14,18 @@ type Target = Pick<Task, "personId" | "position">;
  * cancelled (adr/0043). An attempt that ends before the next `save` costs no write.
  */
 export class Attempts {
-  /** The store has a row which says that it lacks no attempt of a saved task. */
+  /** Whether the store has the marker row which confirms that all attempts of saved tasks are recorded. */
   isComplete = false;
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #completeKey: string;
   readonly #claim: Claim;
-  /** The value says whether the store may have the attempt's row. */
+  /** The attempted messages by key. The value says whether the store may have the attempt's row. */
   readonly #attempted = new InFlight<string, boolean>();
   readonly #running = new InFlight<string, true>();
   readonly #writes: Writes = new Map();
   readonly #saving = new Mutex();
-  /** The next write, which serves all who wait for it. */
+  /** The next write. All callers of `save` share it until it starts. */
   #nextSave: Promise<boolean> | undefined;
 
   constructor(store: KeyValueStore, folders: Folders, claim: Claim) {
@@ -63,7 +63,7 @@ export class Attempts {
     return true;
   }
 
-  /** Records an attempt only in memory, for a reason that every later owner will see too. */
+  /** Records an attempt only in memory. Use it if every later owner can infer the attempt too. */
   assume(target: Target): void {
     if (!this.has(target)) this.#attempted.set(this.#keyOf(target), false);
   }

@@ -29,7 +29,7 @@ export interface Task {
   readonly isBulk?: boolean | undefined;
   /** Every attempt of this send leaves a record in `Attempts`. Version 0.2.0 left none. */
   readonly isTracked?: boolean;
-  /** This deferred event waits until its person's history can be read. */
+  /** Whether this deferred event is waiting until its person's history can be read. */
   readonly isSetAside?: boolean;
   /** This deferred event may contain an opt-out that could not be stored yet. */
   readonly holdsBulk?: boolean;
@@ -44,7 +44,9 @@ export interface Changed extends Pick<FeedItem, "pseudonym" | "personId"> {
   readonly change: Pick<Change, "type" | "message" | "timeMs">;
 }
 
-/** Describes the work for a change, in the lane of its person. A handover lies between two changes (ADR 58). */
+/**
+ * Creates the task for a change, in its person's lane. A handover gets a fractional order between two changes (ADR 58).
+ */
 export function taskFor(queue: string, { pseudonym, personId, change }: Changed | FeedItem<Change | Handling>): Task {
   const order = "message" in change ? change.message.changed : change.changed + change.step / (change.step + 32);
   const position = "message" in change ? change.message.position : 0;
@@ -114,7 +116,9 @@ export class Backlog {
   readonly #checkpointing = new Mutex();
   readonly #saveOthers: () => Promise<void>;
 
-  /** @param saveOthers - saves what others have derived from the feed, before its position moves */
+  /**
+   * @param saveOthers - saves the state that other components derive from the feed, before the feed's position moves
+   */
   constructor(store: KeyValueStore, folders: Folders, claim: Claim, feed: Feed, saveOthers: () => Promise<void>) {
     this.#saveOthers = saveOthers;
     this.#store = store;
@@ -142,8 +146,8 @@ export class Backlog {
 
   /**
    * Records an attempt before its call. A task that is only in the journal needs no write, because a replay records it.
-   * With a full store, the next owner counts every saved task as attempted. Parked messages are too many for that, so
-   * they wait.
+   * If the store is full, the next owner treats every saved task as attempted. There are too many parked messages for
+   * that, so their attempt throws and they wait.
    */
   async noteAttempt(task: Task): Promise<void> {
     if (!this.attempts.add(task) || this.#unsaved.has(task)) return;
@@ -180,7 +184,7 @@ export class Backlog {
     return this.#ended.has(task);
   }
 
-  /** Adds a small row to the next checkpoint, for a result of a change that must not be lost either. */
+  /** Adds a small row to the next checkpoint, for derived state that must be saved before the feed's position moves. */
   put(key: string, value: string): void {
     this.#writes.set(key, value);
   }

@@ -16,7 +16,7 @@ export interface Space {
 const ROW_BYTES = 500;
 const TASK_MEMORY_BYTES = 700;
 const PARKED_BYTES = 300;
-/** The queues may use this part of what other data leaves free. The rest is for the journal and for old revisions. */
+/** The queues' share of the space that other data leaves free. The rest is for the journal and for old revisions. */
 const QUEUES_PART = 0.6;
 /** The queues may always use this part of the store, and this many bytes, so that a short backlog is never given up. */
 const LEAST_PART = 0.05;
@@ -34,7 +34,7 @@ export class Capacity {
   readonly #measure: (() => Promise<Space>) | undefined;
   readonly #memoryBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity) / 2;
   #allowedBytes = Infinity;
-  /** What the sends and downloads took at the last update. */
+  /** The fraction of the queue space that sends and downloads used at the last update. */
   #messages = 0;
   #parked = new Map<string, number>();
   /** The number of parked messages for which the store still had space at the last update. */
@@ -63,7 +63,7 @@ export class Capacity {
       const free = capacity - Math.max(0, space.usedBytes - allBytes);
       const allowed = Math.max(QUEUES_PART * free, LEAST_PART * capacity);
       this.#allowedBytes = Math.max(LEAST_BYTES, this.#engine.hubs.shareOf(allowed));
-      // To the queues, parked messages are other data, so each leaves space for the other.
+      // The queues count parked messages as other data and the reverse, so each leaves space for the other.
       const freeOfParked = this.#engine.hubs.shareOf(capacity - space.usedBytes) + parkedBytes;
       this.#freeForParked = (QUEUES_PART * freeOfParked - parkedBytes) / PARKED_BYTES;
     }
@@ -71,7 +71,7 @@ export class Capacity {
     this.#messages = this.#totalOf("send") + this.#totalOf("download");
   }
 
-  /** Counts a message until the next update does. */
+  /** Counts a newly parked message until the next `update` recounts them all. */
   noteParked(account: string): void {
     this.#parked.set(account, this.parkedFor(account) + 1);
     this.#freeForParked -= 1;
@@ -81,7 +81,7 @@ export class Capacity {
     return this.#parked.get(account) ?? 0;
   }
 
-  /** Like a queue, the parked messages of an account may take as much as is still free. */
+  /** Returns whether an account can park another message. Like a queue, it may use as much space as is still free. */
   mayPark(account: string): boolean {
     return this.parkedFor(account) < Math.max(LEAST_BYTES / 2 / PARKED_BYTES, this.#freeForParked);
   }
@@ -104,14 +104,14 @@ export class Capacity {
   }
 
   /**
-   * Returns whether an account's sends or downloads must not grow. A queue may take as much as is still free, so the
-   * longest stops first, and space is left for every other account.
+   * Returns whether an account's send or download queue must not grow. A queue may use as much space as is still free,
+   * so the longest queue stops first and leaves space for every other account.
    */
   isFull(queue: Queue): boolean {
     return bytesOf(queue) > LEAST_BYTES / 2 && this.#sizeOf(queue) >= 1 - this.#messages;
   }
 
-  /** Returns whether the events of an endpoint take half of what makes them `overflowing`. */
+  /** Returns whether an endpoint's events use more than half of the space for events. See `overflowing`. */
   isHalfFull(queue: Queue): boolean {
     return this.#sizeOf(queue) > this.#forEvents / 2;
   }
@@ -143,5 +143,5 @@ export class Capacity {
   }
 }
 
-/** Estimates what tasks take in the store, where a payload is in base64. */
+/** Estimates the size of tasks in the store, where payloads are encoded in base64. */
 export const bytesOf = ({ size, bytes }: Pick<Queue, "size" | "bytes">): number => size * ROW_BYTES + (bytes * 4) / 3;

@@ -13,7 +13,7 @@ export class Lane {
   failedMs = 0;
   retryAtMs = 0;
   rejection: Rejection | undefined;
-  /** The queue's count of calls at the rejection, if a later task may overtake in the next call. */
+  /** The queue's call count at the rejection. It is set if a later task may overtake in the next call. */
   overtakesAt: number | undefined;
   /** The tasks that have tried to overtake since the lane last backed off. */
   overtakers: Set<Task> | undefined;
@@ -86,7 +86,7 @@ export class Lane {
   }
 }
 
-/** Lanes that are ready, first in, first out. A lane leaves by changing its `line`. */
+/** A first-in, first-out list of lanes that are ready to run. To remove a lane, change its `line`. */
 export class Line {
   #in: Lane[] = [];
   #out: Lane[] = [];

@@ -69,7 +69,9 @@ type Reserve = (request: Omit<Reservation, "account">) => Promise<Grant>;
 export class SharedPace {
   readonly #reserve: Reserve;
   #slots = 0;
-  /** The size of the last grant. It is 0 after a wait, because no slot may be wasted while the send rate is in full use. */
+  /**
+   * The size of the last grant. It is 0 after a wait, to avoid reserving spare slots while the send rate is saturated.
+   */
   #granted = 0;
   #expiresMs = 0;
   #reserving: AbortController | undefined;

@@ -13,7 +13,7 @@ export interface Hold {
   readonly ms: number;
 }
 
-/** The other side has responded. */
+/** The outcome of a task whose channel or endpoint has responded. */
 interface Done {
   readonly result: "done";
   /** The task runs again. */
@@ -46,7 +46,7 @@ export const SKIPPED: Outcome = { result: "skipped" };
 /** The earlier failures of a lane. */
 export interface Attempt {
   readonly failures: number;
-  /** For how long it has failed, if another lane has succeeded since its last attempt. Otherwise 0. */
+  /** How long the lane has been failing, if another lane has succeeded since its last attempt. Otherwise 0. */
   readonly failingAloneMs: number;
   /** An unknown error of the last attempt that has turned out to be final. The task must record it and make no call. */
   readonly failure?: Failure | undefined;
@@ -82,7 +82,7 @@ export interface Health {
 const FAILURES_BEFORE_PAUSE = 10;
 /** A task with an unknown error waits for this many times `retryMs`, to see whether other lanes get one too. */
 const UNKNOWN_WAITS = 2;
-/** Telegram reports a limit of the account as it does one of a conversation. This many in a row are the account's. */
+/** Telegram reports account and conversation limits alike. This many limited lanes in a row throttle the account. */
 const LIMITED_LANES = 5;
 const SLICE_TASKS = 2000;
 
@@ -170,7 +170,7 @@ export class Queue {
     this.size += 1;
     this.bytes += task.bytes;
     this.#firstExpiryMs = Math.min(this.#firstExpiryMs, task.expiresMs ?? Infinity);
-    // A new task is as good a test of the pause as a new lane.
+    // A new task can test whether the pause is over, just as a new lane can.
     const isTest = this.#unknown.pausesQueue && lane.rejection !== undefined;
     if (isTest) lane.failures = lane.retryAtMs = 0;
     if (tasks.length === 1 || isTest) this.#schedule(lane);
@@ -291,7 +291,7 @@ export class Queue {
     if (waitMs > 0) lane.timer = setTimeout(() => this.#schedule(lane), Math.min(waitMs, TIMER_MS_MAX));
     else if (lane.size === 0) this.#lanes.delete(lane.name);
     else {
-      // Each flush records a partly sent message again, so a campaign finishes those before it starts more.
+      // Each flush stores a partly sent message again, so a campaign finishes those messages before it starts more.
       if (lane.normal.length === 0) this.#lines.bulk.push(lane, lane.isBetweenParts);
       else this.#lines[lane.failures === 0 ? "fresh" : "retrying"].push(lane);
       if (mayStart) this.#pump();
@@ -313,7 +313,7 @@ export class Queue {
     clearTimeout(this.#timer);
     while (!this.#isStopped && this.#running.size < this.#options.parallel) {
       const line = this.#nextLine();
-      // If the errors concern a whole campaign, its remaining messages must not delay a new one by a test each.
+      // When paused, test a recent lane, so that a failing campaign's backlog does not delay a new campaign.
       const lane = this.#unknown.pausesQueue ? line?.recent : line?.first;
       const overtaker = this.#unknown.pausesQueue && lane?.overtakesAt === this.#started ? lane.overtaker : undefined;
       const task = overtaker ?? lane?.first;
@@ -337,7 +337,7 @@ export class Queue {
         this.#running.delete(running);
         lane.running = undefined;
         if (lane.evicted === undefined) {
-          // The rejection of an overtaker proves nothing, and the task gets another call in its turn.
+          // Ignore the rejection of an overtaking task. It proves nothing, and the task is tried again in its turn.
           const isVoid = overtaker !== undefined && outcome.result === "unknown";
           if (lane.has(task) && !isVoid) this.#settle(lane, task, outcome, intervalMs, call);
           this.#schedule(lane, false);
@@ -414,7 +414,7 @@ export class Queue {
     this.#recovered();
     this.#unknownProblem = problem;
     lane.rejection = this.#unknown.rejected(task, failure, call, lane.rejection);
-    // A conversation waits for the others only once, so that many bad messages in it fail without a delay each.
+    // A lane waits for other lanes' results only once, so that its further invalid messages fail without delay.
     if (lane.rejection.isOwnFault || (isRepeat && !this.#unknown.pausesQueue)) return;
     if (this.#unknown.pausesQueue && lane.overtaker !== undefined) {
       // The next call follows at once, so that an account that recovers is unlikely to send the two out of order.
@@ -425,7 +425,7 @@ export class Queue {
     lane.retryAtMs = nowMs + backoffMs(lane.failures++, UNKNOWN_WAITS * retryMs, retryMaxMs);
   }
 
-  /** When a pause for unknown errors ends, the tasks that it has kept run at once. */
+  /** Records a success. If it ends a pause for unknown errors, the rejected tasks are retried at once. */
   #succeeded(call: number): void {
     if (!this.#unknown.succeeded(call)) return;
     for (const lane of this.#lanes.values())

@@ -55,7 +55,7 @@ export class Queues {
   /** Discards a task, even one that is running. Its row is gone after the next checkpoint. */
   drop(task: Task): void {
     const backlog = this.#backlogs.of(task.pseudonym);
-    // An expired message is in another queue than the one that it names.
+    // Search all queues, because an expired message is no longer in the queue that `task.queue` names.
     if (!this.all().some((queue) => queue.drop(task))) return;
     backlog.drop(task);
     const [kind = "", name = ""] = task.queue.split("/");

@@ -11,7 +11,7 @@ export interface Parked extends Pick<Task, "personId" | "position" | "pseudonym"
   readonly ttlMs?: number | undefined;
 }
 
-/** The task of a parked message. Its row stays on the shelf until it finishes, so it needs no other row. */
+/** The task of a parked message. Its row stays on the shelf until the task finishes, so it needs no task row. */
 export interface ParkedTask extends Task {
   readonly shelf: Shelf;
   readonly parked: Parked;
@@ -27,7 +27,7 @@ const END = "~";
 const nameOf = ({ dueMs, personId, position }: Place): string => `${sortable(dueMs)}/${personId}/${sortable(position)}`;
 const boundOf = (untilMs: number): string => (untilMs === Infinity ? END : sortable(untilMs + 1));
 
-/** The parked messages of one campaign, or of none, for one account in one partition. They are ordered by due time. */
+/** The parked messages of one account, partition and campaign (or no campaign), ordered by due time. */
 export class Shelf {
   /** The number of rows, which lags behind removals until `recount`. */
   count = 0;
@@ -123,7 +123,7 @@ export class Shelf {
     }
   }
 
-  /** A store counts a range without reading it. */
+  /** Updates `count`. This is cheap, because the store counts a range without reading it. */
   async recount(): Promise<void> {
     this.count = await this.#store.count({ prefix: this.#prefix });
   }

@@ -53,7 +53,7 @@ export class UnknownErrors {
     return wasPaused && this.#lanes.size < LANES_BEFORE_PAUSE;
   }
 
-  /** Returns whether a rejected task fails. One that was a part of a pause gets another call instead. */
+  /** Returns whether a rejection fails its task. A task that was rejected as part of a pause is retried instead. */
   isFinal({ call, isOwnFault }: Rejection): boolean {
     return isOwnFault || call > this.#lastCallOfPause;
   }

@@ -114,7 +114,7 @@ export class Conversation {
     return true;
   }
 
-  /** Returns false for the content of a placeholder that has not arrived, if nothing else tells whose it is. */
+  /** Applies a synced message. Returns false if it is content for a placeholder whose history does not exist yet. */
   async #synced(event: MessageReceived): Promise<boolean> {
     const known = await this.#find(event.channelId);
     if (known !== undefined) await this.#fill(known, event);
@@ -123,7 +123,7 @@ export class Conversation {
     return true;
   }
 
-  /** Gives a placeholder its content, if the application need not reply to that. It keeps its time and direction. */
+  /** Fills in a placeholder's content, for events that need no reply. The message keeps its time and direction. */
   async #fill(row: Row, event: MessageReceived): Promise<void> {
     const { placeholder, native: _, ...old } = messageOf(row);
     if (placeholder !== true || event.placeholder === true) return;
@@ -134,7 +134,7 @@ export class Conversation {
     commitStep(this.#person, row, { type: updateTypeOf(message), message }, attachmentsOf(old));
   }
 
-  /** Returns whether it is certain that the receipt has found all of its messages. */
+  /** Applies a receipt. Returns whether it has certainly matched all of its messages. */
   async #receipt(receipt: Receipt, reference: Reference | undefined): Promise<boolean> {
     const { status, id, channelId, upToMs, timeMs } = receipt;
     const progress = { status, error: receipt.error && failureOf(receipt.error, this.#account) };
@@ -146,7 +146,7 @@ export class Conversation {
         : undefined;
     const row = named ?? (await this.#find(channelId ?? id));
     if (row === undefined) return reference !== undefined;
-    // An attempt before a retry matters only if it has reached the person after all.
+    // A receipt for an attempt before a retry counts only if it shows that the message was delivered after all.
     const isEarlier = reference !== undefined && reference.round !== roundOf(messageOf(row));
     if (isEarlier && (status === "sent" || status === "failed")) return true;
     // Any part can fail a message, but only the last part confirms that all of it has arrived.
@@ -164,7 +164,7 @@ export class Conversation {
     this.receipts.push({ message, channelId: status === "sent" ? undefined : channelId });
   }
 
-  /** Returns the messages that the channel had by then and that lack the status, oldest first. */
+  /** Returns the messages that were sent by this time and have not reached the status yet, oldest first. */
   async #sentUpTo(timeMs: number, status: Receipt["status"]): Promise<Row[]> {
     const rows: Row[] = [];
     let searched = 0;
@@ -232,19 +232,19 @@ export class Conversation {
       ...(type === "sent" && { sent: time }),
       ...(event.kind === "edit" && { edited: time }),
       ...(quoted && { replyTo: quoted.id }),
-      // Only a live message is `received`, so that nothing takes an earlier one for the start of a turn.
+      // Only live messages are `received`, so that synced ones never start a turn.
       ...(synced && { synced, status: status ?? "complete" }),
       ...(synced && status === "failed" && { error: { reason: "channel" } }),
     };
-    // The content is a new message, because an application may have replied to the placeholder under its id.
+    // Store the content as a new message, because an application may have replied to the placeholder under its id.
     if (row === undefined && type === "received" && synced !== true) await this.#obey(input, event);
     if (row === undefined) this.#commit(synced && type !== "deleted" ? "stored" : type, id, input);
     if (replaced !== undefined) commitDeletion(this.#person, replaced);
   }
 
   /**
-   * Applies an account's opt-out words. This comes before the message is stored, because a repeat of the event would
-   * otherwise find the message and skip this step. In a group, one member does not speak for the others.
+   * Applies an account's opt-out and opt-in words. This runs before the message is stored, because a redelivered event
+   * would otherwise find the message and skip this step. A group member cannot opt the whole group out or in.
    */
   async #obey({ text, address, sender = address }: MessageInput, event: ChannelEvent): Promise<void> {
     const { optOutWords, optInWords } = this.#account;
@@ -265,7 +265,7 @@ export class Conversation {
 
   async #placeFor(address: string, key: string | undefined): Promise<{ id: string; row: Row | undefined }> {
     const derived = await this.#idFor(address, key);
-    // A person can know this id in advance, from the `replyTo` of a message that has overtaken this one.
+    // The person may have taken this id already. They can learn it from the `replyTo` of a reply that arrived first.
     return placeOf(this.#person, derived, await findRow(this.#person, derived));
   }
 
@@ -325,15 +325,15 @@ export class Conversation {
   }
 }
 
-/** Returns whether a live message takes the place of its placeholder, or of the copy that a sync has brought first. */
+/** Returns whether a live message replaces a stored placeholder, or a synced copy that arrived first. */
 function supersedes(event: MessageReceived, row: Row): boolean {
   const { placeholder, synced } = messageOf(row);
   return event.placeholder !== true && (placeholder === true || synced === true);
 }
 
 /**
- * Returns whether an edit is older than the last one. If only the last one lies in the future, its time came from a
- * clock that was ahead, and proves nothing.
+ * Returns whether an edit is older than the last one. If only the last edit's time is in the future, it came from a
+ * fast clock and is ignored.
  */
 function isOvertaken(edited: string, last = ""): boolean {
   const now = timeOf(Date.now() + CLOCK_SKEW_MS);

@@ -54,7 +54,7 @@ export class Downloads {
     const row = await engine.runner.read(task.pseudonym, (person) => rowFor(person, task));
     const file = row && messageOf(row).files?.find(({ pending }) => pending);
     if (file === undefined) return SKIPPED;
-    // A channel's hook cannot be rejected as a send can, so the file is given up instead.
+    // Unlike a send, an incoming hook cannot be rejected when the queue is full, so the download is skipped instead.
     if (capacity.isFull(queues.get(task.queue))) {
       DELIVERIES.publish({ step: "download", target: name, result: "failed", code: "no_space", durationMs: 0 });
       await this.#record(task, file, { error: "The file was not downloaded, because too many downloads were waiting" });

@@ -64,7 +64,10 @@ export class Inbox {
   readonly #key: KeyObject;
   /** Returns how many of the events were handled. The rest depends on the sends of other hubs. */
   readonly #applyAtOwner: ForPerson<Batch, number>;
-  /** A hub of release 0.2.0 would announce earlier chats as new. It rejects this call, and the channel retries. */
+  /**
+   * Applies synced events. A 0.2.0 hub would report them as new, so it must reject this call, and the channel then
+   * retries.
+   */
   readonly #syncAtOwner: ForPerson<Batch, number>;
   /** Routing an event needs its person's key or alias, which only their owner has in memory. */
   readonly #routeAtOwner: ForPerson<{ readonly account: string; readonly event: ChannelEvent }, void>;
@@ -321,7 +324,7 @@ export class Inbox {
     const isLost = isUnplaced(event) && (await this.#context.resolver.mainOf(alias)) === undefined;
     if (isLost && waitedMsOf(task) < PLACEHOLDER_WAIT_MS)
       return { result: "retry", cause: "conversation", detail: NO_PLACEHOLDER };
-    // The notice has none of the content, because no erasure could tell whose it is.
+    // The notice omits the content, because its person is unknown and an erasure could not find it.
     const dropped = noticeOf({ dropped: NO_PLACEHOLDER, number: task.order });
     await this.#apply(account, [isLost ? dropped : event], "ignored");
     return SKIPPED;
@@ -335,7 +338,7 @@ export class Inbox {
 const mayConcernOthers = (event: ChannelEvent): boolean =>
   event.kind === "message" || (event.kind === "receipt" && event.upToMs === undefined);
 
-/** Counts the first events that can be routed together, because none of them changes whose a later one is. */
+/** Counts the leading events that can be routed in parallel, because none of them changes the owner of a later one. */
 function independentIn(events: readonly ChannelEvent[]): number {
   const seen = new Map<string | undefined, string>();
   for (const [at, { kind, address, aliases = [] }] of events.entries()) {

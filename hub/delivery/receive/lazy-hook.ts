@@ -3,7 +3,10 @@ import { parseJson } from "../http/http-client.ts";
 
 /** A hook whose body is parsed on first use, so that a forged request costs little. */
 export class LazyHook implements Hook {
-  /** All hooks share this getter. V8 would keep one for each hook, and its body, until a full collection. */
+  /**
+   * All hooks share this getter. With one getter per hook, V8 would retain each hook and its body until a full
+   * collection.
+   */
   static readonly #JSON: PropertyDescriptor = {
     enumerable: true,
     get(this: LazyHook): unknown {

@@ -27,12 +27,12 @@ export function isErasedRepeat(
   event: ChannelEvent,
 ): boolean {
   const { repeats } = erasures;
-  // A deletion brings back no words, and a later message may have the same id.
+  // A repeated deletion restores no content, and may refer to a later message with the same id.
   if (repeats.isEmpty || (event.kind === "delete" && person.key !== undefined)) return false;
   const seen = sightingOf(account.name, event);
   if (repeats.has(seen)) return true;
-  // Without a digest, a late message cannot be told from a repeat. Both were written before the erasure, which would
-  // have removed them, so both are dropped. Only notices and opt-outs are kept, because they may withdraw consent.
+  // Without a digest, a late message looks the same as a repeat. Both were written before the erasure, which would have
+  // removed them, so both are dropped. Only notices and opt-outs are kept, because they may withdraw consent.
   if (event.kind === "notice" || seen.text === undefined) return false;
   if (!repeats.mayHave(person.pseudonym, event.timeMs ?? Infinity, event.kind !== "echo")) return false;
   return !account.optOutWords.has(plainWords(seen.text));

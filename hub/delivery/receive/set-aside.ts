@@ -48,7 +48,7 @@ export class SetAside {
   /**
    * Resolves when the events are durable.
    *
-   * @param cause - is thrown again unless it concerns the person's files and the events fit
+   * @param cause - rethrown unless it says that the history is unreadable and the events fit into the queue
    */
   async add(account: ActiveAccount, pseudonym: string, given: readonly ChannelEvent[], cause: unknown): Promise<void> {
     const { engine, queues, backlogs, capacity } = this.#context;

@@ -8,7 +8,10 @@ import { personAt } from "../accounts/address-resolver.ts";
 /** The content of a placeholder waits this long for the part of the sync that names its chat. */
 export const PLACEHOLDER_WAIT_MS = 86_400_000;
 
-/** An application may wait for `message.updated` to act on a file, so a synced message gets its own as `stored`. */
+/**
+ * Returns the change type for an update. Synced messages use `stored`, because applications may act on
+ * `message.updated`.
+ */
 export const updateTypeOf = ({ synced }: Pick<Message, "synced">): "stored" | "updated" =>
   synced === true ? "stored" : "updated";
 
@@ -17,8 +20,8 @@ export const isUnplaced = (event: ChannelEvent): boolean =>
   event.kind === "echo" && event.synced === true && event.address === "" && event.channelId !== undefined;
 
 /**
- * Returns the alias under which such an event finds the history with its placeholder. Like any other alias, it is
- * stored as a pseudonym and erased with the person.
+ * Returns the alias through which synced content finds the history that has its placeholder. Like any other alias, it
+ * is stored as a pseudonym and erased with the person.
  */
 export function placeholderAliasOf(event: ChannelEvent): string | undefined {
   const isNeeded = isUnplaced(event) || (event.kind === "echo" && event.synced === true && event.placeholder === true);
@@ -26,8 +29,8 @@ export function placeholderAliasOf(event: ChannelEvent): string | undefined {
 }
 
 /**
- * Returns a test for the synced events that would bring back what an erasure has removed. The hub remembers an erasure
- * for a week, which is also how long Meta repeats a delivery. The caller holds the person's lock.
+ * Returns a predicate for synced events that would restore erased data. The hub remembers an erasure for a week, which
+ * is also how long Meta retries a delivery. The caller holds the person's lock.
  */
 export async function erasedAmong(
   { revocations }: Engine,

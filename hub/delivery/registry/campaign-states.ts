@@ -12,7 +12,7 @@ export interface Campaign extends Pick<CampaignInfo, "name" | "state" | "created
   /** The time at which a message was last added or retried, to within a day. */
   readonly usedMs: number;
   readonly resumedMs?: number;
-  /** The last restore of which `state` takes account. See `Engine.restoredAt`. */
+  /** The latest restore that `state` reflects. See `Engine.restoredAt`. */
   readonly restoredAt?: number;
   /** Its rows are being deleted. */
   readonly isRemoved?: true;
@@ -60,7 +60,9 @@ export class CampaignStates {
     return this.isHeld(id) ? "paused" : (this.find(id)?.state ?? "active");
   }
 
-  /** A restore undoes later pauses, cancellations and opt-outs, so it holds every campaign that seems to be active. */
+  /**
+   * Returns whether a campaign is on hold after a restore, which may have undone its pause, cancellation or opt-outs.
+   */
   isHeld(id: string): boolean {
     const { state = "active", restoredAt = 0 } = this.find(id) ?? {};
     return state === "active" && restoredAt < this.#engine.restoredAt;

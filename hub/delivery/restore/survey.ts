@@ -20,11 +20,11 @@ export async function unsurveyed(context: Context): Promise<string[]> {
 }
 
 /**
- * Reads every history once after a restore, and once after an upgrade from 0.2.0. The files can then have messages of
- * which the store knows nothing: they wait in no queue, stay open, or belong to a group chat that is not listed.
+ * Reads every history once after a restore, and once after an upgrade from 0.2.0. The files can then contain messages
+ * that the store does not track: waiting ones without a task, open ones, and those of unlisted group chats.
  *
- * A row for each partition records the restore after which it was read. A history that cannot be read gets a row of its
- * own, and is read again until it has been repaired.
+ * Each partition has a row that records the last restore for which it was read. A history that cannot be read gets its
+ * own row, and is read again until it has been repaired.
  */
 export class Survey {
   readonly #context: Context;
@@ -55,7 +55,7 @@ export class Survey {
     return this.#running.run(() => this.#run());
   }
 
-  /** Reads the histories of this hub again that could not be read. */
+  /** Retries this hub's histories that could not be read before. */
   async readRepaired(): Promise<void> {
     const { store, backlogs } = this.#context;
     for (const pseudonym of await unsurveyed(this.#context)) {
@@ -74,7 +74,10 @@ export class Survey {
     throw new ConcordError("CONCORD_UNHEALTHY", message);
   }
 
-  /** After a restore, reads one person now, so that no message overtakes a stranded one. Returns whether it had to. */
+  /**
+   * Surveys one person early after a restore, so that no message overtakes a stranded one. Returns whether it read
+   * them.
+   */
   async before(pseudonym: string): Promise<boolean> {
     const backlog = this.#context.backlogs.of(pseudonym);
     if (this.#isDone(backlog) || this.#early.get(backlog)?.has(pseudonym) === true) return false;
@@ -159,7 +162,7 @@ export class Survey {
     });
   }
 
-  /** Closes an open message whose writer the restored journal does not know. */
+  /** Interrupts an open message that the restored journal does not list as open. */
   #interrupt({ pseudonym }: Person, { position }: Row): Promise<void> {
     return this.#context.engine.runner.write(pseudonym, async (person) => {
       const row = await rowAt(person, position);
@@ -171,7 +174,7 @@ export class Survey {
 
 function changeFor(row: Row): Changed["change"] {
   const message = messageOf(row);
-  // The task of a send has the number with which the message was accepted.
+  // A send task is ordered by the change that accepted the message, which is its position.
   if (row.status === "accepted")
     return { type: "accepted", message: { ...message, changed: row.position }, timeMs: Date.parse(message.time) };
   return { type: "updated", message, timeMs: Date.now() };

@@ -51,7 +51,9 @@ interface Results {
 /** A temporary failure. `isUnwritten` is true if no request has left the hub. */
 type Unanswered = Retry & { readonly isUnwritten?: boolean };
 
-/** Returns whether the channel has certainly not taken a message. Its own problem, such as a 500, leaves that open. */
+/**
+ * Returns whether the channel has certainly not accepted a message. After a channel error, such as a 500, it may have.
+ */
 export const isRefusal = (response: Sent | Shown | Unanswered | Rejected): boolean =>
   response.result === "retry"
     ? response.cause !== "channel" || response.isUnwritten === true

@@ -15,7 +15,10 @@ import type { Context } from "../context.ts";
 import { commitProgress } from "../progress.ts";
 
 export const CANCELLED: Failure = { reason: "cancelled" };
-/** The reason `cancelled` promises that nothing was sent, and programs of 0.3.0 know no reason for an unknown outcome. */
+/**
+ * The error for a late cancellation. `cancelled` would promise that nothing was sent, and 0.3.0 clients have no reason
+ * for an unknown outcome.
+ */
 const CANCELLED_LATE: Failure = {
   reason: "expired",
   code: "cancelled",
@@ -41,7 +44,8 @@ export const isCancellation = (error: Failure | undefined): boolean =>
   error?.reason === CANCELLED.reason || (error?.reason === CANCELLED_LATE.reason && error.code === CANCELLED_LATE.code);
 
 /**
- * Returns the error with which a waiting message fails, which says whether the person may have it anyway.
+ * Returns the error for a waiting message that fails. It sets `mayHaveArrived` if the person may have received it
+ * anyway.
  *
  * @param isAttempted - an earlier attempt may have reached the channel
  */

@@ -37,11 +37,11 @@ interface Target {
   readonly id: string;
   /** The account for which the caller has the permission. Without it, only a repeat succeeds. */
   readonly account: string | undefined;
-  /** Names the share of space that an edit counts against. */
+  /** The caller whose share of storage the edit counts against. */
   readonly caller?: string | undefined;
 }
 
-/** How far a task has come. Edits and deletions can be repeated, so a task that has lost this starts again. */
+/** A task's progress, kept only in memory. Edits and deletions are idempotent, so a task can start over without it. */
 interface Cursor {
   /** The text that the task applies. It is undefined for a deletion. */
   readonly text: string | undefined;
@@ -101,7 +101,7 @@ export class Changes {
     const expiresMs = timeMs + 1000 * DELIVERY_LIMITS.ttlSeconds;
     const task: ChangeTask = { ...taskFor(`send/${message.conversation}`, item), expiresMs, isChange: true };
     const tasks = queues.get(task.queue).tasksOf(task.lane);
-    // Only one of two tasks can be running, so the other will see this change.
+    // Two tasks for a message are enough: at most one is running, so the other will see this change.
     if (tasks.filter((each) => isChange(each) && each.position === task.position).length < 2) queues.add(task);
   }
 
@@ -110,7 +110,7 @@ export class Changes {
     const context = this.#context;
     const message = await context.engine.runner.read(task.pseudonym, async (person) => {
       const row = await changingRow(person, task);
-      // A message that waits to be sent gets another task when it has been.
+      // A message that is still waiting gets another change task once it has been sent.
       return row === undefined || row.status === "accepted" ? undefined : outgoingOf(person, messageOf(row));
     });
     if (message === undefined) return SKIPPED;
@@ -193,7 +193,7 @@ function idFields(ids: readonly string[]): Pick<Message, "channelId" | "channelI
   return { ...(channelId !== undefined && { channelId }), ...(ids.length > 1 && { channelIds: [...ids] }) };
 }
 
-/** Adds the id that a running call has returned to a message that was deleted with `onChannel` meanwhile. */
+/** Records the id from a call that was still running when its message was deleted with `onChannel`. */
 export async function noteLateId(person: Person, pointer: Pointer, id: string | undefined): Promise<void> {
   const row = id === undefined ? undefined : await changingRow(person, pointer);
   if (row === undefined || id === undefined) return;
@@ -208,7 +208,7 @@ const cannot = (change: "edit" | "delete", { id }: Pick<Message, "id">, cause: s
     `Cannot ${change} the message "${id}" on its channel: ${cause}. Leave out onChannel to change only the history`,
   );
 
-/** Rejects a change that the channel is known not to make. */
+/** Throws if the channel is known not to support this change. */
 async function checkChange(
   context: Context,
   person: Person,
@@ -235,7 +235,7 @@ async function checkChange(
   checkQueue(context, account.name, person, 0);
 }
 
-/** The caller's permission was checked for the message that had this id a moment ago. */
+/** Finds the target message, and checks that it still has the account for which the caller was authorized. */
 async function targetRow(person: Person, { id, account }: Target): Promise<Row> {
   const row = await findRow(person, id);
   if (row === undefined || (isLive(row) && messageOf(row).account !== account)) throw unknownMessage(id);
@@ -249,7 +249,7 @@ async function acceptEdit(context: Context, person: Person, target: Target, patc
   const old = messageOf(row);
   const edited = patchedMessage(old, patch, person.nextChange, isoTime(Date.now()))?.message;
   if (edited === undefined && old.channelChange?.status === "accepted") return old;
-  // The same text is sent again, because the history may have been edited alone.
+  // Send even an unchanged text, because an earlier edit may have changed only the history.
   const message = { ...(edited ?? old), channelChange: WAITING };
   await checkChange(context, person, "edit", message);
   return commitStep(person, row, { type: "updated", message });

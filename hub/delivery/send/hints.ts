@@ -3,7 +3,7 @@ import type { Context } from "../context.ts";
 
 /** Previews and typing use at most this part of an account's send rate, so that they delay no other conversation. */
 const ACCOUNT_SHARE = 1 / 2;
-/** How far each may use that share in advance. A preview says more than typing, so it goes first. */
+/** The burst allowance within that share. Previews get more, because they are more useful than typing. */
 const BURST_MS = { preview: 1000, typing: 500 };
 /** Each preview formats the whole text, so it counts as one call for this many characters. */
 const CHARACTERS_PER_CALL = 4096;
@@ -12,7 +12,7 @@ const DEFAULT_TYPING_MS = 5000;
 /** Typing is renewed this long before it ends. */
 const RENEWAL_MS = 1000;
 
-/** Paces the signs that an answer is being written: previews, and the typing of streams and turns. */
+/** Rate-limits hints that a reply is being written: previews, and the typing indicators of streams and turns. */
 export class Hints {
   readonly #context: Context;
   /** The time up to which each account's share of its send rate is used. */
@@ -24,7 +24,7 @@ export class Hints {
     this.#context = context;
   }
 
-  /** Calls `show` if the conversation needs typing and the account's rate allows it. Ask twice a second. */
+  /** Calls `show` if the typing indicator is due and the account's rate allows it. Call this twice a second. */
   async keepTyping(name: string, address: string, show: () => Promise<void>): Promise<void> {
     const account = this.#context.accounts.find(name);
     if (account?.connector.typing === undefined || this.#showing.has(keyOf(account, address))) return;

@@ -33,14 +33,14 @@ export async function wasInternational(person: Person, address: string): Promise
   return false;
 }
 
-/** Spares the next search a message that was accepted right after the last one, and has no country code either. */
+/** Extends the last search over a message accepted right after it, if that message has no country code either. */
 export function noteAccepted(person: Person, { position, address, international, expires }: Message): void {
   const last = SEARCHED.get(person);
   if (last?.upTo === position - 1 && last.address === address && international !== true && expires !== undefined)
     last.upTo = position;
 }
 
-/** Returns undefined unless there are only a few such messages, and none of them is in a file. */
+/** Returns the messages added since the last search, or undefined if there are many or some have been flushed. */
 function addedSinceSearch(person: Person, address: string): Row[] | undefined {
   const last = SEARCHED.get(person);
   const { tail, files } = person;

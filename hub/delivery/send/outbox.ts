@@ -36,7 +36,7 @@ const PARALLEL_PEOPLE = 64;
 export interface SendOptions {
   readonly idempotencyKey?: string | undefined;
   readonly traceparent?: string | undefined;
-  /** Names the share of space that the messages count against. */
+  /** The caller whose share of storage the messages count against. */
   readonly caller?: string | undefined;
   /** The caller has sent a list, so its error has `errors` even if it has one entry. */
   readonly isBatch?: boolean;
@@ -79,7 +79,9 @@ interface Identity {
 export class Outbox {
   readonly #context: Context;
   readonly #submit: ForPerson<Submission, Appended>;
-  /** Most addresses are not aliases. Their owner checks that, which saves a call to another hub. */
+  /**
+   * Submits unless the address is an alias, which is rare. The owner checks that, which saves a call to another hub.
+   */
   readonly #submitUnlessAlias: ForPerson<Submission, Appended | undefined>;
   readonly #isKnown: ForPerson<Identity, boolean>;
   readonly #lastReceived: ForPerson<string, Message | undefined>;
@@ -174,7 +176,7 @@ export class Outbox {
   /**
    * Marks the conversation as read and shows typing. It is a hint, so a failure of the channel is not an error.
    *
-   * @param pseudonym - the history whose person is meant, even if they have left the address
+   * @param pseudonym - the history of the intended person, who may have moved to another address
    */
   async showTyping(given: unknown, pseudonym?: string): Promise<void> {
     const context = this.#context;
@@ -319,7 +321,7 @@ function newFeatureIn({ status, format, split, choices, template, sendAt, campai
   return template?.buttons === undefined ? undefined : "template.buttons";
 }
 
-/** A link is stored with an id too, because programs expect every choice of a message to have one. */
+/** Defaults a link's id to its URL, because clients expect every choice of a message to have an id. */
 function withId(what: string, choice: NonNullable<SendRequest["choices"]>[number]): typeof choice & { id: string } {
   const id = choice.id ?? choice.url;
   if (id === undefined) throw invalidArgument(`${what} has neither id nor url. Give a reply an id, or a link a url`);
@@ -391,7 +393,7 @@ async function submit(context: Context, person: Person, submission: Submission):
   }
 }
 
-/** The messages are committed by now, so a failure must not say that nothing has changed. */
+/** Saves `recipientName`. The messages are already committed, so a failure is reported as an unknown outcome. */
 async function saveName(context: Context, person: Person, request: Submission["requests"][number]): Promise<void> {
   const { account, address, recipientName } = request;
   const { name, profile } = person.existingKey;

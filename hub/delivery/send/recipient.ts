@@ -8,7 +8,7 @@ import { isStable } from "../accounts/reports.ts";
 import type { Context } from "../context.ts";
 import { isNumber } from "./international.ts";
 
-// Decides just before a call where a message goes, and whether its recipient has refused it.
+// Decides just before a call where a message goes, and whether its recipient has opted out.
 
 /** The fields of a message that decide whether an opt-out stops it. */
 export type Blockable = Pick<Message, "campaign" | "bulk" | "transactional">;
@@ -25,7 +25,7 @@ export async function readdressed(
   key: PersonKey | undefined,
   message: Outgoing,
 ): Promise<Outgoing | undefined> {
-  // The ids of what a channel has shown are valid only in their chat, and nobody else gets a stable address.
+  // Previews and changes keep a stable address: their ids are valid only in that chat, and it is never reassigned.
   const isShown = message.previewId !== undefined || message.channelChange?.status === "accepted";
   if (key === undefined || (isShown && isStable(account, message.address))) return message;
   const address = await resolver.addressOf(account, key, message.address);
@@ -34,8 +34,8 @@ export async function readdressed(
 }
 
 /**
- * Returns whether an opt-out stops a message. Bulk messages outside campaigns reached everyone in version 0.2.0, so
- * they are stopped only if the shop has asked for that.
+ * Returns whether an opt-out stops a message. In 0.2.0, bulk messages outside campaigns ignored opt-outs, so they are
+ * stopped only if the opt-out was set by request or the account has `optOutWords`.
  */
 export function isBlocked(
   { optedOut }: Profile,
@@ -55,7 +55,8 @@ export async function isBlockedElsewhere(
 ): Promise<boolean> {
   if (key === undefined || message.bulk !== true || message.part > 0) return false;
   const { periods, links, optedInMs = 0 } = key.profile;
-  // A customer list has the form that is dialled, whereas the channel may have reported an opt-out under the other one.
+  // A number can have two forms. Customer lists use the dialed one, but the channel may report an opt-out under the
+  // other.
   const otherForm = account.connector.isInternational && otherFormOf(message.address);
   const isAlone = key.name === personAt(account, message.address) && !hasShared(periods);
   if (isAlone && (otherForm ?? links) === undefined) return false;
@@ -70,10 +71,10 @@ export async function isBlockedElsewhere(
 }
 
 /**
- * Returns the histories that the channel has linked to this one, or has last seen at one of its numbers. Even another id
- * at that number may be the same person's, whose notice is late.
+ * Returns the histories that the channel has linked to this one, or has last seen at one of its numbers. Even a history
+ * with a different id may be the same person's, if the notice of the id change has not arrived yet.
  *
- * @param addresses - receives the numbers of all of them
+ * @param addresses - the numbers of all these histories are added to this set
  */
 async function connectedWith(
   { engine, resolver }: Context,

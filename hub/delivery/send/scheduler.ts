@@ -13,11 +13,11 @@ type Fate = "send" | "wait" | Failure;
 
 const WAITING_MAX = DELIVERY_LIMITS.waitingForAccount;
 
-/** Returns whether a message waits on a shelf, which those of campaigns and those for a later time do. */
+/** Returns whether a message must be parked on a shelf, because it is in a campaign or is scheduled for later. */
 export const isForShelf = (message: Message): boolean =>
   message.campaign !== undefined || (message.sendAt !== undefined && message.sendAt > message.time);
 
-/** Parks messages on the shelves of their partitions, and has them in the queues only while they may be sent. */
+/** Parks messages on the shelves of their partitions, and moves them to the queues only while they may be sent. */
 export class Scheduler {
   readonly #context: Context;
   readonly #running = new Mutex();
@@ -64,7 +64,7 @@ export class Scheduler {
     }));
   }
 
-  /** Decides what a task does now. */
+  /** Returns the next step for a parked message. */
   fateOf({ shelf, parked }: Pick<ParkedTask, "shelf" | "parked">): Fate {
     const state = this.#stateOf(shelf);
     if (state === "removed") return { reason: "account_removed" };
@@ -89,7 +89,7 @@ export class Scheduler {
 
   async #runFor(backlog: Backlog): Promise<void> {
     const { queues, capacity } = this.#context;
-    // A full store must not keep the saved rows from ending. The regular checkpoint reports the error.
+    // Saved rows must be able to finish even if the store is full. The regular checkpoint reports the error.
     const save = (): Promise<boolean> =>
       backlog.checkpoint().then(
         () => true,

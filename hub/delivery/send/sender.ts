@@ -64,7 +64,9 @@ export class Sender {
   /** A result reaches the history even if its partition has moved during the call. */
   readonly #progress: ForPerson<News, Message | undefined>;
   readonly #addStranded: (pseudonym: string) => Promise<boolean>;
-  /** No hub of 0.2.0 can take a task and attempt it without recording that. Each sweep has this checked again. */
+  /**
+   * Whether no 0.2.0 hub is left, which could attempt a task without recording it. Each sweep clears this cached value.
+   */
   #isUpgraded: boolean | undefined;
 
   /** @param addStranded - after a restore, returns true if it may have added earlier messages to the queue */
@@ -94,7 +96,8 @@ export class Sender {
     const backlog = backlogs.find(item.pseudonym);
     const queue = `send/${conversation}`;
     const isOpen = status === "open" && direction === "out";
-    // The task of an open message keeps its place and sends it. That task may have ended, so completion adds another.
+    // An open message's task keeps its place in the lane and sends it. Completion adds a task in case that one has
+    // ended.
     if (isForShelf(message)) this.scheduler.consume(backlogs.of(item.pseudonym), item);
     else if (type === "accepted" || isOpen) {
       const [order, expiresMs] = [isOpen ? position : changed, Date.parse(expires ?? "")];
@@ -277,7 +280,7 @@ export class Sender {
     return this.#giveUp(name, task, { reason: "expired", ...(problem !== undefined && { detail: problem }) });
   }
 
-  /** @param run - a run that has recorded its own attempt, but makes no call */
+  /** @param run - the current run, if it has recorded an attempt but will not call the channel */
   async #giveUp(name: string, task: Task, error: Failure, run?: Run): Promise<Outcome> {
     if (isChange(task)) return this.changes.giveUp(task, error);
     const isAttempted = run?.mayHaveArrived ?? this.#context.backlogs.of(task.pseudonym).attempts.has(task);
@@ -295,7 +298,7 @@ export class Sender {
   }
 }
 
-/** A failed message of a campaign can be retried, so it stays attempted, unless it was cancelled. */
+/** Returns whether a message may still be sent. Failed campaign messages can be retried, unless they were cancelled. */
 const mayBeSent = ({ status, campaign, error }: Message): boolean =>
   status === "accepted" ||
   status === "open" ||

@@ -14,16 +14,19 @@ import { callTyping, lastReceived } from "./typing.ts";
 /** Names the hold with which the task of an open message waits for more text. */
 export const STREAM_HOLD = "stream";
 
-/** The task looks for more text this often, as a part of `Times.retryMs`. */
+/** The interval at which the task checks for more text, as a multiple of `Times.retryMs`. */
 const LOOK_AGAIN = 0.5;
-/** Channels punish a bot that edits at their exact limit for minutes. */
+/**
+ * The share of a conversation's rate limit that previews use. Channels penalize bots that edit at the limit for
+ * minutes.
+ */
 const CONVERSATION_SHARE = 2 / 3;
 /** A preview that expires is repeated after this part of its lifetime. */
 const RENEWAL = 2 / 3;
 /** Each preview formats the whole text, so a longer one gets typing instead. */
 const PREVIEW_CHARACTERS = 32_768;
 
-/** The part of an open message that the person sees. Losing it repeats one call. */
+/** The state of an open message's preview. It is kept only in memory, and losing it costs one repeated call. */
 interface Screen {
   text: string;
   /** The channel shows no more of this text. */
@@ -35,8 +38,9 @@ interface Screen {
 type Preview = Pointer & { readonly previewId: string };
 
 /**
- * Shows open messages on their channels. An open message has a task in its conversation's lane, which runs again and
- * again until it can send the complete text. So previews keep the order and the rates of sends, and never race with one.
+ * Shows open messages on their channels. An open message has a task in its conversation's lane, which runs repeatedly
+ * until it can send the complete text. Previews thus follow the order and rate limits of sends, and never race with
+ * one.
  */
 export class Streams {
   readonly #context: Context;
@@ -69,7 +73,7 @@ export class Streams {
     const screen = this.#screens.get(task) ?? { text: "", isStopped: false, renewalMs: Infinity };
     this.#screens.set(task, screen);
     const { text = "" } = message;
-    // A takeover has started the text again.
+    // A new attempt has taken over the stream and restarted its text.
     if (!text.startsWith(screen.text)) screen.isStopped = false;
     const isStale = text !== screen.text || performance.now() >= screen.renewalMs;
     const hasNews = isStale && text.trim() !== "" && text.length <= PREVIEW_CHARACTERS;

@@ -8,16 +8,16 @@ import { addReply, isUnfinished } from "./replies.ts";
 import { FALLBACK_SLOT, replyId, type Span, spanIn } from "./reply-ids.ts";
 import { ignoreUnreadable } from "./silences.ts";
 
-// These are the steps for a person whom the bot has not answered (ADR 57). Each of them can be repeated.
+// The fallback steps for a person whom the bot has not answered (ADR 57). Each step is idempotent.
 
-/** Returns whether a turn has got the fixed text. */
+/** Returns whether the fallback text has been sent for a turn. */
 export async function hasFallback(person: Person, endpoint: string, span: Span): Promise<boolean> {
   if (span.last === person.tail.changed) return false;
   const id = replyId(person.existingKey, endpoint, span, FALLBACK_SLOT);
   return (await findRow(person, id).catch(ignoreUnreadable)) !== undefined;
 }
 
-/** Sends the fixed text, unless a human has dealt with the turn. A text that cannot be sent must not delay the handover. */
+/** Sends the fallback text, unless a human has handled the turn. An unsendable text must not delay the handover. */
 export async function sendFallback(context: Context, lease: Lease, text: string): Promise<void> {
   const { offer, endpoint, group } = lease;
   const send = async (person: Person): Promise<void> => {
@@ -31,7 +31,7 @@ export async function sendFallback(context: Context, lease: Lease, text: string)
   });
 }
 
-/** Hands a person over because of the message at this position, unless a human has had them since. */
+/** Hands a person over to a human because of the message at this position, unless a human has handled them since. */
 export async function handOver(
   { engine }: Context,
   { pseudonym, personId }: Pick<Task, "pseudonym" | "personId">,
@@ -43,7 +43,7 @@ export async function handOver(
   await engine.directory.update(pseudonym, { handledBy: "human", reason });
 }
 
-/** Returns whether a turn has neither an answer from anybody, nor was handed over or marked as done. */
+/** Returns whether a turn has no reply, and has not been handed over or marked as done. */
 export async function isUnanswered(person: Person, { offer, group, source }: Lease): Promise<boolean> {
   if (person.key?.id !== offer.task.personId || settledUpTo(person.key.profile) >= group.last) return false;
   for await (const row of newestRows(person, person.tail.changed, source.conversation)) {

@@ -28,7 +28,7 @@ export interface Group extends Span {
 export interface TurnTask extends Task {
   /** The `first` of the task's turn, if that was set aside and then retried. */
   readonly turn?: number;
-  /** The turn that begins with this task must not run again. It had this many replies when a worker said so. */
+  /** Set if the turn that begins with this task must not run again. `replies` is its reply count when it was marked. */
   readonly final?: (Span & { readonly replies: number }) | undefined;
 }
 
@@ -95,7 +95,7 @@ function placeOf(context: Context, message: Message): string {
 export const isPrivate = ({ accounts }: Context, message: Message): boolean =>
   accounts.find(message.conversation)?.connector.isPrivate?.(message) === true;
 
-/** Returns whether a message is from a group. Without the connector's word, a `sender` tells that. */
+/** Returns whether a message is from a group. If the connector has no `isGroup`, a separate `sender` implies one. */
 export function isInGroup(
   { accounts }: Context,
   message: Pick<Message, "conversation" | "address" | "sender">,
@@ -104,7 +104,10 @@ export function isInGroup(
   return address !== undefined && (accounts.find(conversation)?.connector.isGroup?.(address) ?? sender !== address);
 }
 
-/** Returns the last change that a human has dealt with: by holding the person, handing them back or marking them as done. */
+/**
+ * Returns the last change that a human has handled, by taking the person over, handing them back or marking them as
+ * done.
+ */
 export const settledUpTo = ({ handledBy, handledSince = 0, handling }: PersonKey["profile"]): number =>
   handledBy === "human" ? Infinity : Math.max(handledSince, handling?.doneAt ?? 0);
 
@@ -122,8 +125,8 @@ async function messageFor(person: Person, task: Task): Promise<{ message?: Messa
 }
 
 /**
- * Finds the reply that covers the first task. After a crash or a handover, the queue can have tasks again whose turn
- * was answered. One search serves all waiting tasks, so a backlog takes no longer than its length.
+ * Finds the span of the reply that covers the first task. After a crash or a handover, the queue can again contain
+ * tasks whose turn was answered. One search covers all waiting tasks, so the time is linear in the backlog's length.
  */
 async function answeredSpan(
   person: Person,

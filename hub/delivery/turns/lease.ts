@@ -6,7 +6,7 @@ import type { NextRequest, TurnRules } from "../turn-schema.ts";
 import type { Group } from "./grouping.ts";
 import type { Offer } from "./offers.ts";
 
-/** A quick answer needs no sign of typing. A slow one asks for it at this interval, and `Hints` decides. */
+/** The interval at which a turn requests a typing indicator, which `Hints` may grant. Faster replies show none. */
 const TYPING_MS = 500;
 
 /** A handover has no message, so its lease can neither reply nor read a conversation. */

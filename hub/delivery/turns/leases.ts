@@ -17,11 +17,13 @@ import { isHumanReply, isOverheard, silenceFor } from "./silences.ts";
 
 /** A response takes no further turn once it has this many bytes. */
 const RESPONSE_BYTES = 2 * 1024 * 1024;
-/** If the turns of this many people fail and none succeeds, the bot or its model is down, and none is set aside. */
+/**
+ * If this many people's turns fail without a success, the bot or its model counts as down, and no turn is set aside.
+ */
 const OUTAGE_PEOPLE = 10;
 /** How long the endpoint's `problem` shows a failure, and how long turns may wait for a worker before it shows that. */
 const PROBLEM_MS = 60_000;
-/** The `outageMs` of a bot that has only `fallbackText` or `handOver`, whose customers must not wait forever either. */
+/** The default `outageMs` if a bot sets `fallbackText` or `handOver`, so that people do not wait forever. */
 const OUTAGE_MS = 600_000;
 /** The attempts of an outage are at most this many times `retryMs` apart. */
 const OUTAGE_PAUSES = 30;
@@ -44,7 +46,7 @@ export interface Fault {
 
 interface Screened extends Group {
   readonly silence?: Awaited<ReturnType<typeof silenceFor>>;
-  /** The turn has got the fixed text, or must not run again. */
+  /** Whether the fallback text has been sent for the turn, or the turn must not run again. */
   readonly hasFailed?: boolean;
 }
 
@@ -59,7 +61,7 @@ interface Attempts extends Span {
   /** The most replies that a failed attempt had completed. */
   replies: number;
   isExcused?: boolean;
-  /** The turn has failed for good. This repeats its last steps, if the hub could not store them. */
+  /** Set once the turn has failed permanently. It retries the final steps if the hub could not store them. */
   setAside?: () => Promise<Outcome>;
 }
 
@@ -106,7 +108,7 @@ export class Leases {
   run(task: Task): Promise<Outcome> {
     const { engine, times } = this.#context;
     const { isExcused, setAside } = this.#attempts.get(task) ?? {};
-    // Another attempt would call the shop's model, only to be refused again.
+    // Another attempt would call the bot's model, only for the hub to reject its reply again.
     if ((isExcused === true || setAside !== undefined) && engine.space.isRefusingWrites)
       return Promise.resolve({ result: "skipped", more: true, hold: { id: "space", ms: times.retryMs } });
     if (setAside !== undefined) return setAside();
@@ -179,13 +181,15 @@ export class Leases {
     );
   }
 
-  /** Records that a turn must not run again. If the store rejects that, it holds for as long as this hub has the turn. */
+  /** Records that a turn must not run again. If the write fails, the mark still applies while this hub has the turn. */
   async markFinal({ offer: { task }, group: { first, last }, replies }: Lease): Promise<void> {
     if (task.final?.replies === replies) return;
     await this.#context.backlogs.find(task.pseudonym)?.amend(task, { final: { first, last, replies } }).catch(ignore);
   }
 
-  /** Without a fault, the turn is offered again at once. Only a fault that the hub has not caused uses an attempt. */
+  /**
+   * Ends a failed attempt. Without a fault, the turn is offered again at once. Faults caused by the hub use no attempt.
+   */
   fail(lease: Lease, given?: Fault): void {
     const { offer, terms, replies } = lease;
     const { final } = offer.task;
@@ -210,12 +214,12 @@ export class Leases {
       return;
     }
     if (!this.#isOutage && !isFinal) this.#failing.add(offer.task.lane);
-    // With `outageMs`, a turn is to blame only if another one has succeeded in the meantime.
+    // With `outageMs`, a failure counts against the turn only if another turn has succeeded in the meantime.
     const isOutage = terms.outageMs === undefined ? this.#isOutage : attempts.successes === this.#successes;
     attempts.successes = this.#successes;
     attempts.failures += 1;
     const isLast = isOutage || attempts.isExcused ? isOverdue : ++attempts.counted >= terms.attempts;
-    // A new reply may be the answer or only "One moment". One more attempt tells which.
+    // A new reply may be the full answer or only "One moment", so allow one more attempt to find out.
     const isUndecided = mayBeDone && replies > attempts.replies && outageMsOf(terms) < Infinity;
     attempts.replies = Math.max(attempts.replies, replies);
     const isSetAside = isFinal || (isLast && !isUndecided);
@@ -224,7 +228,7 @@ export class Leases {
     this.#end(lease, () => {
       if (isSetAside) return this.#setAside(lease, fault);
       if (outageMsOf(terms) === Infinity) return { result: "retry", cause: "conversation", detail: fault.problem };
-      // The queue's own pauses grow to minutes, for which a model that is back would stay unused.
+      // Use a shorter backoff than the queue's, which grows to minutes and would leave a recovered model unused.
       const { retryMs, retryMaxMs } = this.#context.times;
       const ms = backoffMs(attempts.failures - 1, retryMs, Math.min(retryMaxMs, OUTAGE_PAUSES * retryMs));
       return { result: "skipped", more: true, hold: { id: OUTAGE_HOLD, ms } };
@@ -286,7 +290,7 @@ export class Leases {
           bytes: task.bytes,
           hasFailed: task.final !== undefined,
         };
-    // A group is not handed over because of one member, whose loop ends when it gets no answer.
+    // A loop by one member does not hand the whole group over. It ends when the bot stops answering.
     if (group.silence === "loop" && !isInGroup(this.#context, group.messages[0] as Message))
       await handOver(this.#context, task, group.last, "loop");
     if (!this.offers.has(offer)) return undefined;
@@ -351,7 +355,7 @@ export class Leases {
     );
     if (found.messages.length === 0) return found;
     const group = { ...found, isOverheard: await isOverheard(this.#context, person, found.messages) };
-    // A manual retry overrides the fixed text and the silences.
+    // A manual retry runs even if the fallback text was sent or a rule would silence the bot.
     const isManual = task.turn !== undefined;
     if (!isManual && rules.fallbackText !== undefined && (await hasFallback(person, this.#name, group)))
       return { ...group, hasFailed: true };
@@ -363,8 +367,8 @@ export class Leases {
   }
 
   /**
-   * Ends a turn that has failed for good. The fixed text comes first, because it tells the next owner to do the other
-   * steps. The handover comes last, because the turn does not come back after it.
+   * Ends a turn that has failed permanently. The fallback text is sent first, because after a crash it tells the next
+   * owner to finish the other steps. The handover is last, because the turn is never offered again after it.
    */
   async #setAside(lease: Lease, fault: Fault): Promise<Outcome> {
     const { offer, group, terms, source } = lease;

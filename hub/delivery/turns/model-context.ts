@@ -45,8 +45,8 @@ const isUnseen = ({ status, sendAt, campaign }: Message): boolean =>
   UNSEEN.includes(status) || (status === "accepted" && (sendAt ?? campaign) !== undefined);
 
 /**
- * Selects the messages of a context, newest first. The turn's own come last in time, even if the answer to an earlier
- * turn was stored after them. What belongs to this turn's attempts or to later turns is left out.
+ * Selects the messages of a context, newest first. The turn's own messages count as the newest, even if the reply to an
+ * earlier turn was stored after them. Replies to this turn and messages of later turns are omitted.
  */
 export async function selectMessages(
   context: Context,
@@ -100,7 +100,7 @@ export async function selectMessages(
   return selected;
 }
 
-/** Replaces `replyTo` with the words that a person quotes, unless the readers of the answer must not learn of them. */
+/** Replaces `replyTo` with the quoted text, unless that text must stay hidden from those who will read the reply. */
 async function withQuote(
   person: Person,
   message: Message,

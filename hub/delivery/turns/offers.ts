@@ -3,7 +3,7 @@ import type { Outcome } from "../queue/queue.ts";
 import { NEXT_DEFAULTS } from "../turn-limits.ts";
 import type { TurnTask } from "./grouping.ts";
 
-/** A person who keeps writing gets a turn after this many quiet times. */
+/** A person who keeps writing gets a turn after at most this many times `quietMs`. */
 const BURST_QUIET_TIMES = 10;
 /** How long a turn waits for the downloads of its files. */
 export const FILES_WAIT_MS = 120_000;

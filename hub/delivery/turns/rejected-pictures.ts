@@ -7,7 +7,7 @@ import type { Lease } from "./lease.ts";
 const REJECTION =
   /image|picture|\bvision|modal|media.?type|file part|content.{0,40}\b(string|type)|too large|bad request|\b(400|41[35]|422)\b/i;
 
-/** The last position of the newest turn that has failed like that, by endpoint and person. A restart forgets it. */
+/** The last position of the newest turn that failed with such an error, by endpoint and person. A restart clears it. */
 const rejected = new LRUCache<string, number>({ max: 10_000 });
 
 const keyOf = ({ endpoint, offer }: Lease): string => `${endpoint}/${offer.task.personId}`;

@@ -14,21 +14,25 @@ import { spanIn } from "./reply-ids.ts";
 
 // Decides whether a bot stays silent on a turn (ADR 57). It reads only the history, so a restart changes nothing.
 
-/** Nobody reads an answer and types the next message in this time. */
+/** A response that is faster than this is assumed to come from a machine. */
 const REFLEX_MS = 2000;
 /** Channels round their times down to seconds. */
 const ROUNDING_MS = 1000;
 /** A pause of this length ends an exchange. */
 const PAUSE_MS = 15 * 60_000;
-/** Two models converse as humans do, so an exchange also ends at this many times `loopLimit`. */
+/**
+ * Two models can converse like humans, so any exchange of this many times `loopLimit` responses also counts as a loop.
+ */
 const ENDLESS_TIMES = 5;
-/** A longer text counts as a repeat although its numbers differ, such as that of a ticket. */
+/**
+ * Texts longer than this are compared without their digits, so that a changing ticket number does not hide a repeat.
+ */
 const SHORT_TEXT = 30;
 const SEARCHED_ROWS = 1000;
 
 const timeOf = ({ time }: Message): number => Date.parse(time);
 
-/** Returns whether somebody of the shop has written a message, in a channel's own app or with their name as `sender`. */
+/** Returns whether a human agent wrote a message, either in the channel's own app or with their name as `sender`. */
 export function isHumanReply(message: Message): boolean {
   if (message.postedBy !== undefined) return message.postedBy === "human" && message.reaction === undefined;
   return message.sender !== undefined && sideOf(message) === "reply" && spanIn(message.id) === undefined;
@@ -88,8 +92,8 @@ async function recentMessages(person: Person, last: Message, sinceMs: number): P
 }
 
 /**
- * Returns whether the author of `last` behaves like a machine: each of their last `limit` responses to the bot came at
- * once or repeats another, or the exchange does not end. A pressed button proves a human.
+ * Returns whether the author of `last` behaves like a machine: each of their last `limit` responses to the bot was
+ * instant or a repeat, or the exchange is very long. A button press proves that the author is human.
  *
  * @param recent - the conversation, newest first
  */

@@ -35,7 +35,7 @@ import { storeReply } from "./replies.ts";
 import { FALLBACK_SLOT, spanIn } from "./reply-ids.ts";
 import { type HubUrl, Waiters } from "./waiters.ts";
 
-/** How long a hub holds the question whether it has a turn ready. */
+/** How long a hub keeps a readiness request open while it has no turn ready. */
 const READY_MS = 1000;
 /** A request waits at least this long, so that the other hubs can respond. */
 const LEAST_SHARED_WAIT_MS = 200;
@@ -44,7 +44,7 @@ const TAKE_MS = 10_000;
 const DEFAULT_CONTEXT = 50;
 /** Workers that disagree about the rules replace them at most once in this many times `retryMs`. */
 const RULES_PAUSES = 10;
-/** A human could do nothing about a reply that has failed for one of these reasons. */
+/** Failure reasons of a reply that cause no handover, because a human could not help. */
 const NOT_FOR_HUMANS = ["cancelled", "unreachable", "account_removed"];
 
 type Named<Request> = Request & { readonly name: string };
@@ -69,7 +69,10 @@ export class Turns implements PulledStep {
   readonly #excuse: AtOwner<Named<{ lease: string }>, void>;
   /** When this hub has last saved the rules of each endpoint. */
   readonly #savedMs = new WeakMap<Leases, number>();
-  /** The handovers without a turn that the hub could not store, by person. Meanwhile, they are listed as waiting. */
+  /**
+   * Handovers outside a turn that the hub could not store yet, by person. Until then, these people are listed as
+   * waiting.
+   */
   readonly #owed = new Map<string, Owed>();
   #isStopped = false;
 
@@ -247,7 +250,9 @@ export class Turns implements PulledStep {
     this.#endpoints.saveRules(name, rules).catch(ignore);
   }
 
-  /** Anybody can write in a web chat, and must not be able to fill the queue until the endpoint is disabled. */
+  /**
+   * Returns whether to queue a web chat message. Anyone can write there, so a flood must not get the endpoint disabled.
+   */
   #admitsVisitor(name: string, lane: string): boolean {
     const queue = this.#context.queues.get(`webhook/${name}`);
     const hasRoom =

@@ -1,6 +1,6 @@
 import { pause } from "../../../common/timers.ts";
 
-/** How long a hub that has failed is left alone. */
+/** How long to wait before asking a hub again after a failure. */
 const RETRY_MS = 250;
 
 /** The URL of another hub, or undefined for this one. */

@@ -36,7 +36,7 @@ export interface EndpointHealth {
 export interface EndpointsOptions extends StorageOptions {
   readonly http: HttpClient;
   readonly hooks: {
-    /** Resolves when the hubs will not look at the changes so far again. It must not reject. */
+    /** Resolves when the hubs have processed all changes so far and will not replay them. It must not reject. */
     adding(): Promise<unknown>;
     /** The endpoint was saved, disabled or removed. */
     changed(name: string): void;

@@ -40,7 +40,9 @@ import { type EndpointEvent, type FailedEvent, type FailedOptions, RetryRequest,
 import { DELIVERIES } from "../telemetry.ts";
 
 export const PARALLEL_CALLS = 256;
-/** After a restore, events wait at most this long for the erasures, so that one which fails stops no endpoint. */
+/**
+ * After a restore, events wait at most this long for erasures to be reapplied, so a failing erasure blocks no endpoint.
+ */
 const REPLAY_WAIT_MS = 300_000;
 /** The turns of a pulled endpoint that one hub offers or has leased at a time. */
 export const PARALLEL_TURNS = 10_000;
@@ -85,13 +87,13 @@ export class Webhooks {
   readonly #endpoints: Endpoints;
   readonly #pulled: () => PulledStep;
   readonly #waitingBytesMax: number;
-  /** The endpoints that get no more events, until the store has recorded that they are disabled. */
+  /** The endpoints that are being disabled. They get no more events, even before the store has recorded that. */
   readonly #givenUp = new Set<string>();
   /** The people for whom each endpoint has returned 410 since its last other response. */
   readonly #gone = new Map<string, Set<string>>();
-  /** The changes of new tasks, which save decrypting their payloads. Each sweep forgets those that have not run. */
+  /** Caches the changes of new tasks, to avoid decrypting their payloads. Each sweep clears the cache. */
   readonly #fresh = new InFlight<Task, AnyFeedItem["change"]>();
-  /** An owner of version 0.3.0 returns nothing. */
+  /** Requeues failed events at their owner, and returns how many stay failed. A 0.3.0 owner returns undefined. */
   readonly #requeue: AtOwner<readonly string[], number | undefined>;
   readonly #resume: (name: string) => Promise<void>[];
 
@@ -260,7 +262,7 @@ export class Webhooks {
     return { retried: counts.reduce((sum, count) => sum + count, 0) };
   }
 
-  /** Takes the keys of one partition's events, and returns how many of them stay in the list. */
+  /** Requeues the failed events of one partition, and returns how many of them stay in the failed list. */
   async #requeueHere(keys: readonly string[]): Promise<number> {
     const { store, queues, backlogs } = this.#context;
     const kept = new Set<string>();
@@ -319,7 +321,7 @@ export class Webhooks {
 
   async #run(name: string, task: Task, { failures, failingAloneMs }: Attempt): Promise<Outcome> {
     const { backlogs, times, engine } = this.#context;
-    // A restored event can have the words of a group's erased member, until their erasure has been repeated.
+    // A restored event can contain an erased group member's text until that erasure has been reapplied.
     const mayBeErased = task.order <= engine.restoredAt && engine.erasures.repeatedFloor !== engine.restoredAt;
     if (mayBeErased && performance.now() - this.#openedMs < REPLAY_WAIT_MS)
       return { result: "skipped", more: true, hold: { id: "replay", ms: times.retryMs } };
@@ -361,8 +363,9 @@ export class Webhooks {
   }
 
   /**
-   * Counts a response, and returns whether the whole endpoint is gone. An application may return 410 for people whom it
-   * has removed. Their retries do not count, because those alone make a row whenever nobody else writes.
+   * Counts a response, and returns whether the whole endpoint is gone. An application may return 410 for individual
+   * people whom it has removed. Their retries do not count, because they alone would reach the threshold while nobody
+   * else writes.
    */
   #isGone(endpoint: Endpoint, { personId }: Task, failure: Retry | undefined, isRetry: boolean): boolean {
     const { name, goneAfterPeople = GONE_AFTER_PEOPLE } = endpoint;

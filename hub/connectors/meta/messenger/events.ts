@@ -13,7 +13,7 @@ const POSTS = ["share", "post", "ig_post", "reel", "ig_reel"];
 const STORIES = ["story_mention", "story", "ig_story"];
 /** The dashboard's test deliveries have the items of these fields in `changes`. */
 const MESSAGING_FIELDS = ["messages", "messaging_postbacks", "message_reactions", "message_edit", "message_edits"];
-/** The apps of Meta's own inboxes, in which humans write. An echo from any other app is a program's. */
+/** The app ids of Meta's own inboxes, which human agents use. An echo from any other app counts as a bot's. */
 const INBOXES = ["263902037430900", "1217981644879628"];
 const PLAIN_TEXT = ["mid", "seq", "text", "is_echo"];
 

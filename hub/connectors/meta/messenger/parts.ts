@@ -21,7 +21,7 @@ import type { Platform } from "./events.ts";
 export interface Part {
   readonly attachment?: { readonly type: string; readonly file: MessageFile };
   readonly message?: Fields;
-  /** The fields of `native.message` that are about this part. */
+  /** The fields of `native.message` that apply to this part. */
   readonly native?: Fields;
 }
 
@@ -83,7 +83,7 @@ function undividedText(draft: Draft, platform: Platform, below: string): string 
   return text;
 }
 
-/** Links are the buttons of a template if they fit one, and otherwise lines of the text. */
+/** Lays out the text and choices. Links become buttons if they fit a button template, and lines of text otherwise. */
 function layoutOf(draft: Draft, platform: Platform): { messages: Fields[]; quickReplies: readonly Choice[] } {
   const { choices = [], location, split = false } = draft;
   const [links, replies] = [linksOf(platform, choices), repliesOf(choices, platform)];
@@ -111,15 +111,16 @@ function layoutOf(draft: Draft, platform: Platform): { messages: Fields[]; quick
         quickReplies: hasAll ? [] : replies,
       };
   }
-  // The lines are the hub's addition, so they must not make a valid message too long.
+  // The hub adds the link lines itself, so it splits the text if they push it over the limit.
   const below = [place, linkLines(links)].filter(Boolean).join("\n");
   const texts = split || links.length > 0 ? textsOf(draft, platform, { below, splits: true }) : [own];
   return { messages: asMessages(texts), quickReplies: replies };
 }
 
 /**
- * Gives each field of `native.message` to its part. A request has a text or an attachment but never both, so an
- * attachment in `native` changes the last file, or becomes a part of its own if it is a layout or there is no file.
+ * Assigns each field of `native.message` to a part. A request cannot have both a text and an attachment, so an
+ * attachment in `native` is merged into the last file. It becomes a separate part if it is a layout or there is no
+ * file.
  */
 function withNative(parts: readonly Part[], native: Fields): Part[] {
   const { attachment, attachments, ...rest } = native;

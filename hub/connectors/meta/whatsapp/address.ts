@@ -14,7 +14,7 @@ const noAddress = (cause: string) =>
 
 const numberIn = (plain: string): string => (LINK.exec(plain)?.[1] ?? plain.replace(SCHEME, "")).replace(/^%2B/i, "+");
 
-/** Returns whether a number was written with the mark of a country code, or in a link, which always has one. */
+/** Returns whether a number starts with `+` or `00`, or is in a WhatsApp link, which always has a country code. */
 export function isInternational(given: string): boolean {
   const plain = toAscii(given);
   return LINK.test(plain) || /^(\+|00)\d{7,15}$/.test(withoutSeparators(numberIn(plain)));

@@ -3,7 +3,7 @@ import type { IncomingFile, MessageReceived } from "../../connector.ts";
 import { fieldsOf, isFields, present } from "../../content.ts";
 import { coordinatesAt, linksOf, listAt, numberAt, someOf, textAt, valueAt } from "../fields.ts";
 
-// Reads what a WhatsApp message says, whoever wrote it and however it arrived.
+// Parses the content of a WhatsApp message. Incoming messages, echoes, edits and synced messages all use this.
 
 type Content = Partial<Omit<MessageReceived, "kind" | "address" | "channelId">>;
 
@@ -31,7 +31,9 @@ export function contentOf(message: unknown): Content {
 export const isPlaceholder = (message: unknown): boolean =>
   WITHHELD_TYPES.includes(typeOf(message)) || Object.keys(valueAt(message, typeOf(message)) ?? {}).length === 0;
 
-/** Returns the number that a person has shared through the button that asks for it. WhatsApp vouches for only that. */
+/**
+ * Returns the number that a person shared through a contact request button. WhatsApp verifies no other contact card.
+ */
 export function ownNumberIn(message: unknown): string | undefined {
   const isRequested = (part: unknown): boolean => valueAt(part, "origin") === "contact_request";
   const card = listAt(message, "contacts").find((each) => isRequested(each) || isRequested(message));

@@ -14,9 +14,9 @@ interface Change {
   readonly business: string | undefined;
   /** Each contact is listed under its number and under its user ids. */
   readonly contacts: ReadonlyMap<string | undefined, unknown>;
-  /** The only contact of the change. An item that names nobody is about them. */
+  /** The change's contact, if it has exactly one. Items without an address are attributed to this contact. */
   readonly soleContact: unknown;
-  /** The contact whose earlier chat has the items. */
+  /** In a history sync, the contact whose chat the items belong to. */
   readonly thread?: unknown;
   readonly synced: true | undefined;
   readonly errors: unknown;
@@ -51,7 +51,7 @@ function partiesOf(item: unknown, side: keyof typeof SIDES, change: Change) {
   const contact = thread ?? listed;
   const known = idsIn(contact, "contact");
   const all = [thread === undefined ? given[0] : known[0], given[0], known[0], given[1], known[1]];
-  // A parent id is shared by the businesses of a group, so it serves only if there is no other address.
+  // Related businesses share a parent id, so it is used only if there is no other address.
   const [person = given[2] ?? known[2], ...aliases] = new Set(all.filter((address) => address !== undefined));
   const group = textAt(item, "group_id");
   const address = group ?? person;
@@ -76,7 +76,7 @@ function readSystem(item: unknown, change: Change): ChannelEvent[] | undefined {
   const [address = inSentence, ...aliases] = [textAt(item, "from"), oldId].filter((each) => each !== undefined);
   const number = textAt(item, "system", "wa_id") ?? textAt(item, "system", "new_wa_id");
   const [to, id] = [number, textAt(item, "system", "user_id")].filter((each) => each !== undefined && each !== address);
-  // A change in an earlier chat may have been followed by another.
+  // A synced change may be outdated, so it is not applied.
   if (address === undefined || to === undefined || change.synced) return undefined;
   const common = { kind: "moved", accountId: change.accountId, timeMs: timeAt(item, "timestamp") } as const;
   // A new number can come with a new user id, which would otherwise look like another person's.
@@ -125,7 +125,7 @@ function readMessage(item: unknown, change: Change, kind: "message" | "echo"): C
   return [{ ...message, aliases, replyTo, ...content, mentioned, native, placeholder }];
 }
 
-/** The list `messages` of a sync has both directions. */
+/** Returns the list that a message belongs to. In a sync, `messages` also contains the business's own messages. */
 const listOfMessage = (item: unknown, { synced, business, thread }: Change): string =>
   synced && isByBusiness(item, business, thread) ? "message_echoes" : "messages";
 

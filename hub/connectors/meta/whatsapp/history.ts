@@ -46,7 +46,10 @@ export const progressOf = (chunk: unknown): object =>
 export const statusOf = (message: unknown): Receipt["status"] | undefined =>
   STATUSES.get(textAt(message, "history_context", "status")?.toUpperCase());
 
-/** Returns whether the business wrote a synced message. Only some messages say so themselves. */
+/**
+ * Returns whether the business wrote a synced message. Only some messages have `from_me`, so this also compares
+ * numbers.
+ */
 export function isByBusiness(message: unknown, business: string | undefined, contact: unknown): boolean {
   const stated = valueAt(message, "history_context", "from_me");
   if (typeof stated === "boolean") return stated;

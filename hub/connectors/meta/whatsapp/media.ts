@@ -7,9 +7,7 @@ import { bearer, graph, type GraphSettings, incomplete } from "../graph.ts";
 const UNKNOWN_OBJECT = "100";
 const MEDIA_HOSTS = /\.(fbsbx\.com|facebook\.com|fbcdn\.net|whatsapp\.net)$/;
 
-/**
- * Returns whether a download may carry the token. It goes only to the host that has it already, or over TLS to Meta.
- */
+/** Returns whether a download may include the token, which is sent only to the API's own host, or to Meta over TLS. */
 const mayGetToken = ({ protocol, hostname }: URL, api: URL): boolean =>
   (hostname === api.hostname && protocol === api.protocol) || (protocol === "https:" && MEDIA_HOSTS.test(hostname));
 

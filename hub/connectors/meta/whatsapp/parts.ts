@@ -36,7 +36,7 @@ export function mediaOf(file: MessageFile): typeof DOCUMENT {
   // WhatsApp plays Ogg only with Opus.
   if (format === "audio/ogg" && /codecs="?(?!opus)\w/i.test(file.type ?? "")) return DOCUMENT;
   const media = MEDIA.find(({ types }) => types.test(format)) ?? DOCUMENT;
-  // The hub can correct the type of an upload, but Meta gets that of a link from its server.
+  // The hub can correct the media type of an upload. For a link, Meta uses the type that the linked server reports.
   const canCorrect = file.id !== undefined && (file.bytes ?? 0) <= media.megabytes * MB;
   return type === format || canCorrect ? media : DOCUMENT;
 }
@@ -137,7 +137,7 @@ function layoutOf(draft: Draft): Layout {
     const last = texts.at(-1);
     if (last) return { texts: texts.slice(0, -1), buttons: linkPart(last, link) };
   }
-  // The lines are the hub's addition, so they must not make a valid message too long.
+  // The hub adds the link lines itself, so it splits the text if they push it over the limit.
   const layout = { below: linkLines(links), splits: true, lastLimit: limit };
   const texts = split || links.length > 0 ? textsOf(draft, "WhatsApp", layout) : [own].filter(Boolean);
   return hasReplies ? { texts: texts.slice(0, -1), buttons: repliesPart(texts.at(-1), choices) } : { texts };

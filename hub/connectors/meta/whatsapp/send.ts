@@ -41,7 +41,7 @@ function aliasesIn(response: unknown, used: string, { address, international }: 
   return [number, textAt(contact, "user_id")].filter((id) => id !== undefined).filter((id) => id !== address);
 }
 
-/** Posts a request. A test number knows its recipients in the form in which they were entered, so each is tried. */
+/** Posts a message. A test number accepts a recipient only in the form that was registered, so each form is tried. */
 function* post(json: Fields, message: Outgoing, settings: Settings): Exchange<Sent | Retry | Rejected> {
   const { address, international } = message;
   const forms = [address, ...otherFormsOf(address)];
@@ -83,7 +83,7 @@ export function* send(message: Outgoing, settings: Settings): Exchange<Sent | Re
   return sent.result === "sent" ? { ...sent, more: next !== undefined, holdMs: file && MEDIA_HOLD_MS } : sent;
 }
 
-/** Returns the part that a field of `native` is about. */
+/** Returns the index of the part that a field of `native` applies to. */
 function partFor(field: string, { native, original }: Outgoing, parts: readonly Part[]): number {
   if (field === "context" && original?.channelId !== undefined) return 0;
   // With its own `type`, `native` replaces the content of the last part.
@@ -102,7 +102,7 @@ function withComponents(request: Fields, result: Fields): Fields {
   return merged(result, { template: { components: [...kept, ...listOf(given)] } });
 }
 
-/** Keeps the rows of a list whose only section in `native` has none, as when it only adds a title. */
+/** Restores a list's generated rows if `native` has a single section without rows, for example to add a title. */
 function withRows(request: Fields, result: Fields): Fields {
   const sectionsOf = (fields: Fields) => listOf(valueAt(fields, "interactive", "action", "sections"));
   const [[built], [given, another]] = [sectionsOf(request), sectionsOf(result)];
@@ -111,7 +111,7 @@ function withRows(request: Fields, result: Fields): Fields {
   return merged(result, { interactive: { action: { sections: [merged(fieldsOf(built), given)] } } });
 }
 
-/** Merges those fields of a message's `native` into a request that are about its part. */
+/** Merges the fields of `native` that apply to the current part into its request. */
 function withNative(request: Fields, message: Outgoing, parts: readonly Part[]): Fields {
   if (message.native === undefined) return request;
   const fields = Object.entries(fieldsOf(message.native)).filter(

@@ -9,7 +9,7 @@ const QUERY = "fields=name,language,status,category,components&limit=200";
 /** The components, headers and buttons whose parameters have no field in `template`. */
 const NATIVE_PARTS = ["carousel", "product", "gif", "flow", "catalog", "mpm", "spm", "order_details"];
 
-/** Reads all templates of a business account. The hub's timeout ends a list that never does. */
+/** Reads all templates of a business account. If the pages never end, the hub's timeout stops the loop. */
 export function* listTemplates(settings: GraphSettings & { businessAccountId?: string }): Exchange<TemplateInfo[]> {
   const { businessAccountId: id } = settings;
   if (id === undefined)
