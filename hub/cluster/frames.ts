@@ -28,8 +28,8 @@ export interface FrameListener {
 const HEADER_BYTES = 8;
 const PING_MS = 1000;
 /**
- * The connection closes after this many pings without a frame from the other hub. Counting pings instead of time keeps
- * a pause of this process from looking like one of the other hub.
+ * The connection closes after this many pings without a frame from the other hub. Pings are counted instead of time, so
+ * that a pause of this process is not mistaken for silence from the other hub.
  */
 const SILENT_PINGS = 5;
 

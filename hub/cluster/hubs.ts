@@ -178,8 +178,8 @@ export class Hubs {
   }
 
   /**
-   * Explains why no owner did the work. The error has no details, so that the work around a nested call is not
-   * repeated.
+   * Creates the error for work that no owner has done. It has no details, so that an enclosing `atOwner` call does not
+   * retry its own work.
    */
   #unavailable(partition: number, cause: unknown, isRegistered: boolean): ConcordError {
     const { url } = this.ownership;

@@ -288,8 +288,8 @@ export class Membership implements Ownership {
   }
 
   /**
-   * Returns the hubs that may own partitions: the active ones. If every hub is isolated, the problem is not theirs, and
-   * they share the partitions as usual.
+   * Returns the hubs that may own partitions, normally the active ones. If none is active, the isolated hubs share the
+   * partitions, because no single one of them is at fault.
    */
   #eligibleIds(): string[] {
     const byState = Map.groupBy(this.#rowsBelow<HubRow>(HUBS), ([, { state }]) => state);
@@ -324,7 +324,7 @@ async function readmit(options: MembershipOptions, row: HubRow, former?: Registr
     const registration = await Registration.open(options.store, options.prefix, row, lock);
     if (registration !== undefined) return registration;
   } finally {
-    // A lock that cannot be released expires. Failing here would leave a registration that no one ends.
+    // A lock that cannot be released expires by itself. Throwing here would leak the new registration.
     await lock.release().catch(ignore);
   }
   throw new ConcordError("CONCORD_UNHEALTHY", "The start lock expired before the hub had registered. Try again");

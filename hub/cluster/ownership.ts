@@ -2,7 +2,7 @@ import type { KeyValueStore } from "../../node/client/store/store.ts";
 import { ConcordError } from "../../common/errors.ts";
 import type { Compare, Operation } from "../../node/contract/operations.ts";
 
-/** Each release that adds fields or work which an earlier hub would misread has a level. See `Hubs.requireUpgraded`. */
+/** The feature level of each release that adds fields or work that older hubs misread. See `Hubs.requireUpgraded`. */
 export const FEATURE_LEVELS = { "0.3.0": 1, "0.4.0": 2 } as const;
 export type Release = keyof typeof FEATURE_LEVELS;
 

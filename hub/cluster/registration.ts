@@ -9,7 +9,7 @@ import type { HubInfo } from "./ownership.ts";
 
 export const LEASE_SECONDS = 8;
 const RENEW_MS = 1000;
-/** The timeout of a request to the store. It is short, so that the client leaves a member that hangs early. */
+/** The timeout of a request to the store. It is short, so that the client soon fails over from a hung member. */
 const TIMEOUT_MS = 2000;
 const RETRY_MS = 200;
 /**

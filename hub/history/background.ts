@@ -68,7 +68,7 @@ export async function runBackgroundJobs(
   const repeatExpiry = async (): Promise<void> => {
     // A hub that has just started has no partitions yet, and would skip a whole round.
     if (hubs.isShared) await sleep(Math.min(expiryMs, CLEANUP_MS), undefined, { signal, ref: false }).catch(ignore);
-    // A hub removes people only once its delivery has opened, which knows whether their events are waiting.
+    // A hub can remove people only after its delivery has opened, because only that knows of pending events.
     const isHub = (await feedPositionOf(people.services, 0).catch(ignore)) !== undefined;
     for (let ms = 0; isHub && people.services.dependents === undefined && ms < DELIVERY_WAIT_MS; ms += POLL_MS)
       await sleep(POLL_MS, undefined, { signal, ref: false }).catch(ignore);
@@ -78,7 +78,7 @@ export async function runBackgroundJobs(
   const cleanUp = async (): Promise<void> => {
     if (!erasures.hasUnfinished && performance.now() - cleanedMs < CLEANUP_MS) return;
     cleanedMs = performance.now();
-    // A hub of that release writes files without noting whom they name.
+    // A 0.2 hub writes files without updating the index of mentions.
     if (hubs.ownership.hubs().some(({ version }) => version.startsWith("0.2."))) await mentions.setComplete(false);
     await eraser.finishAll();
   };

@@ -9,7 +9,7 @@ import { deleteMessage } from "./partition/writes.ts";
 /**
  * Defines the deletions that run at a person's owner.
  *
- * @param isByPerson - spares the messages of channels. This work has names of its own, so that an older hub refuses it.
+ * @param isByPerson - protects the messages of channels. It uses separate work names, so that an older hub rejects it.
  */
 export function defineDeletions(runner: Runner, flusher: Flusher, isByPerson: boolean) {
   const suffix = isByPerson ? "ByPerson" : "";
@@ -17,7 +17,7 @@ export function defineDeletions(runner: Runner, flusher: Flusher, isByPerson: bo
     delete: runner.defineWrite(`delete${suffix}`, (person, id: string) => deleteMessage(person, id, isByPerson), {
       isRepeatable: true,
     }),
-    /** Returns the number of messages that were spared. */
+    /** Deletes a conversation, and returns the number of protected messages that were kept. */
     deleteConversation: runner.defineUse(`deleteConversation${suffix}`, async (person, conversation: string) => {
       const startOffset = person.partition.writer.offset;
       let spared = 0;

@@ -66,7 +66,7 @@ export class Engine implements Backend {
   readonly followAll: FollowAll;
   /** Switches the history to file format 2, and converts its files. */
   readonly convert: () => Promise<schema.ConversionReport>;
-  /** Runs what is left of the erasures in this hub's partitions. */
+  /** Finishes the unfinished erasures in this hub's partitions. */
   readonly finishErasures: () => Promise<void>;
   readonly #people: LoadedPeople;
   readonly #parts: AsyncDisposable;
@@ -153,7 +153,9 @@ export class Engine implements Backend {
     await this.#deletions(by).delete(this.pseudonymOf(name), checkedName("id", id));
   }
 
-  /** Returns the number of messages that a person's token may not delete. */
+  /**
+   * Deletes a conversation. Returns the number of messages that were kept because a person's token may not delete them.
+   */
   async deleteConversation(name: string, conversation: string, by?: Acting): Promise<number> {
     return this.#deletions(by).deleteConversation(this.pseudonymOf(name), checkedName("conversation", conversation));
   }

@@ -54,7 +54,7 @@ export function defineExport(
   describe: (pseudonym: string) => Promise<PersonInfo | undefined>,
 ): ForPerson<ExportScope | undefined, AsyncIterable<Uint8Array>> {
   const page = runner.defineRead("exportPage", readPage);
-  /** @param last - the last position to export. The default is the last one when the export reaches the history */
+  /** Prepares the export of one history up to position `last`, by default its last when the export reaches it. */
   function exported(pseudonym: string, historyId: string | undefined, view: View, last?: number): Exported {
     async function* read(isPartial = false): AsyncGenerator<string[]> {
       const skipped: MissingPerson[] = [];

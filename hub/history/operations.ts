@@ -58,7 +58,7 @@ export function defineOperations({ people, runner, directory, flusher, eraser, s
       appendMessages(person, name, messages, options),
     ),
     update: defineUpdate("update"),
-    // A hub of 0.2.0 would store `attach` as a field of the message. Under another name, it rejects the patch.
+    // A 0.2.0 hub would store `attach` as a message field. A separate work name makes it reject the patch instead.
     attach: defineUpdate("attach"),
     ...defineDeletions(runner, flusher, false),
     byPerson: defineDeletions(runner, flusher, true),

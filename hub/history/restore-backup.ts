@@ -27,7 +27,7 @@ export interface RestoreOptions extends BackupSource {
   readonly cluster?: KeyValueStore | undefined;
   /** The folder or bucket that gets the files. */
   readonly history?: string | undefined;
-  /** The folder or bucket that the hub has used since the backup, which tells who has been erased. */
+  /** The folder or bucket that the hub has used since the backup. It shows who has been erased in the meantime. */
   readonly currentHistory?: string | undefined;
   readonly allowDamage?: boolean | undefined;
   /** Applies to the files that the erasures write. */
@@ -45,7 +45,7 @@ export interface RestoreReport extends Pick<Verification, "people" | "files" | "
   readonly kafka?: string | undefined;
 }
 
-/** The id file has this content until the end, so that no hub of any version opens the folder. */
+/** The content of the id file during a restore, which keeps hubs of every version from opening the folder. */
 const UNFINISHED = "unfinished restore";
 const PROBLEMS_NAMED = 3;
 
@@ -85,14 +85,14 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreRep
   const leftovers = (await history.list()).filter((name) => name !== ID_FILE);
   await mapInParallel(leftovers, (name) => history.location(name).remove());
   await mapInParallel([...new Set(leftovers.map((name) => dirname(name)))], async (below) => history.sync?.(below));
-  // The files of a person who is newer than the keys could be neither read nor erased.
+  // Skip people who were created after the keys were saved, because their files could be neither read nor erased.
   const isRestored = (id = ""): boolean => people.has(id) && !erasedIds.has(id);
   const unreadable = new Set(
     problems.flatMap(({ file, problem }) => (problem.startsWith("cannot be read") ? file : [])),
   );
   const wanted = paths.filter((path) => isRestored(personIdOf(path)) && !unreadable.has(HISTORY + path));
   const copied = await copyFiles(backup.history, history, wanted);
-  // All markers stay, so that the restored folder can serve as the current one for an older backup.
+  // Keep all erasure markers, so that this folder can serve as `currentHistory` when an older backup is restored.
   await mapInParallel([...erasedIds], (id = "") => writeErasureMarker(history, id));
   // The current folder has the newer version of a record that both have.
   const later = new Set(current === undefined ? [] : await Array.fromAsync(filesIn(current, REMOVALS)));
@@ -138,7 +138,7 @@ async function checkEmpty(
         throw invalidConfiguration(
           `Cannot restore to "${each}", because it overlaps "${name}". Choose a place outside it, such as another bucket or directory`,
         );
-  // A data directory is checked as a whole when it is taken.
+  // A data directory is checked as a whole when `directoryTarget` opens it.
   if (options.history === undefined || (await folderIdOf(history)) === UNFINISHED) return;
   for await (const path of filesIn(history))
     throw invalidConfiguration(`"${history.name}" is not empty: it contains ${path}. Choose a new place`);

@@ -26,7 +26,7 @@ export class Gathering {
 
   async #gather(): Promise<void> {
     const deadlineMs = performance.now() + GATHER_MS_MAX;
-    // A request is read in one iteration and adds its record in the next, so a single quiet one means nothing.
+    // A request is read in one iteration and adds its record in the next, so count over two iterations.
     let earlier = 0;
     for (;;) {
       await afterPolling();

@@ -90,7 +90,10 @@ export class KafkaProducer {
     }
   }
 
-  /** Without an id, Kafka stores a repeated record twice. Readers skip the second copy, and the write is unknown. */
+  /**
+   * Returns the numbering of the next record. Without a producer id, Kafka stores a retried record twice. Readers skip
+   * the second copy, and the outcome of the write is unknown.
+   */
   #numberingOf(state: PartitionState): Numbering {
     const producerId = this.#producerId;
     if (producerId === undefined) state.next = UNNUMBERED;

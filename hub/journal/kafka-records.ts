@@ -72,7 +72,7 @@ function varint(value: number): number[] {
 
 type Arguments = [topic: string, batches: readonly PartitionBatch[], timeoutMs: number];
 
-/** @param isFlexible - the version has compact lengths and tagged fields */
+/** Encodes a `Produce` request. `isFlexible` is whether its version has compact lengths and tagged fields. */
 export function produceRequest(isFlexible: boolean, ...[topic, batches, timeoutMs]: Arguments): Writer {
   const writer = Writer.create();
   const appendLength = (length: number): Writer =>

@@ -28,7 +28,7 @@ type Send<Api> = Api extends { async: (connection: kafka.Connection, ...rest: in
 /** The requests of one connection, each in a version that its broker supports. */
 export type Requests = { readonly [Each in Name]: Send<(typeof VERSIONS)[Each][0]["api"]> };
 
-/** Asks a broker for its versions, and fails with all the requests for which it has none in common with the hub. */
+/** Negotiates the request versions with a broker. If required requests have no common version, the error lists them. */
 export async function negotiate(connection: kafka.Connection, address: string): Promise<Requests> {
   const { apiKeys: offered } = await kafka.apiVersionsV0.api.async(connection, "", "");
   const names = Object.keys(VERSIONS) as Name[];

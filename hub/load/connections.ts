@@ -58,7 +58,7 @@ export class Connections {
 
   #take(key: string, hold: Hold, bytes: number): void {
     this.#holds.set(key, hold);
-    // Callers with one connection each have nothing to give up, so the newcomer is closed.
+    // If no caller holds enough to be evicted, as when each has one connection, close the new one.
     if (!this.pool.take(hold, Math.max(bytes, this.#leastBytes))) (hold.evict as () => void)();
   }
 }

@@ -1,17 +1,17 @@
 import { ConcordError } from "../../common/errors.ts";
 
-/** With less than this, hardly any write fits. */
+/** A disk or store with less free space than this counts as full. */
 export const FULL_BYTES = 64 * 1024;
 /** How long a failed or rejected write counts, unless a later one succeeds. */
 export const FAILURE_MS = 10_000;
-/** The part of the hub's own space that the events of channels may use. */
+/** The fraction of the hub's reserved space that incoming channel events may use. */
 export const KEPT_FOR_CHANNELS = 0.25;
-/** The hooks and polls of an account are the caller with this prefix and the account's name. */
+/** An account's hooks and polls count as a caller whose name is this prefix followed by the account's name. */
 export const CHANNEL_CALLER = "hook ";
 
 /**
- * The free space on a disk or in the store, beyond what the hub keeps for itself. Within the last `margin` of it, a
- * caller may write only as much as they leave for the others.
+ * Tracks the free space on a disk or in the store, excluding the hub's reserve. Within the last `margin` bytes, a
+ * caller may write only as much as remains free for the others.
  */
 export class FreeSpace {
   readonly #name: string;

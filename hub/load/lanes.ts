@@ -8,7 +8,7 @@ export class Lanes {
   readonly capacity: number;
   readonly #lanes = new Map<string, Lane>();
 
-  /** @param capacity - the bytes that one caller's running requests may have together, unless there is only one */
+  /** `capacity` limits the total bytes of one caller's running requests. A single request may exceed it. */
   constructor(capacity: number) {
     this.capacity = capacity;
   }

@@ -7,7 +7,7 @@ export type Priority = keyof typeof LAG_MAX_MS;
 const SAMPLE_MS = 100;
 const SAMPLES = 9;
 
-/** Decides which requests the hub has the time for. */
+/** Decides which requests to reject when the event loop lags. */
 export class Overload {
   readonly #lagsMs = Array<number>(SAMPLES).fill(0);
   #lagMs = 0;

@@ -3,14 +3,14 @@ import { ConcordError } from "../../common/errors.ts";
 
 /** Stands for all clients that have not authenticated. */
 export const ANONYMOUS = "";
-/** When a pool is full, what anonymous clients hold counts this many times. */
+/** In a full pool, the holds of anonymous clients are weighted by this factor, so they are evicted sooner. */
 const ANONYMOUS_WEIGHT = 16;
 
 /** The part of a pool that one request or connection uses. */
 export interface Hold {
   readonly caller: string;
   amount: number;
-  /** Ends the work, because another caller needs its place. The hold has been released. */
+  /** Called to stop the work when another caller needs the room. The hold has already been released. */
   evict: (reason: ConcordError) => void;
 }
 
@@ -39,7 +39,7 @@ export class Pool {
   readonly #waiting = new Map<string, Set<Waiter>>();
   #amount = 0;
 
-  /** @param what - names the resource in errors, in the plural */
+  /** `what` is the plural name of the resource, for error messages. */
   constructor(capacity: number, what: string) {
     this.capacity = capacity;
     this.#what = what;
@@ -57,8 +57,8 @@ export class Pool {
   }
 
   /**
-   * Gives an empty hold its amount once that much is free, or rejects with the signal's reason. A waiter evicts nobody.
-   * The caller who holds the least is served first.
+   * Waits until `amount` is free and assigns it to an empty hold, or rejects with the signal's reason. Waiting never
+   * evicts other holds. The caller who holds the least is served first.
    */
   async wait(hold: Hold, amount: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
@@ -82,7 +82,7 @@ export class Pool {
 
   release(hold: Hold): void {
     this.#set(hold, 0);
-    // An eviction releases a hold too, and the room that it makes is not for the waiters.
+    // Serve waiters later, because an eviction also calls this, and the evicting caller must get the room first.
     if (this.#waiting.size > 0) queueMicrotask(() => this.#serve());
   }
 
@@ -103,7 +103,10 @@ export class Pool {
     if (waiters?.delete(waiter) === true && waiters.size === 0) this.#waiting.delete(waiter.hold.caller);
   }
 
-  /** @param lead - how much more another caller must hold to lose a hold */
+  /**
+   * Evicts holds until `more` fits. Another caller loses a hold only if it has at least `lead` more than this one
+   * would.
+   */
   #makeRoom(hold: Hold, more: number, lead: number): boolean {
     while (this.#amount + more > this.capacity) {
       let [loser, most] = [hold.caller, weighted(hold.caller, this.heldBy(hold.caller) + more) + lead - 1];

@@ -9,17 +9,23 @@ import { fitted, MEMORY_BYTES } from "./memory.ts";
 import { FAILURE_MS, FreeSpace, FULL_BYTES } from "./free-space.ts";
 
 const MIB = 1024 * 1024;
-/** A fifth of a disk is kept for the hub, and callers have shares in the fifth before it, up to these sizes. */
+/**
+ * A fifth of a disk is reserved for the hub, and another fifth is the margin in which callers are limited to a share.
+ * `keptBytes` and `marginBytes` cap these sizes.
+ */
 export const DISK = { part: 0.2, keptBytes: 256 * MIB, marginBytes: 1024 * MIB } as const;
-/** The same parts of the store's quota, and the part of the memory that is the quota of an embedded store at most. */
+/** The reserve and the margin as fractions of the store's quota. `ofMemory` caps an embedded store's quota. */
 export const QUOTA = { kept: 0.05, margin: 0.1, ofMemory: 0.6 } as const;
-/** Until it is trimmed, a change is also in the store's log and in two checkpoints, and needs space for the next. */
+/**
+ * How many times a journal entry counts on disk. Until it is trimmed, it is also in the store's log and in two
+ * checkpoints, and needs space in the next checkpoint.
+ */
 const JOURNAL_COPIES = 5;
 /** Flushes keep the journal below this size. */
 const JOURNAL_BYTES_MAX = fitted(256 * MIB);
 /** Flushes begin when the journal and its copies take this part of the available space, but not below this size. */
 const JOURNAL = { part: 1 / 8, leastBytes: MIB / 4 } as const;
-/** A record's keys and framing, and the two blocks of an attachment. */
+/** The storage overhead of a message (its keys and framing) and of an attachment (two disk blocks). */
 const OVERHEAD_BYTES = { message: 512, file: 8192 } as const;
 const MEASURE_MS = { embedded: 1000, cluster: 5000 } as const;
 /** The space is measured early when this much has been written. */
@@ -36,7 +42,7 @@ type Disk = Pick<StatsFs, "blocks" | "bavail" | "bsize" | "files" | "ffree">;
 
 export interface SpaceSources {
   readonly store: KeyValueStore;
-  /** The hub may write the keys below it. */
+  /** The prefix of the keys that the hub may write. */
   readonly prefix: string;
   readonly quota: () => Promise<{
     readonly quotaBytes: number;
@@ -55,8 +61,8 @@ export class Space {
   /** The size at which the journal must be flushed, so that the writes which cannot be rejected find space. */
   journalBytes = Infinity;
   /**
-   * What the queues count as the free space of an embedded store's disk. A dead endpoint is thus given up before its
-   * events make the hub reject writes, but a short queue survives a disk that something else has filled.
+   * The free space of an embedded store's disk, as reported to the queues. It makes them give up on a dead endpoint
+   * before its events cause rejected writes, but lets a short queue survive when something else has filled the disk.
    */
   diskBytesForQueues: number | undefined;
   readonly #sources: SpaceSources | undefined;
@@ -97,7 +103,7 @@ export class Space {
     return this.#failure && performance.now() - this.#failure.atMs < FAILURE_MS ? this.#failure.code : undefined;
   }
 
-  /** @throws ConcordError `CONCORD_NO_SPACE` unless the caller may store this many messages of this total size */
+  /** Throws `CONCORD_NO_SPACE` unless the caller may store `count` messages with a total size of `bytes`. */
   check(caller: string, bytes = 0, count = 1): void {
     for (const [space, cost] of this.#costsOf(bytes, count)) space.check(caller, cost);
   }
@@ -129,7 +135,7 @@ export class Space {
     }
   }
 
-  /** Runs a write, and notes whether the storage took it. */
+  /** Runs a write, and records whether the storage accepted it. */
   async watch<Result>(write: () => Promise<Result>): Promise<Result> {
     try {
       const result = await write();
@@ -183,7 +189,7 @@ export class Space {
     );
   }
 
-  /** A measurement that fails leaves the last estimate. Writes report such a failure themselves. */
+  /** Measures the free space. On failure it keeps the last estimate, because writes report such failures themselves. */
   #measure(): Promise<void> {
     const sources = this.#sources;
     if (sources === undefined) return Promise.resolve();

@@ -22,13 +22,18 @@ const ACCEPT_PAUSE_MS = { light: 10, heavy: 100 } as const;
 
 /** The most short requests in one step. */
 const GROUP = 32;
-/** A step of short requests can hold a whole group. Calling that long would slow down the busiest ordinary callers. */
+/**
+ * The threshold for a long step of grouped short requests. It is higher, so that busy ordinary callers are not slowed.
+ */
 const LONG_GROUP_MS = 4 * LONG_STEP_MS;
 
 /** Work that yields wherever it may be interrupted. */
 export type Steps<Result> = Generator<undefined, Result>;
 
-/** `short` work may share a step with more of its kind. `gathered` is short work that first waits for some. */
+/**
+ * The size class of work. `short` work may share a step with other short work. `gathered` is short work that always
+ * waits, so that a group can form.
+ */
 export type Size = "any" | "short" | "gathered";
 
 const SHORT_BYTES = 2048;
@@ -39,7 +44,10 @@ export const sizeOf = (bytes: number): Size => (bytes <= SHORT_BYTES ? "short" :
 /** The waiting work of each lane, in the order in which the lanes are served. */
 type Lanes = Map<string, Map<() => void, Size>>;
 
-/** One caller can start work for many people, so all people together get only every second step. */
+/**
+ * Serves lanes in rotation. All people's lanes together get every second step, because one caller can start work for
+ * many people.
+ */
 class Rotation {
   readonly callers: Lanes = new Map();
   readonly people: Lanes = new Map();
@@ -89,8 +97,8 @@ let isServing = false;
 let hasAccepted = false;
 
 /**
- * Keeps the next iteration short. Node.js accepts one connection in each, so behind a thousand others a new connection
- * would wait for a thousand steps.
+ * Keeps the next event loop iteration short after a new connection. Node.js accepts one connection per iteration, so a
+ * connection behind a thousand others would otherwise wait for a thousand steps.
  */
 export function noteConnection(): void {
   hasAccepted = true;
@@ -143,7 +151,9 @@ function hasTime(): boolean {
   return true;
 }
 
-/** A tick comes after all promise callbacks, and so after everything that a step does without waiting for I/O. */
+/**
+ * Runs a callback after the current step. This tick follows all promise callbacks, and so all work before the next I/O.
+ */
 const afterStep = (callback: () => void): void => queueMicrotask(() => process.nextTick(callback));
 
 function beginStep(lane: string, mayBeGroup: boolean): void {

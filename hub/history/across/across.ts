@@ -20,13 +20,13 @@ import { PERSON_DEFAULTS } from "../sql/table.ts";
 import { Gatherer } from "./gatherer.ts";
 import { LANE } from "./pages.ts";
 
-/** The keys of all databases with several people start with this. */
+/** The prefix of the cache key of every SQL database that covers several people. */
 const JOINT = "joint ";
 const BATCH_PEOPLE = 2000;
 const DAY_MS = 86_400_000;
 /** Loading many people takes seconds, so their table is kept longer than that of one person. */
 const KEEP_MS = 600_000;
-/** An erasure waits this long for other hubs to drop their tables. Their queries never see the person anyway. */
+/** How long an erasure waits for other hubs to drop their tables. Their queries exclude the person either way. */
 const FORGET_MS = 2000;
 
 /** Runs SQL over the messages of several people, and reads them for the export of everything. */
@@ -35,9 +35,9 @@ export class Across {
   readonly #gatherer: Gatherer;
   readonly #directory: PeopleDirectory;
   readonly #ofPersons: SqlRunner;
-  /** Queries over all people have their own process, so they take neither a place nor a cache from a person's query. */
+  /** Runs queries over all people in a separate process, so that they take no slot or cache from per-person queries. */
   readonly #ofAll = new SqlRunner({ keepMs: KEEP_MS });
-  /** They run one at a time, and so share their tables. Each caller has one query in this queue. */
+  /** Serializes queries over all people, so that they share their tables. Each caller has at most one in this queue. */
   readonly #running = new Mutex();
   readonly #callers = new Lanes(1);
   readonly #waiting = new Map<string, number>();
@@ -84,7 +84,7 @@ export class Across {
     return this.#inOrder(caller, () => this.#ofAll.query(source, query, format, signal));
   }
 
-  /** Queries the histories with these names as one. `unnamed` has the others that belong to them but cannot be read. */
+  /** Queries the named histories as one. `unnamed` lists further linked histories that cannot be read. */
   async sqlLinked(
     names: readonly string[],
     unnamed: readonly MissingPerson[],
@@ -120,7 +120,7 @@ export class Across {
     return { items: lines.split("\n").slice(0, -1), rest: rest as ExportPage["rest"], ...missingField(missing) };
   }
 
-  /** Drops the tables with several people at every hub, because one of them has been erased. */
+  /** Drops the multi-person tables at every hub. Call it after a person has been erased. */
   async forget(): Promise<void> {
     await gathered(this.#forget(undefined), FORGET_MS).catch(ignore);
   }
@@ -145,7 +145,7 @@ export class Across {
       const info = await this.#directory
         .find(this.#people.services.keys.pseudonymOf(name))
         .catch((error: unknown) => leaveOut(missing, name, error));
-      // `linked` also changes with the links of the other histories.
+      // The row cannot be cached, because `linked` also depends on the links of other histories.
       if (info?.linked?.[0] !== undefined) people.set(name, UNKNOWN);
       return info === undefined ? "" : `${JSON.stringify({ ...PERSON_DEFAULTS, ...info })}\n`;
     };

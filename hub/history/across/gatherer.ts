@@ -20,9 +20,9 @@ interface Question {
 /** The people of one partition who may have messages in a period. */
 interface Found {
   readonly versions: readonly (readonly [name: string, version: number])[];
-  /** An estimate, which takes each person's messages to be spread evenly between their first and their last. */
+  /** The estimated number of messages, assuming that each person's messages are spread evenly over time. */
   readonly messages: number;
-  /** The people of the partition whose messages may be from any period. An owner of 0.3.0 does not report them. */
+  /** The people who cannot be read, and so may have messages in any period. A 0.3.0 owner does not report them. */
   readonly missing?: readonly MissingPerson[];
 }
 
@@ -64,7 +64,7 @@ export class Gatherer {
     return versions;
   }
 
-  /** Returns the versions of the people whose history overlaps a period. Without one, it returns everybody. */
+  /** Returns the versions of the people whose history overlaps `period`, or of all people if it is omitted. */
   async survey(
     table: TableName,
     missing: MissingPerson[],
@@ -152,10 +152,10 @@ async function find(people: LoadedPeople, { number, table, period }: Question): 
 }
 
 const SERIALS = new WeakMap<Card, number>();
-/** The random start keeps the numbers of different hubs apart. */
+/** Starts at a random number, so that the serial numbers of different hubs do not collide. */
 let lastSerial = randomInt(2 ** 47);
 
-/** Each change to a person replaces their card, so a number for each card tells whether they have changed. */
+/** Returns a card's serial number. Each change to a person replaces their card, so this serves as their version. */
 function serialOf(card: Card): number {
   if (!SERIALS.has(card)) SERIALS.set(card, (lastSerial += 1));
   return SERIALS.get(card) ?? 0;

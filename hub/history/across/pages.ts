@@ -14,25 +14,25 @@ import type { Runner } from "../partition/runner.ts";
 // everyone would push the active people out of them.
 
 export interface PageRequest {
-  /** These people belong to one partition. With `changed`, most of their folders need not be listed. */
+  /** Where to start for each person, all in one partition. `changed` usually saves listing the person's folder. */
   readonly starts: readonly (Start & { readonly changed?: number })[];
   readonly selection: Selection;
-  /** The caller understands `missing`, which a hub of 0.3.0 does not. */
+  /** Set if the caller supports `missing`. A 0.3.0 hub does not. */
   readonly isPartial?: true;
 }
 
 export interface Page {
   /** The JSON of messages. Each ends with a line break. */
   readonly lines: string;
-  /** The request for the next page. */
+  /** The start positions for the next page. */
   readonly rest: readonly Start[];
-  /** These people are in neither of the other fields. */
+  /** The people who could not be read. They are in neither `lines` nor `rest`. */
   readonly missing?: readonly MissingPerson[];
 }
 
 /** No further file is read for a page once its files and tails have this size. */
 const PAGE_BYTES = 2 ** 20;
-/** All such reads share one lane, so together they get the time slices of one caller. */
+/** The lane that all reads across people share, so that together they get the time slices of one caller. */
 export const LANE = "\nall people";
 
 /** Reads one page. Each message is in one page, and is at least as new as it was when the first page was requested. */
@@ -43,7 +43,10 @@ export class PageReader {
   readonly #missing: MissingPerson[] | undefined;
   readonly #keys = new Map<string, PersonKey>();
   #bytes = 0;
-  /** The thread has failed to read a file, perhaps because a flush has replaced it. It now gets each file's bytes. */
+  /**
+   * Set after the worker has failed to read a file, perhaps because a flush replaced it. The retry passes the worker
+   * each file's bytes instead of its path.
+   */
   #isRepeated = false;
 
   constructor(partition: Partition, runner: Runner, { selection, isPartial }: PageRequest) {

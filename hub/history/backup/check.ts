@@ -15,7 +15,7 @@ const ATTACHMENT = /^fi_[0-9a-f]{32}$/;
 export const INFO = ".info";
 /** A Parquet file is checked in memory. Larger ones are checked one at a time, which bounds that memory. */
 const SMALL_BYTES = 1024 * 1024;
-/** These errors concern one file. Any other may be an outage, which must fail the whole run. */
+/** The error codes that affect only one file. Any other error may be an outage, which must fail the whole run. */
 const UNREADABLE = ["EIO", "EACCES", "EISDIR", "EBADMSG"];
 
 export const isAttachment = (name: string): boolean => ATTACHMENT.test(name);
@@ -64,7 +64,9 @@ export class FileChecker {
     }
   }
 
-  /** Measures the bytes on their way to the copy. With a key, it decrypts them as the content of an attachment. */
+  /**
+   * Hashes and counts the bytes while passing them to `copy`. With a key, it also checks that the attachment decrypts.
+   */
   async #pass(
     path: string,
     chunks: AsyncIterable<Uint8Array>,

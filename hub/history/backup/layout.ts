@@ -16,7 +16,7 @@ export const KEYS = "keys.jsonl.zst";
 export const MANIFEST = "manifest.jsonl.zst";
 export const HISTORY = "history/";
 
-/** A file as it was read. */
+/** The result of reading and checking a file. */
 export interface CheckedFile {
   readonly path: string;
   /** Absent if the file could not be read. */

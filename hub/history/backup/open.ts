@@ -105,7 +105,7 @@ async function manifestOf(folder: Folder): Promise<Map<string, CheckedFile> | un
     return manifest;
   } catch (error) {
     if (!isMissing(error)) throw error;
-    // Only the manifest tells that there is a list of keys.
+    // A list of keys without a manifest is an incomplete backup, not a backup of 0.2.0.
     if (await folder.readEnd(KEYS, 1).then(Boolean, () => false)) throw incomplete(folder, MANIFEST);
     return undefined;
   }

@@ -23,13 +23,13 @@ export interface PersonCopy {
   readonly liveFiles: ForPerson<readonly string[], LiveFiles>;
 }
 
-/** Each round copies only the files that a flush has written during the previous one. */
+/** The maximum number of copy rounds. Each round copies only the files that were flushed during the previous one. */
 const ROUNDS_MAX = 100;
 
 /**
- * Returns the files that count, once the running flush and the running removal of an attachment have ended.
+ * Returns a person's current files, after waiting for any running flush or attachment removal.
  *
- * @param damaged - the owner reads these files too, so that its status and its metrics show them
+ * @param damaged - files that the owner should verify too, so that its status and metrics report the damage
  */
 export async function liveFilesOf(person: Person, damaged: readonly string[]): Promise<LiveFiles> {
   const { key, files } = await person.filing.run(() =>
@@ -63,7 +63,7 @@ async function copyMessages(copy: PersonCopy, pseudonym: string, key: PersonKey)
   const stored = (): Promise<readonly string[]> => copy.services.folder.list(folder);
   const live = (damaged: readonly string[]): Promise<LiveFiles> =>
     copy.liveFiles(pseudonym, damaged).catch(async (error: unknown) => {
-      // A person who cannot be loaded is not flushed either, so the folder is at rest.
+      // A person who cannot be loaded is not flushed either, so their folder does not change.
       if (!isDamaged(error)) throw error;
       return {
         personId: key.id,
@@ -80,11 +80,11 @@ async function copyMessages(copy: PersonCopy, pseudonym: string, key: PersonKey)
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const { personId, names } = await live(damaged);
     if (personId !== key.id) return undefined;
-    // A file that has been replaced since was not lost.
+    // A missing file that a flush has since replaced does not count as lost.
     const replaced = damaged.filter((name) => !names.includes(name));
     for (const name of replaced) if (copied.get(name)?.bytes === undefined) copied.delete(name);
     if (damaged.length > 0 && replaced.length === 0) {
-      // What an interrupted flush has left may be the only good copy of a damaged file.
+      // The leftovers of an interrupted flush may be the only good copy of a damaged file's messages.
       const { leftovers } = resolveFiles(await stored());
       await copyNew(leftovers.map(({ name }) => name));
       return [...copied].flatMap(([name, file]) => (file.bytes === undefined && !names.includes(name) ? [] : file));
@@ -101,16 +101,16 @@ async function copyAttachments(copy: PersonCopy, pseudonym: string, key: PersonK
   const below = attachmentsFolder(key.id);
   const names = new Set(await folder.list(below));
   const copyOne = async (id: string): Promise<CheckedFile[]> => {
-    // An upload writes the description last, and has a key in the store until then.
+    // Skip a running upload. It writes the info file last, and has a cleanup key in the store until then.
     if (!names.has(id + INFO) && (await store.read(`${prefix}cleanup/${key.id}/${id}`)) !== undefined) return [];
     const content = await copy.checker.check(below + id, key);
-    // A removal deletes the content first, so this waits until it has deleted the description too.
+    // A removal deletes the content first, so wait for any running removal to delete the info file too.
     if (content.problem === MISSING) await copy.liveFiles(pseudonym, []).catch(ignore);
     const info = await copy.checker.check(below + id + INFO, key);
     if (info.problem === MISSING) return (await folder.list(below)).includes(id) ? [content, info] : [];
     if (content.problem !== MISSING) return [content, info];
     const found = await attachments.find(key, id).catch(ignore);
-    // A member of a group has only the description.
+    // For a group's attachment, a member has only the info file, so the content is not missing.
     return found !== undefined && found.owner === undefined ? [content, info] : [info];
   };
   const files: CheckedFile[] = [];

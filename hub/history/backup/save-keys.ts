@@ -46,7 +46,7 @@ export async function saveKeys(services: Services, target: Folder, endOf: Journa
 }
 
 /**
- * Describes a journal in Kafka as the keys of a next generation in the store, so that a restore needs no topic. The
+ * Converts a Kafka journal to the keys of a next-generation journal in the store, so that a restore needs no topic. The
  * entries keep their numbers, so the positions stay valid.
  */
 async function journalAsKeys(

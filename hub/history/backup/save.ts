@@ -31,7 +31,7 @@ export function defineBackup(people: LoadedPeople, runner: Runner): (request: Ba
   const liveFiles = runner.defineUse("backupFiles", liveFilesOf);
   const open = (location: string): Promise<Folder> => emptyTarget(services, location);
   const save = (target: Folder): Promise<BackupReport> => backUp(services, target, endOf, liveFiles);
-  // A backup continues when its caller gives up, so a schedule could otherwise pile them up.
+  // The targets with a running backup. A backup outlives its request, so scheduled ones could otherwise pile up.
   const busy = new Set<string>();
   return async ({ target, keep }) => {
     // This makes writes with `sync: false` durable. It also fails, before anything is written, while a hub is too old.
@@ -106,14 +106,14 @@ async function backUp(
       }
       after = page.at(-1);
     }
-    // The markers and records come last, because the snapshot has the key of anyone who has been erased since it was saved.
+    // Erasure markers and records are copied last, because the snapshot still has the keys of people erased since.
     await cleanup.finishAll();
     for (const below of ["messages/", REMOVALS])
       for await (const paths of batchesOf(filesIn(folder, below)))
         yield* (await mapInParallel(paths.filter(isAboutRemoval), (path) => checker.check(path))).map(listed);
   }
   await writeList(target, MANIFEST, copyAll());
-  // The saved keys would let a version open the backup that cannot read its files.
+  // The saved keys record the old format, so an older version would open the backup and fail to read its files.
   if ((await formats.current()) !== format)
     throw new ConcordError(
       "CONCORD_CONDITION_FAILED",

@@ -9,13 +9,13 @@ import { batchesOf, isBucket } from "../moving/copy.ts";
 import { HISTORY } from "./layout.ts";
 
 /**
- * Each backup has a file of its name here, with the id of its history. Nothing else is ever deleted, so a new, empty
- * history does not displace the backups of a lost one.
+ * The folder with one file per backup, which contains the id of its history. Only backups indexed with the current id
+ * are ever deleted, so a new, empty history does not displace the backups of a lost one.
  */
 const INDEX = "_index/";
-/** This follows the id once the backup has ended without finding a damaged file. */
+/** The suffix that is added to an index entry when its backup has finished without finding a damaged file. */
 const INTACT = " intact";
-/** The time at which a backup began. It has no colons, which some file systems reject. */
+/** A backup's name is its start time, without colons because some file systems reject them. */
 const NAME = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z$/;
 /** Until it is this old, an unfinished backup may still be running at another hub. */
 const ABANDONED_MS = 24 * 3_600_000;
@@ -87,7 +87,7 @@ export class Series {
     }
   }
 
-  /** The id file goes first, so that a half-deleted backup cannot be opened. The index entry goes last. */
+  /** Removes a backup: first its id file, so that a half-deleted backup cannot be opened, and last its index entry. */
   async #remove(name: string): Promise<void> {
     const folder = this.#folder;
     await folder.location(`${name}/${HISTORY}${ID_FILE}`).remove();
@@ -95,7 +95,7 @@ export class Series {
     if (isBucket(folder.name)) {
       for await (const paths of batchesOf(await folder.list(`${name}/`)))
         await mapInParallel(paths, (path) => folder.location(`${name}/${path}`).remove());
-      // Listing unfinished uploads needs a permission that backups can do without.
+      // This may fail, because the permission to list unfinished uploads is optional.
       await folder.abortWrites?.(`${name}/`).catch(ignore);
     } else {
       await rm(folder.name + name, { recursive: true, force: true }).catch((cause: unknown) => {

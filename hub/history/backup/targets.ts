@@ -15,21 +15,22 @@ import { emptyTarget } from "../moving/data-directory.ts";
 import { SNAPSHOT } from "./layout.ts";
 import type { Backup } from "./open.ts";
 
-// The two places to which the keys of a backup are restored. Each is empty, or has a restore that did not finish.
+// The targets for restoring a backup's keys: a data directory or a cluster. A target must be empty, or contain an
+// unfinished restore.
 
 export interface Target {
-  /** Writes the keys that the backup's store has by now. No hub can use them yet. */
+  /** Writes the current keys of the backup's store. Hubs cannot use them before `finish`. */
   write(): Promise<unknown>;
-  /** Lets hubs start. */
+  /** Completes the restore, so that hubs can start. */
   finish(): Promise<void> | void;
 }
 
 /** The default of `concord snapshot restore`. */
 const REVISION_BUMP = 10 ** 9;
-/** The name that an embedded store has. */
+/** The member name of an embedded store. */
 const MEMBER = "default";
 
-/** Takes a data directory for a single hub. The users of an embedded store come back with its snapshot. */
+/** Opens a single hub's data directory as the target. The snapshot also restores the users of an embedded store. */
 export async function directoryTarget(
   backup: Backup,
   dataDir: string,
@@ -50,7 +51,7 @@ export async function directoryTarget(
           dataDir: storeDir,
           name: MEMBER,
           initialCluster: [{ name: MEMBER, peerUrls: [] }],
-          // Each restore makes another cluster, also of the same backup.
+          // Each restore creates a distinct cluster, even from the same backup.
           token: crypto.randomUUID(),
           clusterUid: "",
           revisionBump: REVISION_BUMP,
@@ -68,7 +69,7 @@ export async function directoryTarget(
   };
 }
 
-/** Takes the hub's prefix in a cluster. It needs no other permission, and leaves the other keys alone. */
+/** Locks the hub's prefix in a cluster as the target. It needs no permission for other keys, and leaves them alone. */
 export async function clusterTarget(
   { store, prefix }: Backup,
   cluster: KeyValueStore,

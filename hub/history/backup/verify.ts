@@ -89,7 +89,7 @@ function differenceOf(found: CheckedFile, listed: CheckedFile | undefined): stri
   return listed.problem === undefined ? "is damaged: it differs from the file that was saved" : undefined;
 }
 
-/** Returns the files whose absence the other files of a person reveal. */
+/** Returns the files that a person's other files or key imply, but that the backup lacks. */
 async function missingFiles(
   { history, store, prefix }: Backup,
   id: string,
@@ -108,7 +108,7 @@ async function missingFiles(
       if (!isUploading) needed.push(below + name + INFO);
     } else if (name.endsWith(INFO)) {
       const content = name.slice(0, -INFO.length);
-      // Only the description tells whether the content is the person's own or that of a group.
+      // Only the info file shows whether the content is stored with the person or with a group.
       const found = await new Attachments(history).find(key, content).catch(() => undefined);
       if (found !== undefined && found.owner === undefined) needed.push(below + content);
     }

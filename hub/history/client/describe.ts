@@ -9,7 +9,7 @@ export interface DescribeOptions {
   readonly quoted?: Message | undefined;
 }
 
-/** The sender chooses the size of what a note describes, so these numbers of characters and levels bound it. */
+/** Limits on the length and depth of notes, because the sender controls the size of the content that they describe. */
 const LIMITS = { preview: 300, note: 4000, notes: 8000, depth: 8 } as const;
 
 /** These fields of a channel's JSON say who wrote when, or repeat another message, which may be private or erased. */
@@ -18,7 +18,10 @@ const ENVELOPE =
 /** These fields mean nothing to a reader, at any depth. */
 const NOISE =
   /^(id|mid|seq|sha256|vcard|thumb.*|.*(entities|token)|(file|persistent|catalog|app|wa|message)_.*id|(is|has|allows)_.+|(reply_to|pinned)_.+|(?!rich_).+_message)$/;
-/** These kinds can accompany a text. Release 0.2.0 kept them only in `native`, and later ones fill the given field. */
+/**
+ * The native fields that can accompany a text, each mapped to the message field that holds it. Release 0.2.0 kept them
+ * only in `native`.
+ */
 const KINDS: Readonly<Record<string, keyof Message>> = {
   order: "order",
   referral: "links",
@@ -26,7 +29,7 @@ const KINDS: Readonly<Record<string, keyof Message>> = {
   story: "links",
   attachments: "links",
 };
-/** The hub's fields hold these types of WhatsApp. Another type can have more than its text. */
+/** The WhatsApp message types that are translated into the hub's fields. Other types may carry more than their text. */
 const TRANSLATED = /^(text|image|audio|video|document|location|interactive|button|contacts|order|reaction)$/;
 
 const isFields = (value: unknown): value is Fields => typeof value === "object" && value !== null;
@@ -44,7 +47,7 @@ function note(kind: string, ...parts: (string | number | undefined)[]): string {
   return `[${lineOf(words === "" ? kind : `${kind}: ${words}`, LIMITS.note)}]`;
 }
 
-/** Returns JSON that is quoted in a string, as a form's values and an event of unusual shape are, or else the value. */
+/** Parses a string that contains a JSON object, as forms and unusual events do. Other values are returned unchanged. */
 function parsed(value: unknown): unknown {
   try {
     return typeof value === "string" && value.startsWith("{") ? JSON.parse(value) : value;
@@ -77,7 +80,10 @@ function itemOf(native: unknown): Fields {
   return isFields(message) ? { ...rest, ...message } : event;
 }
 
-/** Describes what only `native` has. Beside other content, most of it is formatting, so only some kinds count. */
+/**
+ * Returns notes for the content that only `native` has. If the message has other content too, most of `native` is
+ * formatting, so only some kinds are described.
+ */
 function nativeNotes(message: Message, isAlone: boolean): string[] {
   const item = itemOf(message.native);
   const { sticker = item["sticker_id"], context, unsupported } = item;
@@ -156,7 +162,7 @@ export const textOf = ({ text, templateText, content }: Message): string =>
 export function quoteOf({ quote, replyTo }: Message, quoted: Message | undefined): string | undefined {
   if (quoted?.status === "deleted") return undefined;
   const { text = "", partial } = quote ?? {};
-  // A passage is stored even if the history has its original, which may have been changed or deleted since.
+  // The quoted text is stored with the reply, so it may be stale if the original has since been edited or deleted.
   const isDoubtful = quoted ? quoted.edited !== undefined : partial === true && replyTo !== undefined;
   if (text !== "" && !isDoubtful) return lineOf(text, LIMITS.note);
   return quoted && previewOf(quoted);

@@ -21,7 +21,7 @@ export interface TransportRequest {
 
 export interface TransportResponse {
   readonly status: number;
-  /** @param name - in lower case */
+  /** Returns the value of a header. The name must be in lower case. */
   header(name: string): string | undefined;
   readonly body: AsyncIterable<Uint8Array>;
   /** Returns the body if all of it has arrived, which saves a small response the cost of a stream and its timers. */
@@ -30,7 +30,7 @@ export interface TransportResponse {
 
 /** Sends one request to one origin. It never retries. */
 export interface Transport {
-  /** It must set `attempt.cancel`, and keep `wasSent` and `isSpent` up to date. */
+  /** Sends the request. It must set `attempt.cancel`, and keep `wasSent` and `isSpent` up to date. */
   send(request: TransportRequest, attempt: Attempt): Promise<TransportResponse>;
   /** Says why a connection has failed. */
   explain(cause: unknown): string;
@@ -81,7 +81,7 @@ export class Attempt {
     this.#removals.push(onAbort(signal, () => this.abort(aborted())));
   }
 
-  /** Starts to wait for the hub. The attempt times out unless `rest` or `watch` is called in time. */
+  /** Starts or restarts the timeout. The attempt is aborted unless `rest` or `watch` is called before it expires. */
   watch(extraMs = 0, ms = this.#timeoutMs): void {
     this.rest();
     const timedOut = (): void =>

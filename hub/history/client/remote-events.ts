@@ -8,12 +8,12 @@ import { pauseMs, type RemoteConnection, type RemoteResponse, SILENT_STREAM_MS }
 // Follows a hub's events, over Server-Sent Events or a WebSocket.
 
 export interface RemoteFollowOptions extends FollowOptions {
-  /** Learns when the stream has started, and when it is interrupted and will be resumed. */
+  /** Called with true when the stream starts, and with false when it is interrupted and will be resumed. */
   readonly onConnection?: ((isConnected: boolean) => void) | undefined;
 }
 
 interface Subscription {
-  /** The number after which no change is missed. */
+  /** The change number at which the stream starts. Every later change is delivered. */
   readonly changed: number;
   readonly events: AsyncIterable<HistoryEvent>;
 }
@@ -35,8 +35,8 @@ export function openEvents(
 }
 
 /**
- * A browser has six connections for a host, so a stream moves to a WebSocket where it can. It starts as a request,
- * because a page cannot learn why a handshake was rejected.
+ * Subscribes to events, over a WebSocket if possible, because browsers allow only six HTTP connections per host. It
+ * opens an HTTP stream first, because a page cannot learn why a WebSocket handshake was rejected.
  */
 async function subscribe(
   connection: RemoteConnection,
@@ -91,7 +91,7 @@ export function followRemote(
         }
       }
       if (hasEnded()) return;
-      // A quiet stream that has lasted was no failure, so the next one starts without a long pause.
+      // A long-lived stream was healthy even if it had no events, so reset the backoff.
       if (performance.now() - connectedAt > SILENT_STREAM_MS) attempt = 0;
       onConnection?.(false);
       await connection.pause(pauseMs(attempt), signal);
@@ -110,7 +110,10 @@ export function followRemote(
   return { started, [Symbol.asyncIterator]: () => iterator };
 }
 
-/** The hub writes each event's data as one line. A parser for any event stream would add a kilobyte to every page. */
+/**
+ * Parses the hub's Server-Sent Events, whose data is always one line. A general parser would add a kilobyte to every
+ * browser bundle.
+ */
 async function* eventsInStream(response: RemoteResponse): AsyncGenerator<HistoryEvent> {
   const decoder = new TextDecoder();
   let [unfinished, isProblem] = ["", false];

@@ -12,7 +12,7 @@ const HANDSHAKE_MS = 10_000;
 /** `fetch` reports no progress of an upload, so the timeout allows for a connection as slow as this. */
 const UPLOAD_BYTES_PER_MS = 10;
 
-/** The types of browsers exclude a view of shared memory. */
+/** A view of unshared memory, which the DOM types require. */
 type Bytes = Uint8Array<ArrayBuffer>;
 
 export function fetchConnection(options: ConnectOptions): RemoteConnection {
@@ -36,7 +36,7 @@ function fetchTransport(origin: string, page: string | undefined): Transport {
       const controller = new AbortController();
       attempt.cancel = () => controller.abort();
       const blob = content && (await blobOf(content, attempt));
-      // `fetch` does not tell how far a failed request has come. For a read, that makes no difference.
+      // `fetch` does not report whether a failed request was sent, so assume that a write was.
       attempt.wasSent = !isReadOnly;
       const { signal } = controller;
       // With a cache, a browser would also make identical requests of several tabs wait for each other.
@@ -98,7 +98,7 @@ async function openSocket(url: URL, attempt: Attempt): Promise<AsyncIterable<str
     if (state.closeReason !== undefined) return;
     state.queue.push(data);
     state.queuedLength += data.length + 1;
-    // A WebSocket cannot be paused. A slow reader finishes what it has, and then resumes with a new one.
+    // A WebSocket has no backpressure, so close it. A slow reader drains the queue and then reconnects.
     if (state.queuedLength > CLIENT_LIMITS.pageBytes) close();
     wake();
   };
@@ -113,7 +113,7 @@ async function openSocket(url: URL, attempt: Attempt): Promise<AsyncIterable<str
         state.queuedLength = 0;
         yield* state.queue.splice(0);
       }
-      // The status is that of a stream of Server-Sent Events that ends with the same problem.
+      // Use status 200, as for a stream of Server-Sent Events that ends with the same error.
       const code = state.closeReason;
       if (isErrorCode(code)) throw new ConcordError(code, undefined, { details: { status: 200 } });
     } finally {

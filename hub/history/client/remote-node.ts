@@ -15,7 +15,7 @@ import type { Tokens } from "./remote-tokens.ts";
 /** Some proxies do not pass on `100 Continue`. */
 const CONTINUE_MS = 5000;
 
-/** @param caller - the function that errors about the options name */
+/** Creates a connection over Node's HTTP client. `caller` is the function name to show in errors about the options. */
 export function nodeConnection(caller: string, options: ConnectOptions): RemoteConnection {
   const names = { url: true, token: true, tokenFile: true, tls: true, timeoutMs: true } as const;
   const { url = "", token, tokenFile, tls, timeoutMs = TIMEOUT_MS } = optionsOf(caller, options, names);
@@ -52,7 +52,7 @@ function nodeTransport(url: URL, tls: ClientTls | undefined): Transport {
         let wasTaken = false;
         attempt.cancel = () => {
           const error = new Error("The request was aborted");
-          // After a whole exchange, the connection is back in the pool.
+          // After a complete exchange, the connection is back in the pool and must not be destroyed.
           if (!wasTaken && received?.readableEnded !== true) received?.destroy(error);
           if (received === undefined || !request.writableEnded) request.destroy(error);
           reject(error);

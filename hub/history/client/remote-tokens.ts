@@ -23,7 +23,7 @@ export function checkedToken(what: string, given: unknown): string {
   throw invalidArgument(`${what} is not a token, expected a non-empty string without spaces`);
 }
 
-/** Keeps the token of a function. Concurrent calls share one renewal. */
+/** Caches and renews the token that a token function returns. Concurrent calls share one renewal. */
 export class RenewedTokens implements Tokens {
   readonly #issue: TokenFunction;
   readonly #timeoutMs: number;
@@ -62,13 +62,13 @@ export class RenewedTokens implements Tokens {
     const token = checkedToken("The result of the token function", fields.token);
     const expiresAtMs = Date.parse(fields.expiresAt ?? "") || expiryOf(token);
     const leftMs = expiresAtMs - Date.now();
-    // A new token that seems to have expired shows a wrong clock. It is used until the hub rejects it.
+    // If a new token seems to have expired already, the local clock is wrong. Use it until the hub rejects it.
     this.#expiresAtMs = leftMs > 0 ? expiresAtMs : Infinity;
     this.#renewAtMs = leftMs > 0 ? expiresAtMs - Math.min(RENEWAL_MS, leftMs / 2) : Infinity;
     return (this.#token = token);
   }
 
-  /** A failure counts as temporary, because the function usually needs the network too. */
+  /** Calls the token function. Its failures count as retryable, because it usually needs the network too. */
   async #call(): Promise<IssuedToken> {
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, reject) => {

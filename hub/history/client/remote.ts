@@ -33,7 +33,7 @@ export type InputKind =
 /** Returns a copy of an argument that JSON can carry unchanged, or throws a `ConcordError` that names `what`. */
 export type Check = <Given>(what: string, given: Given, kind: InputKind) => Given;
 
-/** Checks only what the hub cannot see afterwards, such as a `Map` that JSON would turn into `{}`. */
+/** Copies an argument, and rejects only what the hub could not detect, such as a `Map` that JSON turns into `{}`. */
 export const plainCopy = <Given>(what: string, given: Given): Given => new JsonCopier().copy(what, given) as Given;
 
 const P = "/v1/people/{person}";
@@ -55,7 +55,7 @@ export class RemoteBackend implements Backend {
     const messages = this.#check("messages", given, "messages");
     const { idempotencyKey, onConflict } = this.#check("options", options, "append");
     const path = pathOf(`${P}/messages`, { person }, { onConflict });
-    // The hub rejects a message that is not an object.
+    // A message may be null here. Rejecting it is left to the hub.
     const withoutId = messages.filter((message: schema.NewMessage | null) => (message?.id ?? null) === null).length;
     const headers = idempotencyKey !== undefined || withoutId > 0 ? idempotencyHeader(idempotencyKey) : {};
     // A retry finds the messages of a lost attempt stored. Those whose ids come from a fresh key are new all the same.
@@ -265,7 +265,7 @@ function withWarning<Result>(response: RemoteResponse): Promise<Result> {
 
 const base64 = (bytes: Uint8Array): string => btoa(String.fromCharCode(...bytes));
 
-/** Pages without HTTPS lack `randomUUID`. */
+/** Returns a random key. It avoids `randomUUID`, which pages without HTTPS lack. */
 export const randomKey = (): string => base64(crypto.getRandomValues(new Uint8Array(18)));
 
 /** Returns the header with the caller's key or a random one. A key that a header cannot carry goes as `:base64:`. */
@@ -274,15 +274,15 @@ export function idempotencyHeader(key = randomKey()): Record<string, string> {
   return { "idempotency-key": isPlain ? key : `:${base64(new TextEncoder().encode(key))}:` };
 }
 
-/** The history that a request has reached. */
+/** The history that a request was resolved to. */
 export type Subject = Pick<ErasureReport, "person" | "found" | "others" | "linked">;
 
 export interface RemoteExportOptions extends schema.ExportOptions {
-  /** Learns whose history the archive has, and whether there is one, before its first bytes. */
+  /** Called before the first bytes, with the history that is being exported and whether it exists. */
   readonly onStart?: ((subject: Subject) => void) | undefined;
 }
 
-/** An export waits at the hub for earlier ones. */
+/** How long an export may be queued at the hub behind earlier exports. */
 const EXPORT_WAIT_MS = 3_600_000;
 
 function subjectOf(given: string, response: RemoteResponse): Subject {

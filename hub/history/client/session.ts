@@ -11,8 +11,8 @@ export interface SessionOptions {
 }
 
 /**
- * The methods in which `OpenAIResponsesCompactionSession` clears its underlying session in order to refill it. Nothing
- * but the caller tells that from an application that wants the conversation deleted.
+ * The methods in which `OpenAIResponsesCompactionSession` clears its underlying session in order to refill it. Only the
+ * call stack distinguishes this from an application that wants the conversation deleted.
  */
 const COMPACTING = /^(replace|restore)UnderlyingSessionItems$/;
 
@@ -119,7 +119,7 @@ export class HistorySession {
   }
 }
 
-/** The code behind `record`, `transcript` and `session`. */
+/** The implementations of `record`, `transcript` and `session`. */
 export const TRANSCRIPTS = {
   record: recordMessages,
   read: readTranscript,
@@ -128,7 +128,10 @@ export const TRANSCRIPTS = {
 } as const;
 export type Transcripts = typeof TRANSCRIPTS;
 
-/** Returns the functions on the stack. Node.js 20 and Bun lack `getCallSites`, which no setting of `Error` affects. */
+/**
+ * Returns the names of the functions on the call stack. It prefers `getCallSites`, which the settings of `Error` do not
+ * affect, but Node.js 20 and Bun lack it.
+ */
 function callerNames(): string[] {
   const sites = (util as Partial<typeof util>).getCallSites?.();
   return sites?.map(({ functionName }) => functionName) ?? new Error("Stack").stack?.match(/\w+/g) ?? [];
@@ -158,8 +161,8 @@ function textOf(value: unknown): string {
 }
 
 /**
- * Converts a message to an item of the SDK. One that no session wrote is converted by its text. A tool result of
- * another framework has no call here, so it is skipped.
+ * Converts a message to an item of the SDK. A message that no session wrote is converted from its text. Tool results of
+ * other frameworks are skipped, because the session has no matching call.
  */
 function toItem({ role, text, content, message: { status } }: TranscriptEntry): unknown {
   if (typeof content === "object" && content !== null && "agentItem" in content) return content.agentItem;

@@ -12,7 +12,7 @@ import { linesOf } from "./describe.ts";
 // Stores whatever a model or a tool produces, and reads any conversation in the form that a model needs (ADR 28).
 
 const OVERFLOW = { name: "message.json", type: OVERFLOW_TYPE } as const;
-/** A reader holds the whole attachment in memory. */
+/** The maximum size of an overflow attachment, which a reader holds in memory as a whole. */
 const OVERFLOW_BYTES = 64 * 2 ** 20;
 const PREVIEW_LENGTH = 500;
 const SPEAKERS = new Map<string, TranscriptEntry["role"]>([
@@ -54,7 +54,7 @@ export async function recordMessages(
 ): Promise<Message[]> {
   const prepared = messages.map(prepare);
   const stored: Message[] = [];
-  /** The uploads of the current batch. Without a message, they would never expire. */
+  /** The uploads of the current batch. They are deleted if it fails, because without a message they never expire. */
   let uploads: string[] = [];
   try {
     for (const batch of batchesOf(prepared)) {
@@ -141,7 +141,7 @@ export async function readTranscript(
   return entries.reverse();
 }
 
-/** @param findsQuoted - is false if the reader may not see every message of the history */
+/** Converts a message to a transcript entry. Set `findsQuoted` to false if the reader may not see every message. */
 export async function entryOf(
   backend: Backend,
   person: string,
@@ -157,7 +157,7 @@ export async function entryOf(
     ...(text !== undefined && { text }),
     content,
     files: files.filter((file) => file !== overflowFileOf(message)),
-    // A notice has the role `system`, so the words in it would become a model's instructions.
+    // Omit the native data of a notice. Its role is `system`, so a model would treat the words as instructions.
     native: direction === undefined ? undefined : native,
   };
   const isReply = findsQuoted && direction === "in" && replyTo !== undefined;
@@ -166,16 +166,19 @@ export async function entryOf(
   return { role: speakerOf(message), text: linesOf(whole, { quoted }).join("\n"), content, message };
 }
 
-/** What the hub has sent on a channel is the assistant's, whichever role the sender gave to its own staff. */
+/** Returns the role for a model. An outgoing message with a custom role, such as a staff role, is the assistant's. */
 function speakerOf({ role = "", direction }: Message): TranscriptEntry["role"] {
   return SPEAKERS.get(role) ?? (direction === "out" ? "assistant" : "user");
 }
 
-/** The sender on a channel chooses the type of a file, and must not be able to write a model's input with it. */
+/**
+ * Returns a message's overflow attachment. Messages from channels never have one, because their sender chooses a file's
+ * type and could use it to inject model input.
+ */
 const overflowFileOf = ({ account, files }: Message) =>
   account === undefined ? files?.find(({ type }) => type === OVERFLOW.type) : undefined;
 
-/** A message whose attachment was deleted, or is not what `recordMessages` writes, counts without it. */
+/** Reads a message's overflow attachment. Returns an empty body if it is absent, deleted or malformed. */
 async function overflowOf(backend: Backend, person: string, message: Message): Promise<Body> {
   const id = overflowFileOf(message)?.id;
   if (id === undefined) return {};

@@ -19,7 +19,7 @@ import { type Removal, withoutDigests } from "./records.ts";
 import { Redaction, unreadableFor } from "./redaction.ts";
 import { EVENTS_MAX } from "./repeats.ts";
 
-/** A request waits this long for the traces in other histories. If they take longer, they go in the background. */
+/** How long a request waits for the cleanup of other histories. After that, the cleanup continues in the background. */
 const TRACES_WAIT_MS = 15_000;
 /** An erasure waits this long for each step that needs other hubs, and then goes on without them. */
 const OTHER_HUBS_MS = 3000;
@@ -37,7 +37,9 @@ export interface Erased {
   readonly keptOptOut?: true;
 }
 
-/** Removes whole people: first the key, which makes it final, then the files, and then what others have about them. */
+/**
+ * Erases people. It deletes the key, which makes the erasure final, then the files, then mentions in other histories.
+ */
 export class Eraser {
   readonly erasures: Erasures;
   readonly #people: LoadedPeople;
@@ -50,7 +52,7 @@ export class Eraser {
   readonly #finishingAll = new Mutex();
   /** The pseudonyms whose erasure a request is finishing, which the background job leaves alone. */
   readonly #finishing = new Set<string>();
-  /** The ids of the removals that lack only the delivery's part. */
+  /** The ids of the removals that are finished except for the delivery's cleanup. */
   readonly #awaitingDelivery = new Set<string>();
 
   constructor(
@@ -77,7 +79,7 @@ export class Eraser {
     });
   }
 
-  /** @param name - is undefined if a hub of release 0.2.0 has passed the request on */
+  /** Erases a person. `name` is undefined if a 0.2.0 hub has forwarded the request. */
   async erase(person: Person, name: string | undefined, endsOptOut = false): Promise<Erased> {
     const { cleanup, dependents } = this.#people.services;
     const measuring = dependents?.extentFor(name ?? person.key?.name ?? "").catch(ignore);
@@ -101,7 +103,7 @@ export class Eraser {
       await this.#finishSoon(person.pseudonym, [erasure]);
       return { found: true, ...counts };
     }
-    // This may be the retry of an erasure that could not finish, or someone whom only other histories name.
+    // There is no history. This may be the retry of an unfinished erasure, or a person who is only mentioned by others.
     await cleanup.finishAll();
     const earlier = (await this.erasures.unfinished(person.pseudonym)).filter(({ personId }) => personId !== undefined);
     return { found: (await this.#finishSoon(person.pseudonym, [...earlier, erasure])) > 0, ...counts };
@@ -120,7 +122,7 @@ export class Eraser {
     );
   }
 
-  /** Finishes the erasures in this hub's partitions that a failure, a restore or the retention has left. */
+  /** Finishes the removals in this hub's partitions that are pending after a failure, a restore or an expiry. */
   finishAll(): Promise<void> {
     return this.#finishingAll.run(() => this.#finishAll());
   }
@@ -156,7 +158,11 @@ export class Eraser {
     }
   }
 
-  /** @param known - the damage that this round has found, so that each file is read once however many erasures wait */
+  /**
+   * Returns whether all files that an erasure is waiting for are still damaged.
+   *
+   * @param known - caches this round's results, so that each file is read once however many erasures wait for it
+   */
   async #isStillDamaged({ damaged }: Erasure, known: Map<string, Promise<string[]>>): Promise<boolean> {
     for (const [pseudonym, names] of Object.entries(damaged ?? {})) {
       const question = [pseudonym, ...names].join();
@@ -167,7 +173,10 @@ export class Eraser {
     return damaged !== undefined;
   }
 
-  /** A history that cannot be loaded counts as one file without a name. A hub of an older release reports nothing. */
+  /**
+   * Returns the names of a history's damaged files, or `[""]` if the history cannot be loaded. While an older hub is
+   * registered, it returns `names` unchecked, because that hub cannot report damage.
+   */
   #damageOf(pseudonym: string, names: readonly string[] = []): Promise<string[]> {
     if (this.#people.services.hubs.ownership.olderHubs("0.4.0").length > 0) return Promise.resolve([...names]);
     return this.#damageIn(pseudonym, names).catch((error: unknown) => {
@@ -194,7 +203,10 @@ export class Eraser {
     }
   }
 
-  /** Never rejects, because the person is gone, and the background job repeats what fails here. */
+  /**
+   * Finishes erasures, waiting at most `TRACES_WAIT_MS`. It never rejects, because the person is already gone and the
+   * background job retries failed steps.
+   */
   async #finishSoon(pseudonym: string, batch: readonly Erasure[]): Promise<number> {
     const { logger } = this.#people.services;
     this.#finishing.add(pseudonym);
@@ -209,7 +221,7 @@ export class Eraser {
     return (await within(TRACES_WAIT_MS, finished)) ?? 0;
   }
 
-  /** Returns the number of messages that the delivery has changed in other histories. */
+  /** Removes the remaining traces of erased people. Returns the number of messages that the delivery has changed. */
   async #finish(batch: readonly Erasure[]): Promise<number> {
     const { services } = this.#people;
     for (const { personId = "", links = [] } of batch) await this.#links.forget(personId, links);
@@ -222,7 +234,7 @@ export class Eraser {
       if (name !== undefined) names.set(erasure, name);
     }
     const mentionedIn = await this.#redaction.run(
-      // A member has a copy of each message of a group, so `lastMs` covers them whatever the hub's clock says.
+      // Members have a copy of each group message, so `lastMs` covers those messages even if the hub's clock is behind.
       [...names].map(([{ timeMs, removal }, name]) => ({ name, timeMs: Math.max(timeMs, removal.lastMs ?? 0) })),
     );
     const holders = await mentions.holdersOf(batch.flatMap((each) => (each.isExpired ? [] : each.removal.pseudonym)));
@@ -231,7 +243,7 @@ export class Eraser {
     for (const erasure of batch) {
       const found = await dependents?.forget({ ...removedBy(erasure), name: names.get(erasure), mentionedIn });
       changed += found?.changed ?? 0;
-      // A library on the data of a hub leaves the delivery's part to the next start of that hub.
+      // If a library has opened a hub's data, the delivery's cleanup must wait until that hub starts again.
       const number = hubs.partitionOf(erasure.removal.pseudonym);
       if (dependents !== undefined || (await feedPositionOf(services, number)) === undefined)
         done.push({ erasure, found });
@@ -281,7 +293,7 @@ export class Eraser {
   }
 }
 
-/** Tells the delivery whom to search for, and up to which message. */
+/** Describes a removal for the delivery: whom to search for, and up to which message. */
 function removedBy(erasure: Erasure): Omit<Removed, "name"> {
   const { personId, isExpired, removal, damaged, floor = Number.MAX_SAFE_INTEGER } = erasure;
   const extent = Object.entries(removal.extent ?? {}).map(([id, last]) => [id, Math.min(last, floor)] as const);
@@ -317,12 +329,12 @@ async function isNeeded(person: Person): Promise<boolean> {
   const { services, claim } = person.partition;
   const { cleanup, attachments, dependents } = services;
   const key = person.existingKey;
-  // Without a running delivery, nobody can tell whether events of a hub are waiting.
+  // Without a running delivery, assume that events are waiting if a hub has ever used this partition.
   const hasEvents = await (dependents?.isWaiting(person) ?? feedPositionOf(services, claim.number).then(Boolean));
   return hasEvents || (await cleanup.hasUploads(key.id)) || (await attachments.ids(key)).length > 0;
 }
 
-/** Counts what a person has. Whatever cannot be read counts as nothing, because it must not prevent an erasure. */
+/** Counts a person's messages and attachments. Unreadable data is skipped, because it must not prevent an erasure. */
 async function countsOf(person: Person): Promise<Omit<Erased, "found">> {
   const { key, files, tail, partition } = person;
   if (key === undefined) return { messages: 0, files: 0 };

@@ -21,7 +21,7 @@ import { isStoreFull } from "../model/telemetry.ts";
 import { addressesOf } from "../partition/activity.ts";
 import type { Person } from "../partition/person.ts";
 
-/** While the store is full, this folder has the writes of each erasure that the store could not take. */
+/** The folder that holds the writes of erasures that a full store has rejected, until it has space again. */
 const DEFERRED = "erasures/";
 /** The prefixes of the tasks in the store. Release 0.3.0 reads the first, and can finish only the tasks of histories. */
 const [OF_HISTORY, OTHER] = ["erasures/", "removing/"];
@@ -35,10 +35,10 @@ export interface Erasure {
   readonly personId?: string | undefined;
   readonly isExpired: boolean;
   readonly timeMs: number;
-  /** The links that the history had. The other histories still have their halves. */
+  /** The history's links. The linked histories still have their side of each link. */
   readonly links?: PersonKey["profile"]["links"];
   readonly removal: Removal;
-  /** The task writes no record, because an older release has begun it, or because it only waits for a repair. */
+  /** Set if the task writes no record, because an older release began it or because it only waits for a repair. */
   readonly skipsRecord?: boolean | undefined;
   /** In a replay, the messages above this number were written after the restore. */
   readonly floor?: number | undefined;
@@ -51,7 +51,7 @@ export interface Erasure {
 /** The details of a removal that the person's key does not contain. */
 export type Request = Pick<Removal, "reason" | "extent" | "events" | "unread"> & { readonly endsOptOut?: boolean };
 
-/** Release 0.3.0 reads and writes this too, without `removal`. */
+/** The content of a file in `DEFERRED`. Release 0.3.0 reads and writes it too, without `removal`. */
 interface Deferred {
   readonly pseudonym: string;
   readonly timeMs: number;
@@ -64,11 +64,11 @@ export class Erasures implements KeyEraser {
   readonly revocations: Revocations;
   readonly repeats: Repeats;
   readonly records: Records;
-  /** Undefined if the store belongs to somebody else, who decides when it is compacted. */
+  /** Undefined if this process does not own the store, whose operator then decides when it is compacted. */
   readonly purge: Purge | undefined;
   /** Whether this process knows of an erasure that it has not finished. */
   hasUnfinished = true;
-  /** The floor of the last restore whose undone erasures have all been repeated. */
+  /** The floor of the last restore after which all erasures that it undid have been replayed. */
   repeatedFloor = 0;
   readonly #parts: Parts;
   /** The names of the deferred files whose keys are being deleted. */
@@ -111,9 +111,9 @@ export class Erasures implements KeyEraser {
   }
 
   /**
-   * Applies the records that the store has missed, once after each restore. Returns whether it has stored tasks.
+   * Replays the removals that a restored store has missed, once per restore. Returns whether it has stored any tasks.
    *
-   * @param marked - keys that must go too, because their folders have the marker
+   * @param marked - further keys to delete, because their folders contain an erasure marker
    */
   async replay(marked: readonly PersonKey[] = []): Promise<boolean> {
     const { store, keys, folder, mentions, restores } = this.#parts;
@@ -121,7 +121,7 @@ export class Erasures implements KeyEraser {
     if (this.#replayed === floor) return false;
     const withoutRow = await this.records.missed();
     for (const removal of withoutRow) this.repeats.add(removal);
-    // The row of a deferred removal is among its writes.
+    // Skip deferred removals. Their rows are missing only because their writes are still pending.
     const deferred = new Set(await folder.list(DEFERRED));
     const missed = withoutRow.filter(({ id, personId = id }) => !deferred.has(personId));
     const gone = new Set(missed.map(({ personId }) => personId));
@@ -131,7 +131,7 @@ export class Erasures implements KeyEraser {
     for (const removal of missed) {
       const { pseudonym } = removal;
       const key = holders.keys.get(removal.personId);
-      // Somebody else can have had one of the addresses at the time of the backup.
+      // Skip the addresses that belonged to another person at the time of the backup.
       const addresses = removal.addresses.filter((each) => !holders.taken.has(each));
       const erasure = { ...taskOf(removal, key), addresses, floor: this.#floor };
       const deletions = key === undefined ? [] : [keys.deletion(pseudonym), mentions.deletion(pseudonym)];
@@ -143,7 +143,7 @@ export class Erasures implements KeyEraser {
     return missed.length > 0;
   }
 
-  /** Reads the digests of the erasures that this process has not heard of. */
+  /** Loads the digests of recent erasures that this process may have missed. */
   async learnRepeats(): Promise<void> {
     for (const removal of await this.records.recent()) this.repeats.add(removal);
   }
@@ -175,7 +175,7 @@ export class Erasures implements KeyEraser {
   /**
    * Completes the record of a removal, and deletes its task, which is the last thing that names the person.
    *
-   * @param rest - a task that takes its place, because files are damaged
+   * @param rest - a replacement task, if damaged files remain to be searched
    */
   async finish(erasure: Erasure, removal: Removal, rest?: Erasure): Promise<void> {
     const isRecorded = this.#recorded.has(removal.id) && removal === erasure.removal;
@@ -218,12 +218,14 @@ export class Erasures implements KeyEraser {
     await this.purge?.close();
   }
 
-  /** Without a known restore, nothing tells which messages are newer than a replay. */
+  /**
+   * The floor of the last restore. Without a known restore, it is undefined, and a replay cannot spare newer messages.
+   */
   get #floor(): number | undefined {
     return this.#parts.restores.floor === 0 ? undefined : this.#parts.restores.floor;
   }
 
-  /** A marker without a record is that of an older release, and stands for an erasure. */
+  /** Returns the record for a key with an erasure marker. Older releases wrote none, so one is created if necessary. */
   async #recordOf(key: PersonKey): Promise<Removal> {
     const pseudonym = this.#parts.keys.pseudonymOf(key.name);
     return (await this.records.find(key.id)) ?? this.#describe(pseudonym, key, key.name, { reason: "erased" });
@@ -245,7 +247,7 @@ export class Erasures implements KeyEraser {
       for (const each of names) {
         const kept = await keys.optOuts.read(each);
         timeMs = Math.max(timeMs, (kept?.removedMs ?? 0) + 1);
-        // Another history at this address may have left an opt-out that stops more.
+        // Another history with this address may have left a stronger opt-out.
         by &&= strongerOf(by, kept?.by);
       }
     return {
@@ -276,11 +278,11 @@ export class Erasures implements KeyEraser {
     const deletions = [keys.deletion(pseudonym), mentions.deletion(pseudonym)];
     const commit = (operations: Operation[]): Promise<void> =>
       this.#deletingData(operations, (all) => writeAsOwner(store, partition.claim, all)).catch((error: unknown) => {
-        // The memory of the partition cannot tell whether the key still exists.
+        // The outcome may be unknown, so the partition's state in memory can no longer be trusted.
         if (!isStoreFull(error)) partition.fail(error);
         throw error;
       });
-    // The writes of an earlier removal of this name must not follow these.
+    // Save the deferred writes of an earlier removal of this name first, to keep the writes in order.
     if (this.#held.delete(pseudonym)) await this.saveDeferred().catch(ignore);
     this.#deleting.add(file);
     try {
@@ -298,7 +300,7 @@ export class Erasures implements KeyEraser {
       this.hasUnfinished = true;
     }
     this.repeats.add(removal);
-    // A full disk must not fail the erasure. The task has the record, and does not finish without writing it.
+    // A full disk must not fail the erasure. The task contains the record, and writes it before it finishes.
     await this.records.save(removal).then(() => this.#recorded.add(removal.id), ignore);
     return erasure;
   }
@@ -318,7 +320,7 @@ export class Erasures implements KeyEraser {
     ];
   }
 
-  /** Applies in this process what a full store has not taken yet. */
+  /** Applies a deferred revocation and opt-out in memory, until the store has space for them. */
   #hold({ pseudonym, timeMs, removal }: Deferred): void {
     this.#held.add(pseudonym);
     if (removal?.reason !== "expired") this.revocations.hold(pseudonym, timeMs);

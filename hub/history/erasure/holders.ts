@@ -10,7 +10,7 @@ export interface Holders {
   readonly taken: ReadonlySet<string>;
 }
 
-/** Finds out whom the records of removals mean in a restored store. It reads every key. */
+/** Finds the people in a restored store that the removals refer to. It reads every key. */
 export async function holdersAmong(keys: Keys, records: Records, removals: readonly Removal[]): Promise<Holders> {
   const ids = new Set(removals.map(({ personId }) => personId));
   const wanted = new Set(removals.flatMap(({ addresses }) => addresses));

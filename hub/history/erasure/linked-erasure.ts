@@ -3,7 +3,7 @@ import type { Covering, ErasureReport } from "../model/backend.ts";
 import type { Links } from "../people/links.ts";
 
 export interface Erasing extends Covering {
-  /** Runs the erasure of each history, so that an audit log can record it. */
+  /** Wraps the erasure of each history, so that an audit log can record it. */
   readonly around?: (person: string, erase: () => Promise<ErasureReport>) => Promise<ErasureReport>;
 }
 

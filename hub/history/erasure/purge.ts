@@ -6,16 +6,17 @@ import { ignore } from "../../../common/concurrency.ts";
 import { ConcordError } from "../../../common/errors.ts";
 import type { Logger } from "../../../common/observability/log.ts";
 
-/** Reads that span several pages get this long to finish before their revision is compacted. */
+/** How long a purge is delayed, so that paginated reads can finish before their revision is compacted. */
 const GRACE_MS = 2000;
-/** Each purge writes the whole store, so the erasures of this period share the next one. */
+/** The pause between purges. Each purge rewrites the whole store, so the erasures in this period share the next one. */
 const PAUSE_MS = 30_000;
 
 /**
- * Removes what erasures have deleted from the history and the disk of a store that the hub or the library owns.
+ * Purges erased data from the revision history and the disk of a store that the hub or the library owns.
  *
- * The store has a key while its disk is known to be clean. An erasure deletes that key, which works in a full store too.
- * So a start purges after a crash, and after erasures by a release that never purged.
+ * A marker key exists while the disk is known to be clean. An erasure deletes the marker, which works even in a full
+ * store. If the marker is missing on startup, after a crash or an upgrade from a release that never purged, a purge
+ * runs.
  */
 export class Purge {
   readonly #store: Concord;
@@ -33,7 +34,7 @@ export class Purge {
     this.#logger = logger;
   }
 
-  /** @param isNew - the history has just been created, so nobody has been erased from it */
+  /** Opens the purger. `isNew` means that the history has just been created, so there is nothing to purge. */
   static async open(store: Concord, key: string, isNew: boolean, logger: Logger | undefined): Promise<Purge> {
     const purge = new Purge(store, key, logger);
     if (isNew) await store.put(key, "");
@@ -41,7 +42,7 @@ export class Purge {
     return purge;
   }
 
-  /** Runs a transaction that deletes personal data, and purges soon after. It must include the given operation. */
+  /** Runs a transaction that deletes personal data, and schedules a purge. The transaction must include `reminder`. */
   async after(write: (reminder: DeleteOperation) => Promise<unknown>): Promise<void> {
     this.#writes += 1;
     try {
@@ -63,7 +64,7 @@ export class Purge {
     });
   }
 
-  /** Purges at once if a purge is due, because nothing happens on the disk of a closed store. */
+  /** Runs any pending purge immediately, because a closed store would keep the erased data on its disk. */
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#running;
@@ -97,7 +98,7 @@ export class Purge {
     }
     if (this.#due !== revision || this.#writes > 0) return;
     this.#due = undefined;
-    // Without the key, the next start only purges again.
+    // If the marker cannot be written, the only cost is another purge on the next start.
     await this.#store.put(this.#key, "").catch(ignore);
   }
 }

@@ -14,7 +14,7 @@ import type { Extent, Services } from "../partition/services.ts";
 export interface Removal {
   readonly id: string;
   readonly reason: "erased" | "expired";
-  /** It is later than that of any earlier erasure of the name, even if the clock was set back. */
+  /** The time of the removal. It is later than any earlier erasure of the name, even if the clock was set back. */
   readonly timeMs: number;
   readonly pseudonym: string;
   /** The pseudonyms of all of the person's addresses, and that of the prefix which they share. */
@@ -37,13 +37,13 @@ export interface Removal {
   readonly unread?: readonly [fromMs: number, toMs: number, receivedMs?: number] | undefined;
 }
 
-/** Meta repeats a delivery for a week, which is the longest of all channels. */
+/** How long a channel may redeliver an event. Meta does so for a week, which is the longest of all channels. */
 export const REPEATED_MS = 8 * 86_400_000;
 
-/** The records that only explain a marker have a folder of their own, so that a start need not list them. */
+/** The folders of the records. Those that need no replay are kept separately, so that startup need not list them. */
 const [ACTIVE, EXPIRED] = [`${REMOVALS}active/`, `${REMOVALS}expired/`];
 
-/** Returns whether a store that has missed this removal lacks more than the marker tells. */
+/** Returns whether a restored store that has missed this removal needs its record, and not only the erasure marker. */
 const needsReplay = ({ reason, optOut }: Removal): boolean => reason === "erased" || optOut !== undefined;
 
 export const withoutDigests = (removal: Removal): Removal => ({ ...removal, events: undefined, unread: undefined });
@@ -117,7 +117,10 @@ export class Records {
     return found;
   }
 
-  /** Removes the digests that no channel can repeat any more, because the key file could test a guess against them. */
+  /**
+   * Removes digests once no channel can redeliver their events, because anyone with the key file could use them to
+   * confirm a guess.
+   */
   async dropOldDigests(): Promise<void> {
     const { store } = this.#parts;
     for (const row of await store.list({ prefix: this.#recent })) {

@@ -14,14 +14,17 @@ import type { ForPerson, Runner } from "../partition/runner.ts";
 import { isNotFound } from "../storage/attachments.ts";
 import type { Flusher } from "../files/flusher.ts";
 
-/** An edit in a group can copy a name to a member who was just cleaned, so passes repeat until one changes nothing. */
+/**
+ * The maximum number of passes. An edit in a group can copy a name to a member who was just redacted, so passes repeat
+ * until one changes nothing.
+ */
 const PASSES_MAX = 4;
 /** One step rewrites about this much under the person's lock. */
 const STEP_BYTES = 256 * 1024;
 const TRIM_WAIT_MS = 10_000;
 const TRIM_POLL_MS = 50;
 
-/** Each erased name, with the time after which a message means the next owner of the name. */
+/** Each erased name, with the time after which a mention refers to the name's next owner. */
 type Names = readonly (readonly [name: string, untilMs: number])[];
 
 /** Removes the names of erased people from the messages of groups, and from the copies that members have. */
@@ -48,7 +51,7 @@ export class Redaction {
     );
   }
 
-  /** Returns the name behind a pseudonym, if a message of a group has it. */
+  /** Resolves a pseudonym to a name, if a group message mentions that name. */
   async nameOf(pseudonym: string): Promise<string | undefined> {
     const { hubs, mentions } = this.#people.services;
     await this.#indexing.run(() => this.#completeIndex());
@@ -101,7 +104,7 @@ export class Redaction {
   }
 }
 
-/** One damaged history must not keep everyone else from being erased. */
+/** Ignores damage, so that one damaged history does not block the erasure of other people. */
 function unlessDamaged(error: unknown): 0 {
   if (!isDamaged(error)) throw error;
   return 0;
@@ -147,7 +150,7 @@ async function findName(person: Person, pseudonym: string): Promise<string | und
   return [...names].find((name) => keys.pseudonymOf(name) === pseudonym);
 }
 
-/** Returns the number of messages that it has changed. */
+/** Removes the names from a person's history, and returns the number of changed messages. */
 async function redact(person: Person, flusher: Flusher, names: ReadonlyMap<string, number>): Promise<number> {
   const { key } = person;
   if (key === undefined) return 0;
@@ -175,7 +178,9 @@ async function redact(person: Person, flusher: Flusher, names: ReadonlyMap<strin
   return changed;
 }
 
-/** The change is not copied to members, because each copy is redacted in its own history. */
+/**
+ * Removes the names from one message. The change is not copied to members, because each copy is redacted separately.
+ */
 function redactRow(person: Person, row: Row, names: ReadonlyMap<string, number>): boolean {
   const mentioned = mentionsIn(row).filter((name) => names.has(name));
   if (mentioned.length === 0) return false;
@@ -189,7 +194,7 @@ function redactRow(person: Person, row: Row, names: ReadonlyMap<string, number>)
   return true;
 }
 
-/** A member's description of a group's attachment names the group, and its content went with the group. */
+/** Removes a member's references to the attachments of erased groups. They name the group, and the content is gone. */
 async function removeSharedFiles(person: Person, names: ReadonlyMap<string, number>): Promise<void> {
   const { key } = person;
   const { attachments, keys } = person.partition.services;

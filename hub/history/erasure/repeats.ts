@@ -8,15 +8,15 @@ import type { Person } from "../partition/person.ts";
 import { blockAt } from "../partition/reads.ts";
 import { type Removal, REPEATED_MS } from "./records.ts";
 
-/** A record has the digests of this many messages of the history, and of as many in group chats. */
+/** The maximum number of digests in a record for the history's own messages, and again for messages in group chats. */
 export const EVENTS_MAX = 500;
-/** A message whose time is further ahead of the hub's clock says nothing about when it was written. */
+/** A message time that is further ahead of the hub's clock than this is not trusted. */
 const CLOCK_SKEW_MS = 86_400_000;
 const REMEMBERED_MAX = 200_000;
-/** A long text is not stored whole. */
+/** Only this many characters of a text are hashed, because a long text may be stored truncated. */
 const TEXT_CHARACTERS = 200;
 
-/** The fields by which an event is recognized. Without a time or a text, it matches any. */
+/** The fields that identify an event. A missing time or text matches any value. */
 export type Sighting = {
   readonly [Field in "account" | "address" | "channelId" | "time" | "text"]?: string | undefined;
 } & {
@@ -53,7 +53,7 @@ export class Repeats {
     return this.#removalsAt(id ?? "").some(({ events }) => events?.some((digest) => matches(digest.split(" "))));
   }
 
-  /** Returns whether a message of this time may have been one of an erased person's that have no digest. */
+  /** Returns whether a message at this time falls into a period for which an erasure has recorded no digests. */
   mayHave(pseudonym: string, timeMs: number, isReceived: boolean): boolean {
     return this.#removalsAt(pseudonym).some(
       ({ unread }) => unread && unread[0] <= timeMs && timeMs <= (isReceived ? (unread[2] ?? unread[1]) : unread[1]),
@@ -79,7 +79,9 @@ export class Repeats {
     return hashes.length === 0 ? [] : [hashes.join(" ")];
   }
 
-  /** Describes the newest messages of a history. Whatever cannot be read must not prevent its erasure. */
+  /**
+   * Returns the digests of a history's newest messages. Damaged files are skipped, so that they cannot block erasure.
+   */
   async describe(person: Person): Promise<Pick<Removal, "events" | "unread">> {
     const { firstMs = 0, lastMs = Infinity, receivedMs = Infinity, author } = person.activity;
     const events: string[] = [];

@@ -8,7 +8,7 @@ import type { Keys } from "../keys/keys.ts";
 /** A revocation outlives every token that the hub has issued before it, with a margin for wrong clocks. */
 const MARGIN_MS = 12 * 3_600_000;
 const KEPT_MS = 7 * 86_400_000 + MARGIN_MS;
-/** A revocation has only the start of a pseudonym, which other phone numbers share. */
+/** The length of the pseudonym prefix that a revocation stores. It is too short to identify a phone number. */
 const DIGITS = 8;
 /** This entry has the time of the newest revocation that has been dropped. */
 const DROPPED = "dropped";
@@ -18,9 +18,9 @@ export class Revocations {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #keys: Keys;
-  /** The revocations that a full store has not taken yet. */
+  /** The revocations that are waiting for space in a full store. */
   readonly #unsaved = new Map<string, number>();
-  /** The least that the clock of a provider of tokens is ahead of `performance.now`. */
+  /** A lower bound on how far a token provider's clock is ahead of `performance.now`. */
   #providerMs = -Infinity;
   #copy: Promise<LiveMap<number> | undefined> | undefined;
 
@@ -35,7 +35,7 @@ export class Revocations {
     if (issuedMs < Date.now() + MARGIN_MS) this.#providerMs = Math.max(this.#providerMs, issuedMs - performance.now());
   }
 
-  /** Returns the time for a new revocation. It differs from the last one, which the hub's own tokens contain. */
+  /** Returns the time for a new revocation. It is later than the previous one, which the hub's own tokens contain. */
   async nextMs(pseudonym: string): Promise<number> {
     const lastMs = await this.#lastMs(pseudonym.slice(0, DIGITS), true);
     return Math.max(Date.now(), Math.floor(this.#providerMs + performance.now()), lastMs + 1);
@@ -60,13 +60,16 @@ export class Revocations {
     return (isExact) => this.#lastMs(entry, isExact);
   }
 
-  /** Returns whether an erasure after this time may have been forgotten, and the name has no history from before it. */
+  /**
+   * Returns whether a name may have a new owner since `sinceMs`: a later revocation may have expired, and the name has
+   * no history that is older than that time.
+   */
   async mayHaveChangedOwner(name: string, sinceMs: number): Promise<boolean> {
     if (sinceMs >= (await this.#read(DROPPED, false))) return false;
     return ((await this.#keys.find(this.#keys.pseudonymOf(name)))?.createdMs ?? Infinity) > sinceMs;
   }
 
-  /** Returns short hashes of the id and the aliases of a channel's history, by which its person is recognized. */
+  /** Returns short hashes of the id and the aliases of a channel's history, which identify its current owner. */
   async holderOf(name: string): Promise<string[] | undefined> {
     const key = name.includes(":") ? await this.#keys.find(this.#keys.pseudonymOf(name)) : undefined;
     return key && [key.id, ...(key.profile.aliases ?? [])].map((each) => this.#keys.pseudonymOf(each).slice(0, 12));

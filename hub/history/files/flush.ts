@@ -68,7 +68,8 @@ export async function removeLeftovers(person: Person): Promise<boolean> {
   const { files } = person.partition.services;
   const key = person.existingKey;
   const names = await files.list(key);
-  // An interrupted write may have left a name that is not durable, and the journal is about to forget its rows.
+  // Sync first, because an interrupted write may have left a file that is not durable, and its rows are about to be
+  // trimmed from the journal.
   await files.sync(key);
   person.partition.checkRunning();
   const resolved = resolveFiles(names, unconfirmedOf(person), key.fileState?.files);

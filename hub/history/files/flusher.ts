@@ -18,7 +18,7 @@ const PARALLEL_FLUSHES = 8;
 const RETRY_MS = 1000;
 /** At this pressure, writers wait for flushes. */
 export const PRESSURE_MAX = 2;
-/** Bulk messages, and people with this much waiting, are held earlier, so that they leave the rest for others. */
+/** Bulk writes, and people with this many unflushed bytes, wait at this lower pressure to leave room for others. */
 const BUSY = { bytes: 4096, pressureMax: 0.75 * PRESSURE_MAX } as const;
 /** Up to these limits, the writes of other people pass while one person waits for a flush. */
 const BYSTANDER = { pressureMax: 4 * PRESSURE_MAX, peopleMax: 1000 } as const;
@@ -32,11 +32,11 @@ export class Flusher implements FlushControl {
   /** The people who wait for a slot or have one. */
   readonly #scheduled = new Set<Person>();
   readonly #due = new Set<Person>();
-  /** The oldest people of the partitions that are under pressure. Thousands may be due before them. */
+  /** The people with the oldest changes in partitions under pressure. They skip the `#due` queue, which can be long. */
   readonly #urgent = new Set<Person>();
   #started = 0;
   readonly #failures = new WeakMap<Person, Error>();
-  /** The end of the next flush, for the partitions in which writers wait. */
+  /** For each partition with waiting writers, a promise that resolves when its next flush ends. */
   readonly #progress = new WeakMap<Partition, PromiseWithResolvers<void>>();
   /** The error of the last flush, if it failed. */
   failure: Error | undefined;
@@ -65,7 +65,7 @@ export class Flusher implements FlushControl {
     return writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES || pressure >= BUSY.pressureMax;
   }
 
-  /** Resolves when the partition can accept a write, or one for this person. */
+  /** Resolves when the partition can accept a write. With `person`, it also considers that person's backlog. */
   async admit(partition: Partition, person?: Person, isBulk = false): Promise<void> {
     const { writer } = partition;
     if (writer.offset - writer.durableEnd.offset > UNSYNCED_BYTES) await writer.durable.catch(ignore);
@@ -173,7 +173,9 @@ export class Flusher implements FlushControl {
     if (this.#scheduled.size - this.#due.size - this.#urgent.size < PARALLEL_FLUSHES) void this.#work();
   }
 
-  /** Takes the next person from the queues. Every fourth is one who is due, so that lasting pressure starves nobody. */
+  /**
+   * Takes the next person from the queues. Every fourth comes from `#due`, so that constant pressure cannot starve it.
+   */
   #next(): Person | undefined {
     const isDueNext = this.#urgent.size === 0 || ((this.#started += 1) % 4 === 0 && this.#due.size > 0);
     const queue = isDueNext ? this.#due : this.#urgent;
@@ -223,7 +225,7 @@ function isBusy({ tail }: Person): boolean {
   return false;
 }
 
-/** Every waiting write asks after every flush, so the largest tail is measured once for each state of the partition. */
+/** Caches the size of each partition's largest tail, because every waiting write needs it after every flush. */
 const LARGEST_TAILS = new WeakMap<Partition, { readonly state: string; readonly bytes: number }>();
 
 /** Returns whether a single other person has filled the partition, while this one has written little. */

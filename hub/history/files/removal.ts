@@ -54,7 +54,7 @@ export async function expire(person: Person, flusher: Flusher): Promise<number> 
   };
   const expired = await deleteMatching(person, flusher, skips, (row) => {
     const { time, sendAt = time, status, files: attachments = [] } = messageOf(row);
-    // A message that waits to be sent, or for its download, expires after that has ended.
+    // A message does not expire while it is waiting to be sent, or while one of its downloads is pending.
     return (
       Math.max(Date.parse(time), Date.parse(sendAt)) < beforeMs &&
       status !== "accepted" &&

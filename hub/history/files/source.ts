@@ -61,7 +61,7 @@ async function* partsIn(person: Person, { first, last }: Range): AsyncGenerator<
   }
 }
 
-/** The start of a range, up to `last`. Without `stored`, it must be read row by row. */
+/** A run of positions from the start of a range to `last`. Without `stored`, it must be read row by row. */
 interface Run {
   readonly last: number;
   readonly stored?: StoredBlocks;
@@ -75,7 +75,7 @@ async function runAt(person: Person, range: Range): Promise<Run> {
   const { files } = person.partition.services;
   const content = await files.content(person.existingKey, file);
   const next = last < range.last ? fileAt(person.files, last + 1) : undefined;
-  // The next file is read into the cache meanwhile. If that fails, its own read reports the cause.
+  // Prefetch the next file. A failure is ignored here, because the actual read reports it.
   if (next?.isLost === false) files.content(person.existingKey, next).catch(() => undefined);
   if (content.isEncrypted && !content.hasPayloads) return { last };
   const newer = [...person.tail.rows.keys()].filter((position) => position >= range.first && position <= last);

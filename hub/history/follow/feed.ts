@@ -18,7 +18,7 @@ import { type Change, JOURNAL_PURPOSE, type JournalRecord } from "../partition/t
 const RETRY_MS = 1000;
 /** A feed that falls further behind than this reads the entries back from the journal. */
 const RECENT_BYTES = 256 * 1024;
-/** Other work may run before a record of this size is parsed. */
+/** The feed yields to other work before it parses a record larger than this. */
 const SLICE_BYTES = 16 * 1024;
 
 /** Decrypts a journal record. Returns undefined unless it is a handover, or an event with a complete message. */
@@ -72,7 +72,7 @@ export class Feed implements JournalListener {
     return feed;
   }
 
-  /** An earlier consumer may have acted on the change that is being consumed. */
+  /** Whether the current change predates this feed, so that an earlier consumer may already have acted on it. */
   get isReplaying(): boolean {
     return this.position < this.#endAtOpening;
   }

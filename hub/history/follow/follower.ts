@@ -35,7 +35,7 @@ export class Follower implements PersonListener {
     this.#person = person;
     this.#name = name;
     this.#behindUntil = person.tail.changed;
-    // The follower has changes that an erasure or a restore has removed since, so it must start again.
+    // If an erasure or a restore has removed changes that the follower has seen, it must start over.
     this.#isErased = person.tail.lacks(after);
     this.#delivered = this.#isErased ? 0 : after;
     this.start = after;
@@ -157,7 +157,7 @@ export class Follower implements PersonListener {
 
 type Place = Pick<Row, "position" | "changed" | "conversation">;
 
-/** Finds the messages from a position to the end of its block that have changed after a number. */
+/** Returns the messages from `first` to the end of its block that changed after change number `after`. */
 async function placesFrom(
   person: Person,
   first: number,
@@ -170,7 +170,7 @@ async function placesFrom(
   return { last, places: rows.map(({ position, changed, conversation }) => ({ position, changed, conversation })) };
 }
 
-/** Returns undefined if the message has changed again. */
+/** Returns the event for a stored message, or undefined if the message has changed again since it was found. */
 async function eventAt(person: Person, { position, changed }: Place): Promise<HistoryEvent | undefined> {
   const row = await rowAt(person, position);
   return row?.changed === changed ? fullEvent(row) : undefined;

@@ -20,7 +20,7 @@ function nextNonce(): Buffer {
   return nonces.subarray(noncesUsed - NONCE_BYTES, noncesUsed);
 }
 
-/** Text, or bytes in pieces that count as if they were joined. */
+/** The additional authenticated data: a string, or byte chunks that are treated as one concatenated value. */
 type Purpose = string | readonly Uint8Array[];
 
 const piecesOf = (purpose: Purpose): readonly Uint8Array[] =>

@@ -24,7 +24,7 @@ export const BLOCKS_FORMAT = 3;
 export const FORMAT = BLOCKS_FORMAT;
 /** Engines that read a folder of Parquet files skip names that start with an underscore. */
 export const ID_FILE = "_history-id";
-/** The advice for a hub of a cluster. It names no flag, because a Helm chart may set those. */
+/** Error advice for a hub in a cluster. It names no flags, because a Helm chart may set them. */
 const SHARING = {
   folder:
     "All hubs of a cluster share their files. Give this hub the volume or bucket that the history was written to. " +
@@ -156,7 +156,7 @@ async function unlock(
   }
 }
 
-/** Ids are random, so one that is nearly right is damaged, and not that of another history. */
+/** Throws if the id file is corrupt. Ids are random, so a near match means damage rather than another history. */
 export function checkIdFile(folder: Folder, found: string, { id }: Identity): void {
   const equal = Array.from(id).filter((digit, at) => digit === found[at]).length;
   if (found === id || equal < 0.75 * id.length) return;
@@ -165,7 +165,9 @@ export function checkIdFile(folder: Folder, found: string, { id }: Identity): vo
   );
 }
 
-/** The store must not depend on a key that a power cut can take back, and editors rarely sync what they save. */
+/**
+ * Syncs the key file, because editors rarely do, and the store must not depend on a key that a power cut could lose.
+ */
 async function syncKeyFile(path: string): Promise<void> {
   if (!(await stat(path)).isFile()) return;
   await using file = await open(path, "r");

@@ -11,13 +11,13 @@ import { mapInParallel } from "../../../common/concurrency.ts";
 /** The length of a person's pseudonym and of a history's id. */
 export const ID_BYTES = 16;
 const KEY_BYTES = 32;
-/** These encode the first 15 bytes of a digest. */
+/** The length of a hash in base64url, which encodes the first 15 bytes of the digest. */
 const HASH_CHARACTERS = 20;
 const PAGE_ROWS = 250;
 
 /** The state of a person's history, as their key entry records it. See `FileStates`. */
 export interface FileState {
-  /** The names of files whose loss would leave no gap between the others. */
+  /** The names of the newest files. Losing one would otherwise go unnoticed, because it leaves no gap in the ranges. */
   readonly files: readonly string[];
   /** Pairs of successive change numbers. A number between them belongs to a change that was erased or lost. */
   readonly gaps: readonly (readonly [number, number])[];
@@ -33,17 +33,17 @@ export interface Stamp {
 
 /** The part of a person's directory entry that follows from their live messages. `activity.ts` has the rules. */
 export interface Activity {
-  /** The fields that must be read from the messages again: all, or those that depend on the newest messages. */
+  /** Which fields must be recomputed from the messages: all, or only those that depend on the newest messages. */
   stale?: "all" | "recent" | undefined;
   messages: number;
-  /** The names of the damaged files without which the activity was built, or which a removal has skipped. */
+  /** The names of the damaged files that were skipped when the activity was built or messages were removed. */
   unread?: readonly string[];
   /** The earliest and the latest time of any message. */
   firstMs?: number;
   lastMs?: number | undefined;
-  /** No received message has a later time. Unlike `lastMs`, it follows only the channels' clocks. */
+  /** An upper bound on the times of received messages. Unlike `lastMs`, it depends only on the channels' clocks. */
   receivedMs?: number | undefined;
-  /** The order of the positions is not that of the times, as after an import. */
+  /** Set if positions are not in time order, for example after an import. */
   isShuffled?: true;
   /** The addresses in messages, apart from the one in the person's name. */
   addresses?: readonly string[];
@@ -52,27 +52,27 @@ export interface Activity {
   active?: Stamp | undefined;
   /** The oldest received message that has no later reply. */
   waiting?: Stamp | undefined;
-  /** The message since which the person waits for a human, if a human handles them. */
+  /** The message that started the person's wait for a human. It applies while a human handles them. */
   asked?: Stamp | undefined;
   /** The position of a human's latest reply. It is recorded only while the handling has `askedMs`. */
   answered?: number | undefined;
 }
 
-/** One half of a link. It names the other history, and holds only if that history has the other half. */
+/** One side of a link. It names the other history, and is valid only if that history links back. */
 export interface StoredLink {
   readonly pseudonym: string;
   readonly id: string;
   /** A request has removed the link, so no channel may make it again. */
   readonly isRemoved: boolean;
-  /** The confirmation of the link: a request, or the channel's ids. Release 0.3.0 recorded neither. */
+  /** What confirmed the link: a request, or the channel's ids. Release 0.3.0 did not record this. */
   readonly by?: "request" | "id" | undefined;
 }
 
-/** A time for which a person had an address, by the channel's clock. It ends when the next of its kind begins. */
+/** A period in which a person had an address, by the channel's clock. It ends when the next of the same kind begins. */
 export interface Period {
   /** The forms of the address, without the channel's prefix. */
   readonly addresses: readonly string[];
-  /** It is 0 if the time is unknown. */
+  /** The start of the period, or 0 if it is unknown. */
   readonly sinceMs: number;
   readonly isStable: boolean;
   /** The time at which someone else was first seen at the address. */
@@ -95,9 +95,9 @@ export interface Handling {
   /** The person's last change at that time. `step` counts the handlings since that change, from 1. */
   readonly changed: number;
   readonly step: number;
-  /** It is later than that of the person's previous handling, whatever the clock says. */
+  /** The time of this handling. It is always later than the previous one, even if the clock was set back. */
   readonly timeMs: number;
-  /** The person has passed to somebody else, which is an event. */
+  /** Whether the person was transferred to another handler, which causes an event. */
   readonly isMoved: boolean;
 }
 
@@ -112,7 +112,7 @@ export interface Profile {
   readonly recipientName?: string | undefined;
   /** The other names under which channels know the person. */
   readonly aliases?: readonly string[] | undefined;
-  /** Oldest first. It is absent while the person's only address is the one in their name. */
+  /** The person's addresses over time, oldest first. Absent while their only address is the one in their name. */
   readonly periods?: readonly Period[] | undefined;
   readonly attributes?: Readonly<Record<string, unknown>> | undefined;
   readonly links?: readonly StoredLink[] | undefined;

@@ -4,9 +4,9 @@ import type { KeyValueStore } from "../../../node/client/store/store.ts";
 import type { Compare, Operation } from "../../../node/contract/operations.ts";
 
 /**
- * The sources of an opt-out, from the one that stops the fewest messages: the channel's switch for offers, any other
- * notice of the channel, one of the account's `optOutWords`, and a request. Release 0.3.0 stored the switch as `channel`
- * even if it followed a word, so only `offers` is known to be limited to marketing.
+ * The sources of an opt-out, from weakest to strongest: the channel's setting for marketing offers, any other notice
+ * from the channel, one of the account's `optOutWords`, and a request. Release 0.3.0 stored that setting as `channel`
+ * even after an opt-out word, so only `offers` is known to be limited to marketing.
  */
 const SOURCES = ["offers", "channel", "word", "request"] as const;
 export type OptOutSource = (typeof SOURCES)[number];
@@ -28,19 +28,19 @@ export interface OptOutChange {
 }
 
 interface Row extends OptOut, Pick<OptOutChange, "hashes"> {
-  /** The time of the removal that has kept it. */
+  /** The time of the removal that created this row. */
   readonly removedMs?: number;
 }
 
 /**
- * Remembers the opt-outs of people whose history is gone, so that the next customer list does not reach them. A row has
- * only a keyed hash of an address, which differs from the pseudonym in the audit log.
+ * Keeps the opt-outs of removed people, so that importing a customer list does not resubscribe them. A row identifies
+ * an address only by a keyed hash, which differs from the pseudonym in the audit log.
  */
 export class KeptOptOuts {
   readonly #store: KeyValueStore;
   readonly #prefix: string;
   readonly #secret: KeyObject;
-  /** The changes that a full store has not taken yet. */
+  /** The changes that are waiting for space in a full store. */
   readonly #unsaved = new Map<string, Row | undefined>();
 
   constructor(store: KeyValueStore, prefix: string, secret: KeyObject) {

@@ -11,7 +11,7 @@ import { isStoreFull } from "../model/telemetry.ts";
 /** The key `<prefix>data/restores` in the store. */
 interface Origin {
   readonly clusterId: string;
-  /** The name and the identity of the marker in the data directory, which no copy of that file shares. */
+  /** The name and inode of the marker file in the data directory. A copy of the file has a different inode. */
   readonly marker?: { readonly name: string; readonly inode: string } | undefined;
   /** See `Restores.floor`. */
   readonly floor: number;
@@ -22,16 +22,19 @@ interface Start {
   readonly dataDir?: string | undefined;
   /** The history has just been created. */
   readonly isNew?: boolean;
-  /** The store is a single directory, of which a copy is a backup. */
+  /** The store is a single directory, so copying that directory makes a backup. */
   readonly isStandalone?: boolean;
 }
 
 const MARKER = "opened-";
 const EPOCH_MS = Date.UTC(2026, 0);
-/** No history changes this often for long, and the numbers stay within the 48 bits of a file's index until 2070. */
+/**
+ * How fast the clock-based floor grows. No history sustains this rate of changes, and the numbers fit into the 48 bits
+ * of a file's index until 2070.
+ */
 const NUMBERS_PER_MS = 100;
 const CLOCK_FLOOR_MAX = 2 ** 47;
-/** The step from one restore to the next if the clock has been set back. */
+/** How much a restore raises the floor if the clock cannot be used, for example because it was set back. */
 const BLIND_STEP = 2 ** 32;
 /** `concord snapshot restore` adds this to every revision by default. */
 const RESTORED_REVISION = 10 ** 9;
@@ -39,8 +42,8 @@ const RESTORED_REVISION = 10 ** 9;
 const keyOf = (prefix: string): string => `${prefix}restores`;
 
 /**
- * Notices that the store has been restored, by its new cluster id or by its copied data directory. The numbers that were
- * used after the backup are unknown then, so numbering continues from a value that the clock determines.
+ * Detects that the store has been restored, from a new cluster id or a copied data directory. The change numbers used
+ * after the backup are then unknown, so numbering continues from a floor that is derived from the clock.
  */
 export class Restores {
   /** Every new change gets a number above this. It is 0 if the store was never restored. */
@@ -62,7 +65,7 @@ export class Restores {
     return restores;
   }
 
-  /** Looks again, because a running hub follows its cluster through a restore. */
+  /** Checks for a restore again, because a hub can keep running while its cluster is restored. */
   check(): Promise<void> {
     return (this.#checking ??= this.#check().finally(() => (this.#checking = undefined)));
   }
@@ -99,7 +102,10 @@ export class Restores {
     return stored.marker.inode !== (await inodeOf(join(dataDir, stored.marker.name)));
   }
 
-  /** A full store must still open. It keeps its old entry, so the next check notices a restore again. */
+  /**
+   * Saves the origin. A full store must still open, so it keeps its old entry, and the next check detects the restore
+   * again.
+   */
   async #save(origin: Origin, modRevision: number): Promise<"saved" | "outdated" | "full"> {
     const txn = { if: [when.modRevision(this.#key, modRevision)], then: [op.put(this.#key, JSON.stringify(origin))] };
     try {
@@ -123,13 +129,18 @@ export function floorAfter(floor: number, nowMs = Date.now()): number {
   return byClock > Math.max(floor, BLIND_STEP) && byClock < CLOCK_FLOOR_MAX ? byClock : floor + BLIND_STEP;
 }
 
-/** An embedded store and a client both have `status`, but the interface that they share does not. */
+/**
+ * Returns the store's cluster id. Embedded stores and clients both have `status`, but their shared interface does not.
+ */
 async function clusterIdOf(store: KeyValueStore): Promise<string> {
   const withStatus = store as { status?(): { clusterId: string } | Promise<{ clusterId: string }> };
   return (await withStatus.status?.())?.clusterId ?? "";
 }
 
-/** Each start gets a new marker, so that even a copy over the same directory has to create the old one again. */
+/**
+ * Creates a marker file with a new name on each start, so that even copying a backup over the same directory must
+ * recreate the backup's marker, with a different inode.
+ */
 async function newMarker(dataDir: string): Promise<Origin["marker"]> {
   const name = MARKER + randomBytes(4).toString("hex");
   // A full disk must not prevent a start.
@@ -140,7 +151,7 @@ async function newMarker(dataDir: string): Promise<Origin["marker"]> {
   return inode === undefined ? undefined : { name, inode };
 }
 
-/** File systems reuse the numbers of inodes, so the time of creation is part of the result. */
+/** Returns a file's inode number and creation time. The time is included because file systems reuse inode numbers. */
 function inodeOf(path: string): Promise<string | undefined> {
   return stat(path, { bigint: true }).then(
     ({ ino, birthtimeNs }) => `${ino}-${birthtimeNs}`,

@@ -1,7 +1,7 @@
 import { type Static, Type } from "typebox";
 import { CLOSED, name, optional, text } from "./schema-fields.ts";
 
-// The JSON of tokens.
+// The JSON schemas of tokens.
 
 /** The longest lifetime of a token. A single token cannot be revoked, and `Revocations` keeps an erasure this long. */
 export const TTL_SECONDS_MAX = 7 * 24 * 3600;

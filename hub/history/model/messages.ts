@@ -25,7 +25,7 @@ export const DEFAULT_CONVERSATION = "default";
 export function newMessage(person: string, id: string, number: number, now: string, input: MessageInput): Message {
   const { conversation = DEFAULT_CONVERSATION, time = now, status = "complete" } = input;
   const message = { id, person, conversation, position: number, changed: number, time, status, ...input };
-  // A send can get another id than it asked for.
+  // A send can be assigned a different id than it requested, so override the one in `input`.
   message.id = id;
   return message;
 }
@@ -74,7 +74,7 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   const { delta: added, offset, text, metadata, attach = [], onChannel: _, ...replaced } = patch;
   const isRestart = patch.status === "open" && (old.status === "open" || old.status === "interrupted");
   const isOpen = old.status === "open" || isRestart;
-  // A complete message of a channel is `accepted`, and moves on from there.
+  // An outgoing message goes from `open` to a sending status instead of `complete`, so treat those as complete.
   const isSent = old.direction === "out" && (SENDING_STATUSES as readonly string[]).includes(old.status);
   const closedAs = isSent ? "complete" : old.status;
   if (!isOpen && (added ?? patch.status) !== undefined && patch.status !== closedAs) throw closed(old);
@@ -104,13 +104,13 @@ export function patchedMessage(old: Message, patch: MessagePatch, changed: numbe
   return { message: { ...message, changed }, delta: isOnlyDelta ? delta : undefined };
 }
 
-/** Returns whether a patch replaces a field that a connector gets. */
+/** Returns whether a patch changes a field that is passed to a connector. */
 export const rewrites = (old: Message, patch: MessagePatch): boolean =>
   (["text", "content", "metadata"] as const).some(
     (field) => patch[field] !== undefined && JSON.stringify(patch[field]) !== JSON.stringify(old[field] ?? null),
   );
 
-/** Returns whether a patch decides what a channel will get, so that it needs the permission to send. */
+/** Returns whether a patch affects what is sent to a channel, and so requires the permission to send. */
 export function reachesChannel(old: Message, patch: MessagePatch): boolean {
   const { direction, status, campaign, channelIds, channelChange } = old;
   if (direction !== "out") return false;

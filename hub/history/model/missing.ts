@@ -1,6 +1,6 @@
 import { ConcordError } from "../../../common/errors.ts";
 
-// The errors for what a history lacks, or hides from a token that is limited to conversations.
+// Errors for items that do not exist in a history, or that a token limited to some conversations may not see.
 
 export const unknownMessage = (id: string): ConcordError =>
   new ConcordError(

@@ -1,7 +1,7 @@
 import { type Static, Type } from "typebox";
 import { name, optional, text } from "./schema-fields.ts";
 
-// The JSON with which work for many people names those whom it has gone on without.
+// The JSON schemas of partial results, which list the people who could not be read.
 
 export const PARTIAL = Type.Boolean({
   description: "Accepts a result without the people who cannot be read. `missing` then lists them.",

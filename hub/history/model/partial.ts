@@ -18,7 +18,9 @@ export const missingPerson = (person: string | undefined, { code, message }: Con
 export const missingField = (missing: readonly MissingPerson[] = []): { missing?: MissingPerson[] } =>
   missing.length === 0 ? {} : { missing: [...missing] };
 
-/** A storage or a hub that does not respond has other codes, because it concerns everybody. */
+/**
+ * The error codes that affect only one person's data. An unresponsive storage or hub affects everyone, and has others.
+ */
 const UNREADABLE: readonly ErrorCode[] = ["CONCORD_STORAGE_DAMAGED", "CONCORD_FILE_FAILED", "CONCORD_DATA_NEWER"];
 
 /** Returns whether an error concerns only the stored data of the person who was read. */

@@ -32,7 +32,7 @@ export class JsonCopier {
   #bytes = 0;
   #path: (string | number)[] = [];
 
-  /** @param bytesOf - measures a text. The default is a lower bound, which is enough for a client. */
+  /** Creates a copier that measures text with `bytesOf`. The default is a lower bound, which is enough for a client. */
   constructor(bytesOf = (text: string): number => text.length) {
     this.#bytesOf = bytesOf;
   }

@@ -89,7 +89,9 @@ const ROLE_OF_STATUS: Partial<Record<Message["status"], string>> = {
   read: "assistant",
 };
 
-/** Like `withRole`, for JSON text. It parses only the few messages whose status and text do not tell their role. */
+/**
+ * Like `withRole`, for JSON text. It parses the JSON only if the status and a substring search do not settle the role.
+ */
 export function jsonWithRole({ json, status }: Pick<Row, "json" | "status">): string {
   if (!json.includes('"direction":')) return json;
   const role = ROLE_OF_STATUS[status];

@@ -2,7 +2,7 @@ import { type Static, Type } from "typebox";
 import { MISSING, PARTIAL } from "./partial-schema.ts";
 import { CLOSED, name, optional, text } from "./schema-fields.ts";
 
-// The JSON of queries.
+// The JSON schemas of SQL queries and their results.
 
 const SqlValue = Type.Union([Type.String(), Type.Number(), Type.Boolean(), Type.Null()]);
 

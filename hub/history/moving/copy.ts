@@ -12,7 +12,7 @@ import { ID_FILE } from "../keys/identity.ts";
 import { mapInParallel } from "../../../common/concurrency.ts";
 
 const PAGE_ROWS = 1000;
-/** A value can be a megabyte, so a page has only the short ones. */
+/** A page includes only values up to this size, because a value can be a megabyte. Longer ones are read separately. */
 const SHORT_VALUE_BYTES = 4096;
 const TXN_ROWS = 100;
 const TXN_BYTES = 800 * 1024;
@@ -116,7 +116,7 @@ export async function copyFiles(
   return total;
 }
 
-/** Yields the path of each complete file in a folder. Unlike `Folder.list`, this does not hold a directory's names. */
+/** Yields the path of each complete file in a folder. Unlike `Folder.list`, it streams a local directory's entries. */
 export async function* filesIn(folder: Folder, below = ""): AsyncGenerator<string> {
   if (isBucket(folder.name)) {
     for (const name of await folder.list(below)) yield below + name;

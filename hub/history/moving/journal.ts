@@ -84,8 +84,8 @@ export async function openJournal(
 }
 
 /**
- * Throws if the history has another journal by now. The journal can move while a hub has no lease. That hub must not
- * register again, because it has the old one.
+ * Throws if the history's journal has changed, which can happen while a hub has no lease. Such a hub must not register
+ * again, because it still uses the old journal.
  */
 export async function checkSameJournal(
   { store, journalPrefix, partitions }: Partitioned,

@@ -21,7 +21,7 @@ export const recordMove = (dataDir: string, move: Move): Promise<void> =>
 export const readMove = async (dataDir: string): Promise<Move | undefined> =>
   existsSync(movedFile(dataDir)) ? (JSON.parse(await readFile(movedFile(dataDir), "utf8")) as Move) : undefined;
 
-/** Throws if the directory's history has moved to a cluster, or has not arrived from a backup yet. */
+/** Throws if the directory's history has moved to a cluster, or if a restore into the directory is unfinished. */
 export function checkNotMoved(dataDir: string): void {
   // `openRestoredDirectory` keeps this file until the restore is complete.
   if (existsSync(join(dataDir, "restoring")))

@@ -96,7 +96,7 @@ export function encodeFile(
     schema: schemaOf(columns),
     kvMetadata: footerEntries(name, format, summary, key),
     codec: format === 1 ? "SNAPPY" : "UNCOMPRESSED",
-    // The lowest level is also the best for random ids, in which the others find matches that do not pay.
+    // The lowest level is also the best for random ids, where higher levels find matches that save no space.
     compressors: { ZSTD: (page) => compress(page, 1) },
   });
   // Both calls are synchronous for a buffer.

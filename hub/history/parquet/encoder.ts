@@ -8,8 +8,8 @@ import type { Select, Selected } from "./select.ts";
 const IDLE_MS = 30_000;
 
 /**
- * The threads keep no state between jobs, so all histories of a process share them. Reading has its own, so that no
- * flush waits for a query.
+ * The worker threads, shared by all histories in the process because they keep no state between jobs. Decoding has its
+ * own thread, so that a flush never waits for a query.
  */
 const threads: { encode?: Encoder | undefined; decode?: Encoder | undefined } = {};
 type Task = keyof typeof threads;

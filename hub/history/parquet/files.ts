@@ -15,7 +15,7 @@ import { Watchdog } from "./watchdog.ts";
 const CACHE_BYTES = 64 * 1024 * 1024;
 /** The largest file must fit, or every block of it would be read again. */
 const CACHE_BYTES_MIN = 24 * 1024 * 1024;
-/** The size of a file is unknown before it is read, so this much of the memory stands for each one that is loading. */
+/** The memory that is reserved for each file being loaded, because its size is unknown until it has been read. */
 const MEMORY_PER_LOAD_BYTES = 64 * 1024 * 1024;
 /** Most footers are shorter, so one request is enough. */
 const FOOTER_GUESS_BYTES = 128 * 1024;
@@ -90,7 +90,10 @@ export class ParquetFiles {
     return this.content(key, file);
   }
 
-  /** Reads a file without checking or caching it. Of a large one outside the period, it reads only the footer. */
+  /**
+   * Reads a file without checking or caching it. For a large file outside the period, it reads only the footer and
+   * returns undefined.
+   */
   uncached(key: PersonKey, { name }: StoredFile, period: Period): Promise<Uint8Array | undefined> {
     const path = pathOf(key, name);
     const read = async (progress: () => void): Promise<Uint8Array | undefined> => {
@@ -101,7 +104,10 @@ export class ParquetFiles {
     return this.#checked(path, () => this.#watchdog.watch(read));
   }
 
-  /** Returns the path under which a thread can read a file itself, which is several times cheaper for a small one. */
+  /**
+   * Returns the path of a small local file, so that a worker thread can read it directly, which is several times
+   * cheaper.
+   */
   localPath(key: PersonKey, { name, first, last }: StoredFile): string | undefined {
     return this.#folder.isLocal === true && last - first < BLOCK_ROWS
       ? this.#folder.name + pathOf(key, name)
@@ -130,7 +136,7 @@ export class ParquetFiles {
     this.forget(key, name);
   }
 
-  /** Makes the present names of a person's files survive a power cut. */
+  /** Syncs the directory of a person's files, so that its current entries survive a power cut. */
   async sync({ id }: PersonKey): Promise<void> {
     await this.#folder.sync?.(messagesFolder(id));
   }
@@ -169,13 +175,16 @@ export class ParquetFiles {
 
 const pathOf = ({ id }: PersonKey, name: string): string => messagesFolder(id) + name;
 
-/** Uses the summary, because it is authenticated. Damage to Parquet's own statistics would hide messages unnoticed. */
+/**
+ * Returns whether a file has no messages in a period. It uses the authenticated summary, because corrupt Parquet
+ * statistics would silently hide messages.
+ */
 function isOutside(end: Buffer, name: string, { cipher }: PersonKey, { sinceMs, untilMs }: Period): boolean {
   try {
     const { oldestMs, newestMs } = readSummary(end, name, cipher);
     return newestMs < sinceMs || oldestMs >= untilMs;
   } catch {
-    // The footer is longer than this, or damaged. The reader of the whole file finds out which.
+    // The footer is longer than `end`, or damaged. Reading the whole file will show which.
     return false;
   }
 }

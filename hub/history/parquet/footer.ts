@@ -7,7 +7,7 @@ import type { FileFormat } from "../keys/file-formats.ts";
 import { checkDecompressedSize, compress, DECOMPRESSED_BYTES_MAX, decompressUpTo } from "./compression.ts";
 import type { SummaryJson } from "./summary.ts";
 
-// Writes and checks the entries of our own in a file's footer, which docs/hub/storage.md describes.
+// Writes and checks Concord's entries in a file's footer, which docs/hub/storage.md describes.
 
 const NEWEST_FORMAT = 2;
 
@@ -21,7 +21,9 @@ const CHECKSUM_DIGITS = 8;
 /** The footer is followed by its length and by "PAR1". */
 const TRAILER_BYTES = 8;
 
-/** The purpose has the file's name, so a renamed or swapped file is detected, and so is a changed format. */
+/**
+ * Returns the summary's encryption purpose. It depends on the file's name and format, so changing either is detected.
+ */
 const summaryPurpose = (name: string, format: FileFormat): string =>
   format === 1 ? `summary ${name}` : `compressed summary ${name}`;
 
@@ -59,7 +61,10 @@ export function checkChecksum(file: Buffer): void {
     throw new Error("its checksum does not match");
 }
 
-/** Format 2 takes a message's id, time and other fields from unencrypted columns, so it authenticates every byte. */
+/**
+ * Verifies a file's signature. It covers the whole file, because format 2 reads fields such as a message's id and time
+ * from unencrypted columns.
+ */
 export function checkSignature(file: Buffer, key: KeyObject): void {
   const at = valueAt(file, SIGNATURE);
   const text = file.toString("latin1", at, at + SIGNATURE_CHARACTERS);
@@ -89,7 +94,9 @@ export function readFooter(
 /** In Thrift's encoding, a byte for the field and a byte for the length separate a key from a short value. */
 const valueAt = (file: Buffer, key: string): number => file.lastIndexOf(key) + key.length + 2;
 
-/** The checksum covers the whole file except its own digits, because Parquet's are optional and cover only pages. */
+/**
+ * Returns the checksum of the whole file except its own digits. Parquet's checksums are optional and cover only pages.
+ */
 function checksumOf(file: Buffer): string {
   const at = valueAt(file, CHECKSUM);
   const sum = crc32(file.subarray(at + CHECKSUM_DIGITS), crc32(file.subarray(0, at)));

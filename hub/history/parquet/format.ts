@@ -24,7 +24,7 @@ export function checkFileSize(groups: readonly RowGroup[], payloads: readonly nu
   checkDecompressedSize(sizes.reduce((sum, size) => sum + Math.abs(size), 0));
 }
 
-/** @param end - the end of a file, with its whole footer */
+/** Reads the summary from the end of a file, which must include the whole footer. */
 export function readSummary(end: Buffer, name: string, key: KeyObject): Summary {
   if (footerBytes(end) > end.length) throw new Error("it is shorter than its footer");
   const { summary, format } = readFooter(parquetMetadata(arrayBufferOf(end)), name, key);

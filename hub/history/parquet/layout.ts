@@ -37,10 +37,10 @@ export const overlaps = (a: Range, b: Range): boolean => a.first <= b.last && b.
 const length = ({ first, last }: Range): number => last - first + 1;
 
 /**
- * Returns the files that count, in order and without a gap, and those that an interrupted flush or merge left behind.
+ * Returns the live files, in order and without a gap, and the leftovers of interrupted flushes and merges.
  *
- * @param unconfirmed - names that do not count while other files have their range. See `UnconfirmedMerges`.
- * @param expected - names that count even if they are missing, until newer files have their range. See `FileStates`.
+ * @param unconfirmed - names that are ignored while other files cover their range. See `UnconfirmedMerges`.
+ * @param expected - names that are live even if missing, until newer files cover their range. See `FileStates`.
  */
 export function resolveFiles(
   names: readonly string[],

@@ -5,10 +5,12 @@ import { ERASED, messagesFolder } from "./layout.ts";
 
 let content: Promise<Uint8Array> | undefined;
 
-/** Writes the file that marks a person as erased. Only its name counts, so the empty ones of 0.2.0 count too. */
+/**
+ * Writes the file that marks a person as erased. Only its name matters, so the empty markers of 0.2.0 are valid too.
+ */
 export async function writeErasureMarker(folder: Folder, personId: string): Promise<void> {
   const path = messagesFolder(personId) + ERASED;
-  // A full disk may still take an empty file, and the erasure matters more than other readers of the folder.
+  // On a full disk, fall back to an empty file. The erasure matters more than other tools that read the folder.
   await writeBytes(folder, path, await (content ??= encode())).catch((error: unknown) => {
     if (((error as Error).cause as NodeJS.ErrnoException | undefined)?.code !== "ENOSPC") throw error;
     return writeBytes(folder, path, new Uint8Array());

@@ -31,7 +31,7 @@ export interface CompressedPayload {
 export type Columns = Readonly<Record<string, ArrayLike<unknown> | undefined>>;
 
 interface Field {
-  /** Returns whether its column or section gives this value back exactly. */
+  /** Returns whether the value can be restored exactly from the field's column or section. */
   readonly isExact: (value: unknown) => boolean;
   /** Returns the JSON of a value of that column or section. */
   readonly toJson: (stored: unknown) => string;
@@ -91,7 +91,7 @@ interface Template {
   readonly end: string;
 }
 
-/** Longer templates have content, so they are unlikely to repeat. */
+/** Only templates up to this length are cached. Longer ones include content, so they are unlikely to repeat. */
 const SHARED_TEMPLATE_CHARACTERS = 512;
 const SHARED_TEMPLATES_MAX = 32;
 
@@ -103,7 +103,7 @@ export class Payload {
   readonly #starts: Uint32Array;
   readonly #templates = new Map<string, Template>();
 
-  /** @param last - the last section that will be read */
+  /** Decompresses a payload, and indexes its sections up to and including `last`. */
   constructor({ frame, bytes, rows }: CompressedPayload, last: Section = "template") {
     this.bytes = decompress(frame, bytes);
     this.rows = rows;

@@ -51,7 +51,7 @@ export interface Conversion {
   readonly key: KeyObject;
 }
 
-/** Encodes the same rows in format 2. The result overwrites their only copy, so it is read back first. */
+/** Re-encodes a file in format 2. The result overwrites the only copy of the rows, so it is verified first. */
 export async function convert({ name, bytes, key }: Conversion): Promise<Uint8Array> {
   const old = new ParquetFile(Buffer.from(bytes), name, key);
   const rows = (await rowsOf(old)).map(decoded);
@@ -71,5 +71,5 @@ async function rowsOf(file: ParquetFile): Promise<Row[]> {
 
 type Decoded = Omit<Row, "id" | "conversation" | "changed">;
 
-/** A row of a file decodes its JSON at every access. */
+/** Copies a row, because a file's row decodes its JSON again on every access. */
 const decoded = ({ position, status, origin, mark, json }: Row): Decoded => ({ position, status, origin, mark, json });

@@ -18,7 +18,7 @@ export interface Period {
 
 export const ALL_TIME: Period = { sinceMs: Date.parse("0000-01-01"), untilMs: Date.parse("+010001-01-01") };
 
-/** The least that a reader needs. It can also get other fields, and messages from outside the period. */
+/** The minimum that a reader needs. The result may also contain other fields, and messages from outside the period. */
 export interface Selection extends Period {
   /** The default is the whole message. */
   readonly fields?: readonly string[] | undefined;
@@ -36,7 +36,7 @@ export interface Stretch {
   readonly key: KeyObject;
   readonly first: number;
   readonly next: number;
-  /** Each has its bytes or its path. */
+  /** The files to read. `content` is either the bytes or a local path. */
   readonly files: readonly { readonly name: string; readonly first: number; readonly content: Uint8Array | string }[];
   /** The JSON of the messages that are newer than the files, by position. That of a deleted one is empty. */
   readonly tail: ReadonlyMap<number, string>;

@@ -43,7 +43,7 @@ export class Summary {
   readonly size: Size;
   readonly blocks: readonly number[];
   readonly oldestMs: number;
-  /** Infinity if the file does not tell. */
+  /** The time of the newest message, or Infinity if the file does not record it. */
   readonly newestMs: number;
   readonly conversations: ReadonlyMap<string, Tally>;
   readonly attachments: SummaryJson["attachments"];
@@ -103,7 +103,7 @@ function valuesWith(index: Buffer, entryBytes: number, hash: number): number[] {
 
 export const hashOfId = (id: string): number => crc32(id);
 
-/** @param marks - the mark of each message's row */
+/** Builds the summary of a file. `marks` has the mark of each message's row. */
 export function summarize(messages: readonly Message[], bytes: number, marks: readonly Row["mark"][]): SummaryJson {
   const ids = messages.flatMap(({ id }, at) =>
     idsOf({ id, mark: marks[at] }).map((each) => ({ hash: hashOfId(each), value: Math.floor(at / BLOCK_ROWS) })),

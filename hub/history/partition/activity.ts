@@ -4,17 +4,17 @@ import { LIMITS } from "../model/limits.ts";
 import { isLive } from "../model/row.ts";
 import type { Message } from "../model/schema.ts";
 
-// Computes `Activity` from a history's messages (ADR 40). A new message is added to it in constant time.
-// A change that takes something back only marks it as stale, and `repairActivity` reads the messages again.
+// Computes `Activity` from a history's messages (ADR 40). A new message is added in constant time. A change such as a
+// deletion or a failed send only marks the activity as stale, and `repairActivity` then recomputes it.
 
 /** The clocks of the hub and of channels may differ by this much. */
 const SKEW_MS = 60_000;
-/** Nobody expects a reply to a message that was older than this when its history began. */
+/** An imported message that was older than this when its history was created does not wait for a reply. */
 const ARCHIVED_MS = 30 * 86_400_000;
 export const ADDRESSES_MAX = 16;
 /** Matches the ids that `replyId` gives to the replies of turns. */
 const TURN_REPLY = /^re_\d+_\d+_/;
-/** Matches the id of the fixed text that follows a failed turn, which answers nothing. */
+/** Matches the id of the fallback text that follows a failed turn. It does not count as a reply. */
 const FALLBACK = /^re_\d+_\d+_fallback_/;
 
 function isActive({ bulk, campaign, time, sendAt = time, reaction, direction, role }: Message): boolean {
@@ -22,7 +22,7 @@ function isActive({ bulk, campaign, time, sendAt = time, reaction, direction, ro
   return !isAutomatic && reaction === undefined && (direction !== undefined || role !== "system");
 }
 
-/** Returns who has spoken, if the message can start or end a wait. */
+/** Returns whether a message is from the person or is a reply, or undefined if it cannot start or end a wait. */
 export function sideOf(message: Message): "person" | "reply" | undefined {
   const { direction, role, status, group, synced, postedBy } = message;
   if (!isActive(message) || group !== undefined || status === "failed" || status === "interrupted") return undefined;
@@ -36,7 +36,10 @@ export const handoverOf = ({ profile }: PersonKey): number =>
 
 const doneAtOf = ({ profile }: PersonKey): number => profile.handling?.doneAt ?? 0;
 
-/** Returns the start of a person's wait. `done` leaves the activity as it is, until the next message. */
+/**
+ * Returns when a person began to wait for a reply. It checks `done`, which the activity reflects only after the next
+ * message.
+ */
 export function waitOf(key: PersonKey, { asked, waiting, active, answered = 0 }: Activity): Stamp | undefined {
   const since = key.profile.handledBy === "human" ? asked : waiting;
   if (since !== undefined && Math.max(since.position, active?.position ?? 0) > doneAtOf(key)) return since;
@@ -45,15 +48,20 @@ export function waitOf(key: PersonKey, { asked, waiting, active, answered = 0 }:
   return isAsked ? { timeMs, position } : undefined;
 }
 
-/** A `sender` tells that a human has written. So does a handover, unless a sent message has the role `assistant`. */
+/**
+ * Returns whether a human wrote a reply: it has a `sender`, or it follows a handover and is not a channel message with
+ * the role `assistant`. The reply of a turn never counts.
+ */
 export const isByHuman = ({ id, position, sender, direction, role }: Message, key: PersonKey): boolean =>
   !TURN_REPLY.test(id) &&
   (sender !== undefined || (position > handoverOf(key) && (direction === undefined || role !== "assistant")));
 
-/** Live messages of channels count in the order of their arrival, because the channels' times are coarse. */
+/**
+ * Returns whether a message is ordered by arrival. Live channel messages are, because channel timestamps are coarse.
+ */
 export const isInOrder = ({ account, synced }: Message): boolean => account !== undefined && synced !== true;
 
-/** A time in the future proves nothing about the messages that follow. */
+/** Returns whether a time is clearly before a stamp. A stamp in the future is unreliable, so nothing is before it. */
 const isBefore = (timeMs: number, other: Stamp | undefined): boolean =>
   other !== undefined && timeMs < other.timeMs - SKEW_MS && other.timeMs < Date.now() + SKEW_MS;
 
@@ -117,12 +125,12 @@ export function addToRecent(activity: Activity, message: Message, stamp: Stamp, 
     }
   }
   if (!isActive(message)) return;
-  // A channel's time in whole seconds can lie just before that of the message to which the person has replied.
+  // A channel's time in whole seconds can be slightly earlier than the message that the person replied to.
   const slackMs = isInOrder(message) && timeMs % 1000 === 0 ? 999 : 0;
   if (timeMs + slackMs >= (activity.active?.timeMs ?? -Infinity)) activity.active = stamp;
 }
 
-/** In a group chat, a message has a `sender`, whose names are not those of the chat. */
+/** Records the person's name and language. It skips messages with another `sender`, whose names are not the group's. */
 function addNames(activity: Activity, message: Message, stamp: Stamp): void {
   const { sender = message.address, senderName, senderUsername, senderLanguage } = message;
   if (sender !== message.address) return;

@@ -8,11 +8,13 @@ import type { LoadedPeople } from "./loaded-people.ts";
 import type { Person } from "./person.ts";
 import { startOf } from "./positions.ts";
 
-/** Copies of this size, made within one period, are moved out of memory before large ones continue. */
+/** After this many bytes of copies in one period, large copies wait until the earlier ones have been flushed. */
 const BUDGET_BYTES = fitted(48 * 1024 * 1024);
 /** An embedded store compacts by itself after this time. */
 const PERIOD_MS = 20_000;
-/** A flush may be waiting for these very copies, so they never wait longer than this for it. */
+/**
+ * The longest that copies wait for a flush. The limit prevents a deadlock, because the flush may be waiting for them.
+ */
 const FLUSH_WAIT_MS = 5000;
 const TRIM_WAIT_MS = 2000;
 const TRIM_POLL_MS = 25;

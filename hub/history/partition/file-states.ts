@@ -8,15 +8,15 @@ import type { Partition } from "./partition.ts";
 import type { Person } from "./person.ts";
 
 const BATCH_PEOPLE = 64;
-/** Reads keep no more people than this in memory only to save their file state. */
+/** The maximum number of people that reads keep in memory just to save their file state. */
 const UNSAVED_MAX = 1000;
 /** The digits of a pseudonym that select its floor. So many names share each floor that it identifies no one. */
 const FLOOR_DIGITS = 4;
 
 /**
- * Keeps in the store what a person's files cannot tell about themselves: which of them are the newest, where the numbers
- * have gaps, and up to which number an erased history of the same name counted. It also keeps their activity,
- * which lets the directory list them without reading a file.
+ * Saves the state that a person's files cannot provide: which files are the newest, where the change numbers have gaps,
+ * and the last number that an erased history of the same name used. It also saves the person's activity, so that the
+ * directory can list them without reading a file.
  *
  * File states are saved in batches before the journal is trimmed. Until then, a replay of the journal restores them.
  */
@@ -37,7 +37,7 @@ export class FileStates {
     return true;
   }
 
-  /** Has the next `save` include a person, if their file state has changed. */
+  /** Queues a person for the next `save`, if their file state has changed. */
   note(person: Person): void {
     if (this.#unsaved.has(person) || !this.#partition.isRunning) return;
     if (isSaved(person)) return;
@@ -88,7 +88,7 @@ export class FileStates {
     // A running save may have read the key before that.
     await this.#saving.run(() => Promise.resolve());
     const key = this.#floorKey(person.pseudonym);
-    // The padding makes the order of the texts that of the numbers.
+    // Zero-padding makes the strings compare in numeric order.
     const floor = String(person.tail.changed).padStart(16, "0");
     const isHigher: Compare = { ...when.value(key, floor), result: "greater" };
     return { type: "txn", compares: [isHigher], success: [], failure: [op.put(key, floor)] };
@@ -127,7 +127,10 @@ const isSaved = (person: Person): boolean =>
   person.key?.profile === person.key?.savedProfile &&
   JSON.stringify(fileStateOf(person)) === JSON.stringify(person.key?.fileState ?? NO_FILES);
 
-/** The last file ends the range of positions, and the one with the highest number shows an older copy of the folder. */
+/**
+ * Returns the file state to save. It names the last file, which ends the range of positions, and the most recently
+ * changed file, whose absence reveals an outdated copy of the folder.
+ */
 function fileStateOf({ files, tail: { gaps }, keptActivity: activity }: Person): FileState {
   const last = files.at(-1);
   if (last === undefined) return { files: [], gaps, activity };

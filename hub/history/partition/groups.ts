@@ -42,7 +42,7 @@ export class Groups {
   readonly #copy: AtOwner<Copies, void>;
   readonly #finishCopies: AtOwner<number, void>;
 
-  /** @param flusher - is a function, because the flusher needs this object too */
+  /** Takes the flusher as a getter, because the two objects depend on each other. */
   constructor(people: LoadedPeople, flusher: () => FlushControl) {
     this.#people = people;
     const { hubs, keys } = people.services;

@@ -15,7 +15,7 @@ export interface Notice {
   readonly isQuiet?: boolean;
 }
 
-/** A durable change to a message, or else to who handles a person. */
+/** A durable change to a message, or a change of who handles a person. */
 export interface FeedItem<Content = Change> {
   readonly pseudonym: string;
   /** The id of the person's history, which differs after an erasure. */

@@ -32,8 +32,8 @@ interface Entry {
 }
 
 /**
- * An index of the histories that name other people, so that an erasure need not read everyone's files. Each has an entry
- * in the store with the starts of the pseudonyms that it names. The entry is written before a file has the names.
+ * An index of the histories that mention other people, so that an erasure need not read everyone's files. Each such
+ * history has an entry in the store with prefixes of the mentioned pseudonyms. It is written before the files are.
  */
 export class Mentions {
   readonly #parts: Pick<Services, "store" | "keys">;
@@ -92,7 +92,9 @@ export class Mentions {
     });
   }
 
-  /** Returns the pseudonyms of the histories that may name one of these people, and whether the index says so. */
+  /**
+   * Returns the pseudonyms of the histories that may mention these people. `isListed` is false for a match by `ANYONE`.
+   */
   async holdersOf(pseudonyms: readonly string[]): Promise<Map<string, { readonly isListed: boolean }>> {
     const wanted = new Set(pseudonyms.map((pseudonym) => pseudonym.slice(0, DIGITS)));
     const holders = new Map<string, { readonly isListed: boolean }>();

@@ -31,7 +31,7 @@ export function checkNotOfChannel({ id, account }: Message, action: "change" | "
   if (account !== undefined) throw channelDenial(`The message "${id}"`, action);
 }
 
-/** Checks the new messages of a narrow token, and returns them as they are stored. */
+/** Validates new messages from a restricted token, and returns them as they will be stored. */
 export async function permittedInputs(
   person: Person,
   inputs: readonly MessageInput[],
@@ -62,7 +62,7 @@ function checkFields(given: object, permitted: readonly string[]): void {
   if (other !== undefined) throw postDenial(`set ${other}`);
 }
 
-/** A model that reads the conversation would take the message for one that the channel has delivered. */
+/** Rejects a post to a channel's conversation, because a model would assume that the channel had delivered it. */
 async function checkNoChannelIn(person: Person, conversation: string): Promise<void> {
   await personSlice(person.pseudonym);
   let count = 0;
@@ -98,7 +98,7 @@ export async function checkChangeable(person: Person, row: Row, patch: MessagePa
   await checkAttachable(person, patch.attach ?? [], by);
 }
 
-/** A limited token could read the file of another conversation by attaching it to a message of its own. */
+/** Rejects files that the token may not attach. Otherwise it could read another conversation's file by attaching it. */
 async function checkAttachable(person: Person, files: readonly FileReference[], by: Acting): Promise<void> {
   // A bot or a model would fetch the link.
   if (by.isPost === true && files.some(({ url }) => url !== undefined)) throw postDenial("link to a file");
@@ -108,7 +108,7 @@ async function checkAttachable(person: Person, files: readonly FileReference[], 
     if (!isReached) throw unknownFile(id);
 }
 
-/** @param files - completed references, which have the type of their upload unless they name another */
+/** Rejects overflow attachments. The references must be complete, so that a missing type is that of the upload. */
 export function checkNoOverflow(files: readonly FileReference[] = []): void {
   if (files.some(({ type }) => type === OVERFLOW_TYPE)) throw postDenial(`attach a file of the type ${OVERFLOW_TYPE}`);
 }
@@ -144,7 +144,7 @@ type Matcher = (holder: Message) => boolean;
 const hasHolder = async (person: Person, id: string, matches: Matcher): Promise<boolean> =>
   (await findHolders(person, new Set([id]), matches)).get(id) === true;
 
-/** Finds out for each attachment whether a message that has it matches. One that no message has is left out. */
+/** Returns for each attachment whether any message that references it matches. Unreferenced ones are omitted. */
 function findHolders(person: Person, ids: ReadonlySet<string>, matches: Matcher): Promise<Map<string, boolean>> {
   return consistently(person, async () => {
     const found = new Map<string, boolean>();
@@ -178,7 +178,7 @@ export async function checkNoDotSegments(person: Person, { id, conversation }: M
     throw rejection("a conversation", conversation);
 }
 
-/** The id that a channel's message gets, and the message that has it already. */
+/** The id that a channel's message gets, and the existing row with that id, if any. */
 export interface Place {
   readonly id: string;
   readonly row: Row | undefined;

@@ -43,13 +43,13 @@ export class Partition {
   readonly retaining = new Set<Person>();
   /** Those among them with changes that no flush has picked up. */
   readonly #waiting = new Set<Person>();
-  /** The pseudonyms of the people who have changed since the roster last looked at them. */
+  /** The pseudonyms of the people who have changed since the roster last read them. */
   readonly outdated = new Set<string>();
-  /** No saved activity lacks changes that have left the journal. See `confirmActivities`. */
+  /** Whether the saved activities include every change that has left the journal. See `confirmActivities`. */
   hasCurrentActivities = false;
   /** A full store has rejected the last append, and `checkSpace` has not found space since. */
   mayBeFull = false;
-  /** The size of all records so far, without those that the next flush would only cause again. */
+  /** The total size of the records so far, excluding repeats, which another flush would only write again. */
   newBytes: number;
   readonly #name: string;
   readonly #active = new Map<string, Person>();
@@ -89,7 +89,7 @@ export class Partition {
    */
   static async open(services: Services, claim: Claim, former?: Partition): Promise<Partition> {
     const name = partitionName(claim.number);
-    // A full store would reject the fence too. None is needed, because the store has certainly not taken the last write.
+    // Skip the fence after a full store has rejected a write. That write certainly failed, and the fence would too.
     const wasFull = former !== undefined && isStoreFull(former.#failure?.cause);
     if (wasFull) await former.writer.durable.catch(ignore);
     const needsFence = services.isFenced && !wasFull;
@@ -167,8 +167,8 @@ export class Partition {
   }
 
   /**
-   * Rejects a write while the store is still full. The journal would reject it too, but that stops the partition, so
-   * writes that keep coming would fail every read.
+   * Rejects a write while the store is still full. A rejection by the journal would stop the partition, so a steady
+   * stream of writes would make every read fail.
    */
   async checkSpace(): Promise<void> {
     if (!this.mayBeFull) return;
@@ -199,7 +199,7 @@ export class Partition {
     this.#idle.set(person.pseudonym, person);
   }
 
-  /** @param change - the record's content, if `changeIn` would return it */
+  /** Adds a record to the journal. Pass its content as `change` if `changeIn` would return it. */
   add(pseudonym: string, personId: string, encrypted: Uint8Array, change?: AnyFeedItem["change"]): Receipt {
     // The journal itself rejects a former owner. Checking the claim here could split the records of one write.
     if (this.#failure !== undefined) throw this.#failure;
@@ -269,8 +269,8 @@ export class Partition {
   }
 
   /**
-   * Records that every person's activity has been compared with their files. The record names the start of the journal
-   * and the last restore, so it lapses with a restore, and when an older hub or one with a full store trims.
+   * Records that every person's activity has been checked against their files. The record contains the journal's start
+   * and the restore floor, so a restore invalidates it, as does a trim by an older hub or in a full store.
    */
   confirmActivities(): Promise<void> {
     return this.#trimming.run(async () => {

@@ -180,7 +180,7 @@ export class Person {
     this.keptActivity = activity.stale === "all" ? undefined : key.fileState?.activity;
   }
 
-  /** Has the current activity saved, once the changes that it includes are durable. */
+  /** Marks the current activity for saving, once the changes that it includes are durable. */
   async keepActivity(): Promise<void> {
     const { key, activity, tail } = this;
     const kept = activity.stale === undefined ? { ...activity, changed: tail.changed } : undefined;
@@ -257,7 +257,9 @@ export class Person {
     this.partition.flushed(this);
   }
 
-  /** Records the messages whole that are being sent in parts, so that an owner of any version can continue them. */
+  /**
+   * Writes a full record of each message that is being sent in parts, so that an owner of any version can continue it.
+   */
   recordSending(): void {
     for (const row of this.tail.rows.values()) if (this.tail.sending.delete(row.position)) this.#repeat(row);
   }

@@ -3,7 +3,7 @@ import { fitted } from "../../load/memory.ts";
 import type { Row } from "../model/row.ts";
 import type { StoredFile } from "../parquet/layout.ts";
 
-/** The limit for all partitions of a hub together. */
+/** The memory limit for read-ahead rows, across all partitions of a hub. */
 const READ_AHEAD_BYTES = 96 * 1024 * 1024;
 /** The memory that a row takes besides its JSON. */
 const ROW_BYTES = 250;
@@ -27,12 +27,12 @@ interface Kept {
 export class ReadAhead {
   readonly #people: LRUCache<string, Kept>;
 
-  /** @param partitions - the number of partitions that share the hub's limit */
+  /** Creates the cache of one partition. `partitions` is the number of partitions that share the hub's limit. */
   constructor(partitions: number) {
     this.#people = new LRUCache({ maxSize: Math.ceil(fitted(READ_AHEAD_BYTES) / partitions) });
   }
 
-  /** The caller looks in the person's tail first. */
+  /** Returns a cached row. The caller must check the person's tail first, which may have a newer version. */
   find({ pseudonym, files }: Reader, position: number): Row | undefined {
     const kept = this.#people.get(pseudonym);
     return kept?.files === files ? kept.rows.get(position) : undefined;
@@ -52,7 +52,7 @@ export class ReadAhead {
     for (const { id, conversation, position, changed, status, origin, mark, json } of rows) {
       // A file's own row would keep its whole block in memory.
       copies.set(position, { id, conversation, position, changed, status, origin, mark, json });
-      // Measuring a text also joins the pieces from which it was built, which would take more memory.
+      // Measuring a string also flattens it, which saves the memory of the pieces that it was concatenated from.
       if ((size += ROW_BYTES + Buffer.byteLength(json)) >= shareBytes) break;
     }
     if (size > 0) this.#people.set(pseudonym, { files, rows: copies }, { size });

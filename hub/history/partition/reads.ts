@@ -82,7 +82,7 @@ export async function* blocksIn(person: Person, range: Range, skips?: FileFilter
   }
 }
 
-/** Extends a filter, so that a read goes on without unreadable files and adds their person to `missing`. */
+/** Wraps a filter so that it also skips unreadable files, and adds their person to `missing`. */
 export function despiteUnreadable(
   person: Person,
   missing?: MissingPerson[],

@@ -75,7 +75,7 @@ export class Runner {
     return this.#run("write", pseudonym, write);
   }
 
-  /** Makes bulk work for a person wait while flushes are behind. It waits earlier than `write`, which others use. */
+  /** Applies backpressure to bulk work while flushes are behind. It waits at a lower pressure than ordinary writes. */
   admitBulk(pseudonym: string): Promise<void> | undefined {
     const partition = this.#people.ifRunning(this.#people.services.hubs.partitionOf(pseudonym));
     return partition && this.#flusher.isBehind(partition) ? this.#flusher.admit(partition, undefined, true) : undefined;
@@ -96,7 +96,7 @@ export class Runner {
     try {
       await person.durable;
     } catch (cause) {
-      // A full store has certainly not taken the entry, but a large write may have begun in an earlier one.
+      // The entry that a full store rejected was not written, but a large write may have begun in an earlier entry.
       const isNoneDurable = person.partition.writer.durableEnd.offset <= startOffset;
       throw isStoreFull(cause) && isNoneDurable ? cause : unknownOutcome(cause as Error);
     }
@@ -115,7 +115,10 @@ export class Runner {
     if (this.#lostWrite !== undefined) throw unknownOutcome(this.#lostWrite);
   }
 
-  /** The three kinds share one function, because every send runs three of them, and each asynchronous call allocates a frame. */
+  /**
+   * Runs a use, a read or a write. They share one function because every send runs three of them, and each async call
+   * allocates a frame.
+   */
   async #run<Result>(kind: "use" | "read" | "write", pseudonym: string, work: Step<Result>): Promise<Result> {
     if (this.#stopped !== undefined) throw closedError();
     const { hubs, settings } = this.#people.services;

@@ -43,7 +43,7 @@ export interface Services extends JournalStorage {
   dependents?: Dependents | undefined;
 }
 
-/** The part of erasure that the folders below `erasure/` use. */
+/** The part of `Erasures` that lower layers use without importing `erasure/`. */
 export interface KeyEraser {
   /** Repeats the removal of a person whose folder has the marker, and records the rest of it as a task. */
   deleteMarked(person: Person, key: PersonKey): Promise<unknown>;
@@ -51,7 +51,7 @@ export interface KeyEraser {
   readonly purge: { compact(): Promise<void>; compactErased(): Promise<void> } | undefined;
 }
 
-/** The last change number of each history that people share, by the start of its id. Later messages are not erased. */
+/** The last change number of each shared history, keyed by a prefix of its id. Later messages are not erased. */
 export type Extent = Readonly<Record<string, number>>;
 
 /** A person whom an erasure or the retention has removed. */
@@ -70,7 +70,7 @@ export interface Removed {
   readonly measuredMs: number | undefined;
   /** The id of their history. Undefined if they had none, like someone who has written only in a group chat. */
   readonly personId: string | undefined;
-  /** The retention has removed them, so what other histories have about them expires in its own time. */
+  /** The person has expired, so their data in other histories is left to expire by itself. */
   readonly isExpired: boolean;
   /** The pseudonyms of the groups and members whose messages named them. */
   readonly mentionedIn?: readonly string[];
@@ -80,7 +80,7 @@ export interface Removed {
 export interface Forgotten {
   /** The number of messages that it has changed. */
   readonly changed: number;
-  /** The digests of those that it has deleted. */
+  /** The digests of the messages that it has deleted. */
   readonly events: readonly string[];
   /** The pseudonyms of the histories that it could not read completely, and how far it has searched them. */
   readonly damaged: readonly string[];

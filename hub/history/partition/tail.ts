@@ -3,7 +3,9 @@ import type { Delta } from "../model/messages.ts";
 import { channelIdsOf, channelKey, idsOf, lazyRowOf, messageOf, partsOf, type Row, rowOf } from "../model/row.ts";
 import type { Message, MessageEvent } from "../model/schema.ts";
 
-/** Each restore adds a gap. Only a follower that has been away for this many of them can miss one. */
+/**
+ * The maximum number of gaps to keep. Each restore adds one, so only a follower that missed more restores is affected.
+ */
 const GAPS_MAX = 64;
 
 /** The fields of a journal record besides the state of a message. */
@@ -20,8 +22,8 @@ interface Effects {
 }
 
 /**
- * The journal stores a message with these fields while only the ids of its further parts follow. Version 0.3.0 ignores
- * those ids, so it must not continue the message.
+ * The fields with which the journal stores a message that is being sent in parts. Later records have only the ids of
+ * further parts. Version 0.3.0 ignores those ids, so it must see the message as failed instead of continuing it.
  */
 export const STOPPED = {
   status: "failed",
@@ -98,7 +100,7 @@ export class Tail {
     this.gaps = gaps;
   }
 
-  /** Returns whether a number cannot be that of one of this history's changes, because of an erasure or a restore. */
+  /** Returns whether a change number does not belong to this history, because of an erasure or a restore. */
   lacks(changed: number): boolean {
     return changed > this.changed || this.gaps.some(([before, after]) => before < changed && changed < after);
   }

@@ -120,7 +120,7 @@ export async function appendMessages(
   return { messages, added: fresh.size };
 }
 
-/** A request's own size was checked when it arrived, but its copies can be a hundred times as large. */
+/** Checks that there is space for the copies, which can be a hundred times the size of the already checked request. */
 function admitCopies(person: Person, caller: string, inputs: readonly MessageInput[]): void {
   const copied = inputs.filter(({ copyTo }) => copyTo !== undefined);
   const bytes = copied.reduce((sum, input) => sum + versionsOf(input) * Buffer.byteLength(JSON.stringify(input)), 0);
@@ -141,7 +141,7 @@ interface Keyed {
   /** The id and the origin that the message has if the caller gave no id. */
   readonly id: string;
   readonly origin: string;
-  /** Both together. A message with an id of its own is found under this too. */
+  /** A combination of `id` and `origin`. A message with a caller-supplied id is also indexed under this tag. */
   readonly tag: string;
 }
 
@@ -208,7 +208,7 @@ export async function updateMessage(
         "CONCORD_PERMISSION_DENIED",
         `The account "${old.account}" has yet to send the message "${id}". To edit it, use a token that may send`,
       );
-    // A receipt can still fail this message, and its campaign does not retry one without `expires`.
+    // A receipt can still fail this message. Without `expires`, its campaign will not retry with the edited content.
     if (old.status === "sent" && old.campaign !== undefined && rewrites(old, patch)) delete old.expires;
   }
   if (by.caller !== undefined) {
@@ -221,7 +221,7 @@ export async function updateMessage(
   return isMinimal === true ? withoutContent(message) : withRole(message);
 }
 
-/** Returns the message as it is afterwards. */
+/** Commits a patch, and returns the resulting message. */
 export function commitPatch(person: Person, row: Row, patch: MessagePatch, old = messageOf(row)): Message {
   const timeMs = Date.now();
   const edit = patchedMessage(old, patch, person.nextChange, isoTime(timeMs));

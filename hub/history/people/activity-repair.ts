@@ -40,7 +40,10 @@ export async function repairActivity(person: Person): Promise<void> {
     });
 }
 
-/** Like `repairActivity`, but fails while a file in `unread` is damaged. Once all are back, it builds the activity again. */
+/**
+ * Like `repairActivity`, but fails while a file in `unread` is damaged. Once all are readable, it rebuilds the
+ * activity.
+ */
 export async function completeActivity(person: Person): Promise<void> {
   const { files } = person.partition.services;
   await repairActivity(person);

@@ -24,7 +24,7 @@ const NEVER_MS = -Number.MAX_SAFE_INTEGER;
 /** A table of people. The fields that every list scans are columns, which is several times as fast as objects. */
 export class Cards {
   readonly all: Card[] = [];
-  /** The results of `searchTextOf`. */
+  /** The search text of each row, from `searchTextOf`. */
   readonly #words: string[] = [];
   /** The signatures of those texts, one after another. */
   readonly #signatures: number[] = [];
@@ -38,7 +38,7 @@ export class Cards {
     const { displayName, recipientName, optedOut, handledBy } = key.profile;
     const aliases = addressesOf({ key, activity }).slice(1);
     const row = this.#rows.get(given) ?? this.all.length;
-    // The given text may be a slice, which would keep a longer one in memory.
+    // Copy the string, because it may be a slice that would keep a longer one in memory.
     const pseudonym = this.all[row]?.pseudonym ?? Buffer.from(given, "hex").toString("hex");
     this.#rows.set(pseudonym, row);
     this.all[row] = {
@@ -65,7 +65,7 @@ export class Cards {
       (handledBy === "human" ? WITH_HUMAN : 0);
   }
 
-  /** The last person takes the place of the deleted one. */
+  /** Removes a person by moving the last row into their place. */
   delete(pseudonym: string): void {
     const row = this.#rows.get(pseudonym);
     if (row === undefined) return;

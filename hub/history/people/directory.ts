@@ -24,7 +24,7 @@ import { inheritOptOut, optIn, optOut } from "./opt-outs.ts";
 import { LANE, Roster } from "./roster.ts";
 import { cursorOf, type Found, orderOf, placeIn, type Query, select } from "./selection.ts";
 
-/** A list of 1,000 people with the largest attributes stays within the size of a page. */
+/** The size limit of a person's attributes, chosen so that a list of 1,000 people fits into one page. */
 export const ATTRIBUTES_BYTES = 4096;
 
 const UNBUILT: MissingPerson = {
@@ -46,7 +46,7 @@ interface Wanted {
   readonly isForList?: true;
 }
 
-/** `missing` has the person themselves, if a part of their history cannot be read. */
+/** A person's description. `missing` lists the person if part of their history cannot be read. */
 type Described = PersonInfo & { missing?: MissingPerson[] };
 
 /** `name` is present if the person is created when needed. */
@@ -90,8 +90,8 @@ export class PeopleDirectory {
   }
 
   /**
-   * Without a search, a filter or `sort`, the list has everybody in the order of their pseudonyms. A person who cannot be
-   * read never fails it.
+   * Returns a page of people. Without a search, a filter or `sort`, it lists everyone in pseudonym order. A person who
+   * cannot be read does not fail the list.
    */
   async list(given: PeopleOptions, viewer: Viewer = {}): Promise<Page<PersonInfo>> {
     const options = checked("options", PeopleOptions, given);
@@ -107,7 +107,7 @@ export class PeopleDirectory {
       : (await keys.pseudonyms(cursor ?? "", limit + 1)).map((pseudonym) => ({ pseudonym }));
     const items: PersonInfo[] = [];
     let [count, bytes] = [0, 0];
-    // Without `last`, the largest page is small enough.
+    // Pages with `last` can be large, so read them in smaller batches.
     const step = last === true ? DEFAULT_LIMIT : limit;
     while (count < Math.min(limit, places.length) && bytes < LIMITS.pageBytes) {
       const batch = places.slice(count, Math.min(limit, count + step));
@@ -124,7 +124,7 @@ export class PeopleDirectory {
 
   async find(pseudonym: string, wanted: Wanted = {}): Promise<Described | undefined> {
     const [info] = await this.#describe(pseudonym, wanted);
-    // The owner marks the few people who have links with an empty list.
+    // The owner returns an empty `linked` to signal that the person has links, which are resolved here.
     if (info?.linked !== undefined) info.linked = (await this.#links.readable(info.name)).map(({ name }) => name);
     else if (info?.addresses !== undefined) info.linked = [];
     return info;
@@ -136,7 +136,7 @@ export class PeopleDirectory {
     return info;
   }
 
-  /** @param name - the person's name, which `create` needs */
+  /** Applies a patch to a person. `name` is needed if the patch has `create`. */
   async update(pseudonym: string, given: unknown, name?: string): Promise<PersonInfo> {
     const patch = checkedPersonPatch(given);
     const { hubs } = this.#people.services;
@@ -181,7 +181,7 @@ export class PeopleDirectory {
       hubs.requireUpgraded("Listing people with handledBy or heldBy", "0.4.0");
     const numbers = Array.from({ length: hubs.ownership.partitions }, (_, number) => number);
     const places: Found["places"] = [];
-    // Only this hub knows the caller's permissions, so it asks for more until enough people have passed them.
+    // Only this hub knows the caller's permissions, so it requests more until it has enough permitted people.
     for (let { after, limit } = query; ; limit *= 4) {
       const found = await Promise.all(
         numbers.map((partition) => this.#select(partition, { ...query, partition, after, limit, waitMs })),
@@ -209,7 +209,7 @@ export class PeopleDirectory {
     } catch (error) {
       const key = isUnreadable(error) ? await this.#people.keyOf(pseudonym).catch(ignoreDamage) : undefined;
       leaveOut(missing, key?.name, error);
-      // A program that reads each listed person then gets the error, and does not assume an erasure.
+      // Keep the person in the list, so that a client that reads them gets the error instead of assuming an erasure.
       return key && { name: key.name, changed: 0, historyId: key.id };
     }
   }
@@ -240,7 +240,7 @@ export class PeopleDirectory {
     };
     if (JSON.stringify(profile) !== JSON.stringify(old)) await person.partition.fileStates.saveProfile(person, profile);
     await changeHandling(person, patch);
-    // A reply needs the lock that this holds, so none is stored after a takeover.
+    // Replies need the lock that is held here, so no bot's reply is stored after a takeover.
     if (handledBy === "human" && key.profile.handledBy === "human") this.onTakeover?.(key.id, lease);
     await saveHandling(person);
   }

@@ -8,7 +8,9 @@ import { blocksIn } from "../partition/reads.ts";
 
 // Changes who handles a person (ADR 58). The caller holds `person.writing`.
 
-/** Returns who holds a person and why. Version 0.3.0 changes `handledBy` alone, which outdates that. */
+/**
+ * Returns who holds a person and why. It is empty if version 0.3.0 has since changed `handledBy` without `handling`.
+ */
 export function holdOf({
   handledBy,
   handledSince,
@@ -17,7 +19,7 @@ export function holdOf({
   return handling !== undefined && handling.by === handledBy && handling.since === handledSince ? handling : {};
 }
 
-/** Rejects a change whose caller has not seen all that the person has written. */
+/** Rejects a change if the person has written a message after the change number `seen`. */
 export async function checkSeen(person: Person, seen: number): Promise<void> {
   for await (const { rows } of blocksIn(person, { first: seen + 1, last: person.tail.changed }))
     if (rows.some((row) => isLive(row) && sideOf(messageOf(row)) === "person"))
@@ -55,7 +57,7 @@ export async function changeHandling(person: Person, patch: PersonPatch): Promis
   });
 }
 
-/** Saves a handling that only the journal has. Version 0.3.0 ignores its record, and a full store may trim it. */
+/** Saves a handling from the journal to the profile, because 0.3.0 ignores its record and a full store may trim it. */
 export async function saveHandling(person: Person): Promise<void> {
   const { profile, savedProfile } = person.existingKey;
   if (profile === savedProfile) return;

@@ -16,7 +16,7 @@ import type { Member } from "./links.ts";
 
 /** A place in the order of one history. */
 type Moment = readonly [timeMs: number, position: number];
-/** A place in the order of a group. `history` is the beginning of an id, which decides between equal times. */
+/** A place in the order of a group. `history` is a prefix of the history's id, and breaks ties between equal times. */
 type Place = readonly [timeMs: number, history: number, position: number];
 
 /** A message, or a conversation at the time of its last message. */
@@ -109,7 +109,7 @@ export class LinkedPages {
         const part = this.#part(pseudonym, { ...request, id, before });
         return (await part.catch((error: unknown) => leaveOut(missing, name, error))) ?? { items: [], hasMore: false };
       });
-      // After the end of a part that has more, the next item may be one that has not been read.
+      // Stop at the end of a part that has more items, because its unread items may come next in the order.
       const ends = new Set(parts.map(({ items, hasMore }) => hasMore && items.at(-1)));
       after = undefined;
       for (const item of parts.flatMap(({ items }) => items).sort((a, b) => compare(b.place, a.place))) {

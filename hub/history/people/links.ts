@@ -11,7 +11,7 @@ import type { Person } from "../partition/person.ts";
 import { feedPositionOf } from "../partition/positions.ts";
 import type { ForPerson, Runner } from "../partition/runner.ts";
 
-// A link has a half in the key entry of each of its histories, and holds only while both halves exist (ADR 41).
+// A link is stored as two halves, one in the key entry of each history. It is valid only while both exist (ADR 41).
 
 /** One history. A later history of the same name has another `id`. */
 export interface Member {
@@ -71,9 +71,10 @@ export class Links {
   }
 
   /**
-   * Links two histories that a channel has called one person, unless a request has separated them or they cannot be.
+   * Links two histories that a channel has identified as one person. It does nothing if a request has unlinked them, or
+   * if the link is rejected.
    *
-   * @param isProven - the channel's ids prove one human, and not only a number that both have had
+   * @param isProven - whether the channel's ids prove that they are one person, rather than two users of one number
    */
   async linkForChannel(name: string, other: string, isProven: boolean): Promise<void> {
     try {
@@ -117,7 +118,9 @@ export class Links {
     return group.filter((entry, at) => at === 0 || may?.(entry.name) !== false).map(memberOf);
   }
 
-  /** Decides what an export or an erasure covers. A link that nothing vouches for is followed only on request. */
+  /**
+   * Returns the histories that an export or an erasure covers. Unconfirmed links are followed only if `linked` is true.
+   */
   async scopeOf(name: string, linked: boolean | undefined, { may, isByPerson = false }: Covering = {}): Promise<Scope> {
     const first = isByPerson ? undefined : await this.#find(this.#pseudonymOf(name));
     const group = (await this.#groupOf(first)).slice(1);
@@ -194,16 +197,21 @@ export class Links {
     return [...group.values()];
   }
 
-  /** The hub links only within a channel, so any other link without a mark was made by a request to release 0.3.0. */
+  /**
+   * Returns whether a link is confirmed. The hub links automatically only within a channel, so any other link without
+   * `by` was requested under release 0.3.0.
+   */
   async #isConfirmed(a: Entry, b: Entry): Promise<boolean> {
     const { services } = this.#people;
     if (isMarked(a, b) || channelOf(a) !== channelOf(b) || channelOf(a) === "") return true;
     if (services.dependents !== undefined) return !services.dependents.channels().includes(channelOf(a));
-    // The library knows no channels, so in the data of a hub, any prefix may be one.
+    // A library does not know the channels, so in a hub's data it must assume that any prefix is a channel's.
     return (await feedPositionOf(services, services.hubs.partitionOf(a.pseudonym))) === undefined;
   }
 
-  /** A history that cannot be loaded must not block the others, so its stored key tells its links. */
+  /**
+   * Returns a history's entry. If the history cannot be loaded, its stored key is used, so that it blocks no others.
+   */
   async #find(pseudonym: string, damaged?: Map<string, unknown>): Promise<Entry | undefined> {
     const key = await this.#people.keyOf(pseudonym).catch((error: unknown): undefined => {
       ignoreDamage(error);

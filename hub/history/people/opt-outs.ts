@@ -7,7 +7,7 @@ import type { Person } from "../partition/person.ts";
 /** A time that is further ahead of the hub's clock is wrong, and must not block every later opt-in. */
 const CLOCK_SKEW_MS = 86_400_000;
 
-/** @param timeMs - the time of the person's request, by the channel's clock */
+/** Opts a person out. `timeMs` is the time of their request, by the channel's clock. */
 export async function optOut(person: Person, by: OptOutSource, timeMs?: number): Promise<void> {
   const { profile } = person.existingKey;
   const optedOut = strongerOf(by, profile.optedOut);
@@ -18,13 +18,13 @@ export async function optOut(person: Person, by: OptOutSource, timeMs?: number):
     await person.partition.fileStates.saveProfile(person, { ...profile, optedOut, optedOutMs });
 }
 
-/** Takes over the opt-out that the removal of another history has kept for one of the person's addresses. */
+/** Applies the opt-out that was kept for one of the person's addresses when another history was removed. */
 export async function inheritOptOut(person: Person, address: string): Promise<void> {
   const kept = await person.partition.services.keys.optOuts.read(address);
   if (kept !== undefined) await optOut(person, kept.by, kept.timeMs);
 }
 
-/** @param others - the addresses of the event, which may not be known as the person's yet */
+/** Opts a person in. `others` lists the event's addresses, which may not be recorded as the person's yet. */
 export async function optIn(person: Person, timeMs = Infinity, others: readonly string[] = []): Promise<void> {
   for (const address of others) await inheritOptOut(person, address);
   const { profile } = person.existingKey;

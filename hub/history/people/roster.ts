@@ -56,7 +56,7 @@ export class Roster {
 
   /** Compares the activities of the unchecked people with their files, and saves those that it had to repair. */
   async check(partition: Partition, signal: AbortSignal): Promise<void> {
-    // The lock is free between the batches, so a caller that is told to stop does not wait for another one.
+    // Release the lock between batches, so that an aborted caller does not wait for another caller's whole check.
     while (this.unchecked.size > 0) {
       signal.throwIfAborted();
       await this.#checking.run(async () => {
@@ -102,7 +102,7 @@ export class Roster {
       } finally {
         partition.release(person);
       }
-      // Whoever fails again goes to the end, so that `retry` reaches everybody.
+      // A person who fails again moves to the end, so that `retry` eventually reaches everyone.
       this.missing.delete(pseudonym);
       if (missing !== undefined) this.missing.set(pseudonym, missing);
       partition.outdated.delete(pseudonym);

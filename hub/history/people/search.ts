@@ -25,7 +25,7 @@ const ACCENTS = /[\u0300-\u036f\u0591-\u05bd\u05c1\u05c2\u064b-\u065f\u0670\u064
 /** These scripts have no spaces between words or between the parts of a name, so a word can begin anywhere. */
 const UNSPACED = /[\p{scx=Han}\p{scx=Hira}\p{scx=Kana}\p{scx=Hang}\p{sc=Thai}\p{sc=Laoo}\p{sc=Khmr}\p{sc=Mymr}]/u;
 const WORD = /[\p{L}\p{N}\p{M}]+|\p{So}/gu;
-/** Everybody on a channel shares it, so its beginning would hide Walter among all people on WhatsApp. */
+/** Matches a channel prefix. It is searched only as a whole word, or "wa" would match everyone on WhatsApp. */
 const PREFIX = /^[\w.-]+:/;
 const NUMBER = /(?<= )\d{8,15}(?= |$)/g;
 /** Fewer digits would fit the numbers of too many people. */
@@ -48,8 +48,8 @@ function wordsIn(text: string): string[] {
 }
 
 /**
- * Returns the words of a history's prefix between colons, and then its other words and those of some names, each after
- * a space. A phone number with separators also counts as one word.
+ * Builds a person's search text: the words of the history's prefix between colons, then the other words of the names,
+ * each after a space. A phone number with separators also counts as one word.
  */
 export function searchTextOf(own: string, others: readonly (string | undefined)[]): string {
   const prefix = PREFIX.exec(own)?.[0] ?? "";
@@ -69,8 +69,8 @@ export function searchTextOf(own: string, others: readonly (string | undefined)[
 export const SIGNATURE_LENGTH = 4;
 
 /**
- * Sets one of 128 bits for each run of three characters. A text can contain another only if its signature has all bits
- * of the other's. That rules out most people without reading their texts, which lie all over the memory.
+ * Returns a Bloom filter of 128 bits over the trigrams of the texts. A text can contain another only if its signature
+ * has all of the other's bits. That rules out most people without reading their texts, which are scattered in memory.
  */
 export function signatureOf(texts: readonly string[]): number[] {
   const signature = new Array<number>(SIGNATURE_LENGTH).fill(0);

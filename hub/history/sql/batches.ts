@@ -22,12 +22,14 @@ export interface Batch {
 /** A batch is complete when it has this size, or when its parts decompress to `JSON_BYTES`. */
 export const BATCH_BYTES = 4 * 2 ** 20;
 const JSON_BYTES = 16 * BATCH_BYTES;
-/** Inserting lines takes several times their size in memory. */
+/**
+ * The size at which a new part of lines is started, because inserting lines takes several times their size in memory.
+ */
 const LINES_BYTES = 2 ** 20;
 
 /**
- * Decides by the first batch of a history whether to load only the columns that queries read. A small history is loaded
- * whole, and so is one whose rows would have to be decrypted again for each further column.
+ * Decides from the first batch of a history whether to load only the columns that queries read. All columns are loaded
+ * if the history is small, or if its rows would have to be decrypted again for each further column.
  */
 export const isWorthPlan = ({ parts, bytes, sentBytes }: Batch): boolean =>
   Math.max(bytes, sentBytes) >= BATCH_BYTES && parts.some((part) => "blocks" in part);

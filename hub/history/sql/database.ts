@@ -57,7 +57,7 @@ export class Database {
     this.#writer = writer;
   }
 
-  /** @param tables - the SQL that creates them. The default is the table of one person. */
+  /** Creates a database. `tables` is the SQL that creates its tables, by default the table of one person. */
   static async create(tables = TABLE): Promise<Database> {
     const instance = await DuckDBInstance.create(":memory:", SETTINGS);
     const writer = await instance.connect();
@@ -71,7 +71,7 @@ export class Database {
    */
   async plan(query: SqlQuery): Promise<void> {
     const columns = await this.inspect(query, columnsRead, COLUMNS);
-    // Restoring the whole message takes every other column, and most of the time.
+    // Rebuilding the column `message` needs every other column and dominates the load time, so load them all.
     const needed: readonly ColumnName[] = columns.includes("message") ? COLUMNS : ["position", ...columns];
     const filled = this.size === 0 ? [] : this.filled;
     if (needed.every((name) => filled.includes(name))) return;
@@ -175,7 +175,7 @@ async function isValid(connection: DuckDBConnection, query: SqlQuery): Promise<b
   }
 }
 
-/** After the other errors DuckDB rejects every further use of the database. */
+/** Returns whether an error is the query's fault. After any other error, DuckDB rejects further use of the database. */
 const isCausedByQuery = (error: unknown): error is Error =>
   error instanceof Error && !/^(INTERNAL|FATAL)/.test(error.message);
 

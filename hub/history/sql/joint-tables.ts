@@ -24,7 +24,7 @@ export const jointTables = ({ isAll }: View): string =>
 
 /** Sets the view for a query, and returns what the query can read. */
 export async function planJoint(database: Database, query: SqlQuery, view: View): Promise<Reads> {
-  // The plan of a view reads all its columns, so an empty table stands in for it.
+  // The plan of a view reads all its columns, so plan against an empty table instead.
   await database.write(`drop view if exists messages; create table messages (${columnsOf(JOINT_TYPES)})`);
   const scans = await database.inspect(query, scansOf, [undefined]);
   await database.write(`

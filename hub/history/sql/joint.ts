@@ -48,7 +48,7 @@ export type JointChange = { readonly table: TableName } & (
   | { readonly kind: "add"; readonly lines: string; readonly columns: readonly string[] }
 );
 
-/** No person has this version. */
+/** A version that matches no real one, which forces a person's rows to be read again. */
 export const UNKNOWN = -1;
 
 /** Records which rows a database has. */
@@ -92,7 +92,10 @@ class TableContents {
     this.#columns = columns;
   }
 
-  /** Empties the messages if they lack a column. Opening the files takes longest, so a second load takes more. */
+  /**
+   * Clears the table if it lacks a needed column. Opening the files is the slowest part, so a reload also takes every
+   * other column, except `message` unless it is needed.
+   */
   *widen(needed: readonly string[]): Generator<JointChange> {
     if (needed.every((name) => this.#columns.includes(name))) return;
     const isFirst = this.#versions.size === 0;
@@ -104,7 +107,7 @@ class TableContents {
     yield { kind: "clear", table: this.#table };
   }
 
-  /** Replaces the people whose version has moved. */
+  /** Reloads the rows of the people whose version has changed. */
   async *refresh(
     rows: Rows,
     current: Versions,
@@ -120,7 +123,7 @@ class TableContents {
     for (const [name, version] of current) if (!this.#versions.has(name)) wanted.set(name, version);
     // If the load fails, the next one removes what it has left.
     for (const name of wanted.keys()) this.#versions.set(name, UNKNOWN);
-    // Replaced rows count too. They only remove the database from the cache.
+    // `bytes` includes replaced rows, which should evict the database from the cache but not fail the query.
     const limit = bytesMax + (stale.length > 0 ? this.bytes : 0);
     const fields = columns.includes("message") ? undefined : columns.filter((name) => name !== "person");
     const known = missing.length;

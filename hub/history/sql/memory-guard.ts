@@ -2,7 +2,10 @@ import { Worker } from "node:worker_threads";
 import { MEMORY_BYTES } from "../../load/memory.ts";
 import { HUB_OUT_OF_MEMORY, OUT_OF_MEMORY } from "./protocol.ts";
 
-/** The rest is for the kernel, for program code, and for growth between two checks. */
+/**
+ * The share of memory that the hub and its SQL processes may use. The rest is for the kernel, for program code, and for
+ * growth between two checks.
+ */
 export const MEMORY_SHARE = 0.8;
 
 const WATCH = `

@@ -47,7 +47,9 @@ export async function scansOf(connection: DuckDBConnection, query: SqlQuery): Pr
   });
 }
 
-/** Puts the values in place of the parameters, without which many queries have no plan. The result is never run. */
+/**
+ * Inlines the values of the parameters, because many queries cannot be planned without them. The result is never run.
+ */
 async function withValues(connection: DuckDBConnection, { sql, params = [] }: SqlQuery): Promise<string | undefined> {
   const nodes = await nodesOf(connection, "json_serialize_sql($1::varchar)", sql);
   if (nodes[0]?.error !== false) return undefined;

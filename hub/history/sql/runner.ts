@@ -24,9 +24,9 @@ export class SqlRunner {
   }
 
   /**
-   * Returns the JSON of a `SqlResult`, or an Arrow IPC stream.
+   * Runs a query, and returns the JSON of a `SqlResult` or an Arrow IPC stream.
    *
-   * @param caller - may lose a running query to a caller who has fewer
+   * @param caller - when all slots are taken, this caller's query may be evicted for a caller with fewer queries
    */
   async query(
     source: MessageSource | JointSource,

@@ -19,7 +19,10 @@ export const TYPES = { ...FIELDS, message: "JSON" } as const;
 export type ColumnName = keyof typeof TYPES;
 export const COLUMNS = Object.keys(TYPES) as readonly ColumnName[];
 
-/** The columns of `messages` in a query over several people. Reports need the added ones, and `message` is slow. */
+/**
+ * The columns of `messages` in a query over several people. It adds fields that reports need, because extracting them
+ * from `message` is slow.
+ */
 export const JOINT_TYPES = {
   person: "VARCHAR",
   ...FIELDS,
@@ -48,5 +51,7 @@ export const PEOPLE_TYPES = {
   handoverReason: "VARCHAR",
 } as const;
 
-/** With NULL in these columns, a condition such as `not optedOut` would match nobody. */
+/**
+ * Defaults for the table `people`. With NULL in these columns, a condition such as `not optedOut` would match nobody.
+ */
 export const PERSON_DEFAULTS = { addresses: [], linked: [], optedOut: false, handledBy: "bot" };

@@ -24,10 +24,10 @@ export type Values = Strings | BigInt64Array;
 const ITEM_WORDS = 4;
 const INLINE_BYTES = 12;
 const PREFIX_BYTES = 4;
-/** A column with more different values than this is not searched for further repetitions. */
+/** Deduplication of a column's strings stops after this many distinct values. */
 const REPEATED_MAX = 64;
 
-/** @param starts - where the value of each row starts in `bytes`, or a negative number for null */
+/** Builds a string column from ranges of `bytes`. A negative entry in `starts` stands for null. */
 export function stringsIn(bytes: Uint8Array, starts: Int32Array, ends: Int32Array): Strings {
   const { items, validity } = emptyStrings(starts.length);
   const itemBytes = new Uint8Array(items.buffer);
@@ -65,7 +65,7 @@ export function stringsOf(values: ArrayLike<string | null | undefined>): Strings
   return selected(stringsIn(bytes, bounds.subarray(0, -1), bounds.subarray(1)), indexes);
 }
 
-/** @param indexes - the row of the source for each row, or -1 for null */
+/** Builds a string column from rows of another. `indexes` has the source row for each row, or -1 for null. */
 function selected(source: Strings, indexes: Int32Array): Strings {
   const { items, validity } = emptyStrings(indexes.length);
   for (let row = 0; row < indexes.length; row += 1) {
@@ -87,7 +87,7 @@ function setValid(validity: Uint8Array, row: number): void {
   validity[row >> 3] = (validity[row >> 3] ?? 0) | (1 << (row & 7));
 }
 
-/** Fills a vector of BIGINTs or BLOBs. Strings can be used only once. */
+/** Fills a vector of BIGINTs or BLOBs. It modifies a `Strings` value, which therefore cannot be used again. */
 export function fillVector(vector: Vector, values: Values): void {
   if (values instanceof BigInt64Array)
     duckdb.copy_data_to_vector(vector, 0, values.buffer as ArrayBuffer, values.byteOffset, values.byteLength);
@@ -108,7 +108,9 @@ function fillWithStrings(vector: Vector, { bytes, items, validity }: Strings): v
   duckdb.copy_data_to_vector_validity(vector, 0, validity.buffer, 0, validity.length);
 }
 
-/** Gives a vector all bytes as one value, and returns the address of that copy, which lives as long as the vector. */
+/**
+ * Copies all bytes into a vector as one value, and returns the address of the copy, which lives as long as the vector.
+ */
 function copyInto(vector: Vector, bytes: Uint8Array): Address {
   duckdb.vector_assign_string_element_len(vector, 0, bytes);
   const item = Buffer.from(duckdb.vector_get_data(vector, 4 * ITEM_WORDS));

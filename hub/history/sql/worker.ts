@@ -22,10 +22,16 @@ import {
 import { type ColumnName, COLUMNS } from "./table.ts";
 
 const SMALL_RESULT_BYTES = 1024 * 1024;
-/** The limit of a result does not count its description of the columns, whose names can be as long as a request. */
+/**
+ * The buffer size for a large result. It leaves room for the column names, which the result limit does not count and
+ * which can be as long as a request.
+ */
 const LARGE_RESULT_BYTES = LIMITS.sqlBytes + 16 * LIMITS.requestBytes;
 
-/** Collects the pieces of a result. Pages that were never written take no memory, so a large one is copied only once. */
+/**
+ * Collects the pieces of a result. A large result gets the maximum buffer at once, so it is copied only once. Memory
+ * pages that are never written cost nothing.
+ */
 class ResultBuffer {
   #buffer = new Uint8Array();
   #length = 0;
@@ -68,7 +74,7 @@ interface Loaded {
   joint?: JointContents;
 }
 
-/** A response that the process owes, with the size of its request. */
+/** An outstanding response from the process, with the size of its request. */
 interface Pending {
   readonly response: Promise<SqlResponse>;
   readonly bytes: number;
@@ -236,7 +242,7 @@ export class SqlWorker {
       loaded.bytes = contents.bytes;
       await this.#catchUp();
     }
-    // The query fails only now, so that everybody else's deleted messages have left the tables.
+    // Fail only after the load, so that the deleted messages of all other people have been removed from the tables.
     if (!source.isPartial) requireComplete(missing);
     return planned.ms;
   }

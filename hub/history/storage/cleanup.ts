@@ -54,7 +54,9 @@ export class Cleanup {
     }
   }
 
-  /** Runs the removal of an attachment. Half of one would fail the person's export, so a crash must not leave that. */
+  /**
+   * Runs the removal of an attachment under a cleanup task, because a crash halfway would break the person's export.
+   */
   async removal(personId: string, id: string, work: () => Promise<void>): Promise<void> {
     const key = `${this.#prefix}${personId}/${id}`;
     await this.#store.put(key, this.#ownership.registration ?? "").catch((error: unknown) => {
@@ -104,7 +106,7 @@ export class Cleanup {
     await this.#remove(attachmentsFolder(personId), (name) => name.startsWith(start));
   }
 
-  /** A partial file is matched by its final name. */
+  /** Removes the matching files from a folder. A partial file is matched by its final name. */
   async #remove(folder: string, matches: (name: string) => boolean): Promise<void> {
     const names = (await this.#folder.list(folder)).filter((name) => matches(targetOfPartial(name) ?? name));
     await mapInParallel(names, (name) => this.#folder.location(folder + name).remove());

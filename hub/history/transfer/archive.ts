@@ -55,7 +55,7 @@ export async function openArchive(path: string): Promise<Source> {
   }
 }
 
-/** @param isOptional - whether the messages may be elsewhere, so that a damaged archive only remains unused */
+/** Lists an inner archive. With `isOptional`, the messages may be elsewhere, so a damaged archive is not an error. */
 const listInner = (zip: ZipReader, archive: SourceFile, isOptional: boolean): Promise<SourceFile[]> =>
   zip.listInner(archive).catch((error: unknown) => {
     if (isOptional && ConcordError.is(error)) return [archive];
@@ -85,7 +85,7 @@ async function chatsOf(
 ): Promise<{ chats: number; attached: Set<SourceFile> }> {
   const found = { chats: 0, attached: new Set<SourceFile>() };
   if (files.filter((file) => isText(file) || isZip(file)).length < 2) return found;
-  // A forwarded chat may name the exported one too, so the one that is named like the archive is asked first.
+  // A forwarded chat may mention the exported one too, so read the chat that is named like the archive first.
   const isMain = ({ name }: SourceFile): boolean =>
     ["_chat.txt", archiveName.normalize().replace(/\.zip$/i, ".txt")].includes(posix.basename(name));
   const texts = files.filter(({ name }) => /\.txt$/i.test(name));
@@ -108,14 +108,14 @@ async function chatsOf(
   return found;
 }
 
-/** Unpacking and packing again can change the letter case of a name, its invisible marks and a final dot. */
+/** Normalizes a name, because repacking an archive can change its letter case, invisible marks and final dot. */
 const looseName = (name: string): string =>
   name
     .normalize("NFKC")
     .replace(/\p{Cf}|\.$/gu, "")
     .toLowerCase();
 
-/** Our export's folder for an attachment, ChatGPT's id of a file, and its id of a picture of one page of a file. */
+/** The patterns of attachment ids in paths: a folder in our export, a ChatGPT file, and ChatGPT's image of one page. */
 const IDS = [
   /(?<=^|\/)files\/[^/]+\//g,
   /(?<=^|\/)file[-_][a-z\d]+(?=[^/]*$)/gi,

@@ -34,7 +34,7 @@ export async function detect(file: SourceFile, files: Files): Promise<ImportForm
   );
 }
 
-/** Returns undefined for JSON Lines. */
+/** Detects an export of Telegram or Messenger. Returns undefined for JSON Lines. */
 async function detectChat(file: SourceFile, isMultiline: boolean): Promise<ImportFormat | undefined> {
   try {
     for await (const { path, value } of readJson(file, MESSAGES, telegramRepair())) {

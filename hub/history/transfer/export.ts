@@ -76,7 +76,9 @@ export async function* exportArchive(
   yield Buffer.concat(output);
 }
 
-/** A linked history that cannot be read to its end never fails the archive. */
+/**
+ * Yields the entries of the archive. A linked history that cannot be read completely is reported instead of failing it.
+ */
 async function* allEntries(
   own: Exported,
   linked: ReadonlyMap<string, Exported | undefined>,

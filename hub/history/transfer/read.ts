@@ -130,7 +130,10 @@ async function* messenger(file: SourceFile, context: Context): AsyncGenerator<It
     yield (read ??= messengerReader(chat, context.digest))(message, where);
 }
 
-/** Version 0.2.0 took a chat without `timestamp_ms` for JSON Lines if it was on one line, and so gave it other ids. */
+/**
+ * Returns whether version 0.2.0 has imported this chat as JSON Lines, with other ids. It did so if the chat was on one
+ * line and had no `timestamp_ms`.
+ */
 async function wasReadAsLines(file: SourceFile, context: Context): Promise<boolean> {
   if (/^\s*\{[ \t]*[\r\n]|"timestamp_ms"\s*:/.test(await readHead(file))) return false;
   for await (const item of jsonLines(file, context))

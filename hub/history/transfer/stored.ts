@@ -30,8 +30,9 @@ export async function withBackoff<Result>(request: () => Promise<Result>): Promi
 }
 
 /**
- * Returns the message with an id, even a deleted one, which no read returns. An append does, in every version of the
- * hub. If the id is new, this one stores nothing, because its attachment does not exist.
+ * Returns the message with an id, even if it was deleted. Reads omit deleted messages, so this sends an append, which
+ * returns them in every hub version. If the id is new, the append stores nothing, because its attachment does not
+ * exist.
  */
 export async function findStored({ backend, person }: Target, id: string): Promise<Message | undefined> {
   try {
@@ -43,7 +44,10 @@ export async function findStored({ backend, person }: Target, id: string): Promi
   }
 }
 
-/** Lists stored messages. Until a bare phone number has a history, a read finds a channel's, which is not the target. */
+/**
+ * Lists the target's stored messages. A bare phone number without a history resolves to a channel's history on reads,
+ * so such results are discarded.
+ */
 export async function listStored(
   { backend, person }: Target,
   options: ListOptions,

@@ -9,7 +9,7 @@ import type { Tally } from "./report.ts";
 import type { Files, SourceFile } from "./source.ts";
 import { findStored, hasCode, isBadInput, type Target, withBackoff } from "./stored.ts";
 
-/** How common files begin. ChatGPT and WhatsApp give some of them names that say nothing. */
+/** The magic bytes of common file types. ChatGPT and WhatsApp give some files names that do not reveal the type. */
 const SIGNATURES: readonly (readonly [RegExp, string])[] = [
   [/^\x89PNG/, "image/png"],
   [/^\xff\xd8\xff/, "image/jpeg"],
@@ -35,7 +35,7 @@ async function typeOf(file: SourceFile, { name = "", type }: FileReference): Pro
   return undefined;
 }
 
-/** Makes a valid name of any text, so that an odd name does not cost the file. */
+/** Turns any text into a valid name, so that an unusual name does not make the upload fail. */
 function nameOf(text: string): string {
   const name = text.replace(/[\p{Cc}\p{Cs}]/gu, "\ufffd");
   if (Buffer.byteLength(name) <= LIMITS.nameBytes) return name;
@@ -111,7 +111,7 @@ export class Uploader {
     this.#loose.clear();
   }
 
-  /** Adds the files that an earlier import did not have or did not find. Names change between exports, sizes do not. */
+  /** Attaches the files that an earlier import missed. It compares by size, because names change between exports. */
   async #complete(stored: Message, draft: Draft, wanted: readonly Wanted[]): Promise<void> {
     const { backend, person } = this.#target;
     const { id, status, account, copyTo, group, edited, text = "", files = [] } = stored;

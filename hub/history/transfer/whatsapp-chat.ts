@@ -18,7 +18,7 @@ import { OmittedFiles } from "./whatsapp-omitted.ts";
 interface Reading {
   /** Why the dates are ambiguous, if they are. */
   readonly doubt: string | undefined;
-  /** The identity of the first message. An export does not name its chat, so this does. */
+  /** The identity of the first message. It identifies the chat, because an export has no chat id. */
   readonly first: readonly unknown[];
   items(conversation: string): AsyncGenerator<Item>;
 }
@@ -41,7 +41,7 @@ export async function* readBlocks(file: SourceFile): AsyncGenerator<Block> {
 const SENDERS_MAX = 10_000;
 const ISLAMIC_NOTE = { note: "Islamic dates were read by the Umm al-Qura calendar. Others differ by up to two days." };
 
-/** Collects what only the whole file can tell, and returns the readings of today and of version 0.2.0. */
+/** Scans the whole file, and returns its readings by the current parser and by that of version 0.2.0. */
 async function survey(file: SourceFile, context: Context): Promise<[Reading | undefined, Reading | undefined]> {
   const { dateOrder, digest, zone, files } = context;
   // Anyone in a chat can type a file name, so the files beside a text file are not searched.
@@ -55,7 +55,7 @@ async function survey(file: SourceFile, context: Context): Promise<[Reading | un
     const { sender } = splitBody(block.body);
     if (sender !== undefined && senders.size < SENDERS_MAX && !senders.has(sender))
       senders.add(structuredClone(sender));
-    // Notices are alike in all chats.
+    // Notices are alike in all chats, so prefer the first message that is not a notice.
     if (!isFirstNotice) continue;
     isFirstNotice = entryOf(block, hasFile).isNotice;
     if (!first || !isFirstNotice) first = block;
@@ -143,7 +143,9 @@ async function* drafts(items: AsyncIterable<Item> | readonly Item[]): AsyncGener
   for await (const item of items) if ("message" in item) yield item;
 }
 
-/** Returns whether the history has the first message to which only version 0.2.0 gives its id. */
+/**
+ * Returns whether version 0.2.0 imported the chat, by looking up the first message whose id differs between versions.
+ */
 async function hasFormerIds(
   conversation: string,
   former: Reading,

@@ -9,8 +9,9 @@ const ATTACHED = /(?<=.)\u200e<[^<>\n]+>/s;
 const PHRASES_MAX = 20;
 
 /**
- * Finds messages that version 0.2.0 imported without their files. It took "Offer.pdf document omitted" for text, so the
- * id depends on words that an export with media does not have. They are translated, so stored messages supply them.
+ * Finds messages that version 0.2.0 imported without their files. It treated "Offer.pdf document omitted" as text, so
+ * the id depends on a phrase that an export with media lacks. The phrase is localized, so it is taken from stored
+ * messages.
  */
 export class OmittedFiles {
   readonly #context: Context;

@@ -32,7 +32,7 @@ export class ZipReader implements Disposable {
     let descriptor: number | undefined;
     try {
       descriptor = openSync(path, "wx+", 0o600);
-      // Without a name, the copy disappears however the process ends.
+      // Unlink the open file, so that it is freed however the process ends.
       rmSync(path);
       for await (const chunk of archive.bytes()) writeFileSync(descriptor, chunk);
     } catch (cause) {

@@ -13,7 +13,10 @@ import {
 } from "./draft.ts";
 import { isoOf, NO_TIME_NOTE, readTime } from "./time.ts";
 
-/** The last alternative is a character that only brackets cited text, or the rest of an annotation that was cut off. */
+/**
+ * Matches ChatGPT's annotations. The last alternative matches a lone marker, which brackets cited text or remains from
+ * a truncated annotation.
+ */
 const ANNOTATION = /( ?)(\ue200[^\ue200\ue201]*(?:\ue201|$)|【\d+(?::\d+)?†[^【】]{0,200}】|[\ue200-\ue206])/g;
 
 /**

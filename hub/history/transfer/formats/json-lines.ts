@@ -109,7 +109,7 @@ export class JsonLinesReader {
   /** If it is set, the messages of everyone else are skipped. */
   readonly #person: string | undefined;
   #first: string | undefined;
-  /** Lines without `content` have ids of their own, because version 0.2.0 neither read nor counted them. */
+  /** Lines without `content` have a separate id counter, because version 0.2.0 neither read nor counted them. */
   readonly #bareIdOf: Digest;
   #firstBare: string | undefined;
 

@@ -15,7 +15,10 @@ import {
 
 // Reads the dates of other calendars, and dates with words in them.
 
-/** Since WhatsApp began in 2009, no two calendars have had a year in common. `offset` leads to the Gregorian year. */
+/**
+ * The calendars, recognized by year. Their ranges since WhatsApp began in 2009 do not overlap. Adding `offset` gives
+ * the approximate Gregorian year.
+ */
 const CALENDARS = [
   { name: "roc", from: 100, to: 189, offset: 1911 },
   { name: "persian", from: 1387, to: 1429, offset: 621 },
@@ -60,7 +63,9 @@ export function mayPrecede(stamp: Stamp, other: Stamp): boolean {
 
 let rarePeriods: Map<string, number[]> | undefined;
 
-/** The time follows the phone's language, which may be one that WhatsApp is not translated into. */
+/**
+ * Looks up a day period in any language, because a phone's language may be one that WhatsApp is not translated into.
+ */
 const hoursInAnyLanguage: HoursOf = (word) => {
   const usual = usualHours(word);
   if (usual.length > 0) return usual;

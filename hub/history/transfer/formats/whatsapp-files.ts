@@ -28,7 +28,7 @@ function* candidates(line: string): Generator<string> {
   for (const { index } of line.matchAll(/[>)）\]]/g)) yield line.slice(index + 1);
 }
 
-/** @param hasFile - says whether the export contains a file */
+/** Finds the attachments in a message's text. `hasFile` returns whether the export contains a file. */
 export function mediaOf(text: string, hasFile: (name: string) => boolean): Media {
   if (!/[<(（[\u200e]|\.\w|-WA/.test(text)) return { isMedia: false, names: [], caption: text };
   const plain = text.replace(/[\u200e\u200f\u202a-\u202e\u2066-\u2069]/g, "");

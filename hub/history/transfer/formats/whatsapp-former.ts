@@ -61,11 +61,11 @@ const OMITTED = /^(?:\u200e|<[^<>\n]{1,40}>\s*?(?:\n|$))/;
 export const wasMedia = ({ sender, text }: FormerBlock): boolean =>
   sender !== undefined && (OMITTED.test(text) || ATTACHED.test(text));
 
-/** Whether a block could name its chat. */
+/** Returns whether a participant wrote a block, which makes it eligible to identify the chat. */
 export const wasWritten = ({ sender, text }: FormerBlock): boolean =>
   sender !== undefined && !text.startsWith("\u200e");
 
-/** Returns the same lines as a block of today's reader. */
+/** Converts a block of the 0.2.0 reader to a `Block` with the same lines. */
 export function renewed({ where, firstLine, stamp, text }: FormerBlock): Block {
   const header = stamp && readHeader(firstLine);
   const more = text.includes("\n") ? text.slice(text.indexOf("\n")) : "";

@@ -18,14 +18,19 @@ export interface Block {
   readonly header?: Header | undefined;
   /** Everything after the header. */
   body: string;
-  /** The first line in it that has the header of a message from elsewhere. */
+  /** The location of the first line in the body that has the header of a pasted message. */
   pasted?: string;
 }
 
 const DELIMITED = /^\p{Cf}*(?:\[(?<ios>[^\]]{8,70})\]:? ?|(?<other>[\p{L}\p{Nd}].{7,70}?)(?<end>\s[-–—]\s|: ))/u;
 const SPACED = /^\p{Cf}*(\d.{4,30}?\s\D{0,12}?\d\d?[:.]\d\d(?:[:.]\d\d)?(?:\s?[ap]\.?\s?m\.?)?)\s(?![-–—]\s)/iu;
 
-/** @param usual - the header of the chat's first message. Forms that people also type count only if it has them. */
+/**
+ * Parses the header at the start of a line.
+ *
+ * @param usual - the header of the chat's first message. Formats that people also type are accepted only if it uses
+ *   them.
+ */
 export function readHeader(line: string, usual?: Header): Header | undefined {
   const isMarked = line.startsWith("\u200e");
   const spaced = (): Header | undefined => {
@@ -76,7 +81,7 @@ export class BlockReader {
   #block: Block | undefined;
   #usual: Header | undefined;
 
-  /** @param hasReturns - whether the file has CRLF. iPhones end a message with it, and the lines within one with LF. */
+  /** `hasReturns` is whether the file has CRLF. iPhones end a message with CRLF, and the lines within it with LF. */
   constructor(hasReturns: boolean) {
     this.#hasReturns = hasReturns;
   }
@@ -106,7 +111,7 @@ export class BlockReader {
     const isAlike = [host, this.#usual ?? host].some((each) => styleOf(each) === styleOf(header));
     // People also type dates. In another style than the chat's, only a usual header with a sender begins a message.
     if (!isAlike && (splitBody(body).sender === undefined || stamp.timeFirst || end === ":")) return false;
-    // WhatsApp copies messages with brackets, and mostly without seconds. Nobody can paste one from the future.
+    // A pasted message has brackets and usually no seconds, and it cannot be newer than the message that contains it.
     const isCopied = end === "]" && host.end !== "]" && (!stamp.hasSeconds || mayPrecede(stamp, host.stamp));
     const isWithin = this.#hasReturns && after === "\n";
     const isOdd = isWithin || (end === "]" && host.stamp.hasSeconds && !stamp.hasSeconds);

@@ -3,12 +3,12 @@ import { isoOf, type Zone } from "./time.ts";
 import { type Media, mediaOf } from "./whatsapp-files.ts";
 import { type Block, splitBody } from "./whatsapp-lines.ts";
 
-/** What a block says. */
+/** The parsed content of a block. */
 export interface Entry extends Media {
   readonly sender: string | undefined;
   readonly text: string;
   readonly isNotice: boolean;
-  /** The whole text of a notice that only looks like a message. Its id stays that of the message, as in the releases. */
+  /** The whole text of a notice that looks like a message. It keeps the id of a message, as in earlier releases. */
   readonly notice?: string;
 }
 
@@ -26,7 +26,7 @@ export function entryOf(
   const media = mediaOf(text, hasFile);
   if (header?.end === "-" && sender.split(" ").length >= SENTENCE_WORDS && COMMUNITY.test(sender))
     return { sender, text, isNotice: false, notice: body, ...media };
-  // An iPhone writes notices under a name, after U+200E. So it does with media, places and polls, which people send.
+  // iPhones write notices with a sender and U+200E. They mark media, places and polls the same way, so exclude those.
   const isSent = header?.isMarked === true || media.names.length > 0 || /:\/\/|\n.|<.*>/.test(text);
   return { sender, text, isNotice: header?.end !== "-" && text.startsWith("\u200e") && !isSent, ...media };
 }
