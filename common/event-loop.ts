@@ -3,7 +3,7 @@ import { setImmediate as nextIteration } from "node:timers/promises";
 let polled: Promise<void> | undefined;
 
 /**
- * Resolves when the event loop has read all sockets that are ready. The callers share one promise, so they take each of
- * their next steps together, while the processor has the code of that step in its caches.
+ * Resolves after the event loop has read all ready sockets. Callers share one promise, so they run each following step
+ * back to back, while its code is still in the CPU cache.
  */
 export const afterPolling = (): Promise<void> => (polled ??= nextIteration().then(() => (polled = undefined)));

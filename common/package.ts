@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** The build of the library defines this, so that it also loads from an application's bundle, far from its package. */
+/** The version, inlined by the library build, so that the library also loads from a bundle that lacks its package. */
 declare const BUILT_VERSION: string | undefined;
 
 let root: string | undefined;

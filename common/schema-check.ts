@@ -49,7 +49,7 @@ function visit(schema: Parts, value: unknown, known: Named): Mismatch | undefine
   return undefined;
 }
 
-/** Only the first error is reported, and describing each of thousands of unknown fields would take seconds. */
+/** Drops all unknown fields but one. Only the first error is reported, and describing thousands would take seconds. */
 function withOneUnknownField(schema: Parts, value: unknown): unknown {
   if (schema.additionalProperties !== false || typeof value !== "object" || value === null || Array.isArray(value))
     return value;

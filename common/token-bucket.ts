@@ -33,7 +33,7 @@ export class TokenBucket {
   }
 
   /**
-   * Waits for a token, in the order of the calls. It stays spent if the caller cancels, as in golang.org/x/time/rate.
+   * Waits for a token, in call order. If the caller cancels, the token stays spent, as in golang.org/x/time/rate.
    *
    * @throws AbortError when the signal aborts during the wait
    */

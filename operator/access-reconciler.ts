@@ -85,8 +85,8 @@ const SERVICE_ACCOUNT_TAKEN = outcome(
 
 /**
  * Reconciles all ConcordTenants and ConcordUsers of one cluster together. Every reconcile removes the tenants and users
- * whose objects are gone, so neither kind needs a finalizer, and any that a restore brings back are removed again.
- * Only a cluster that has just taken back its data gives their objects time to return.
+ * whose objects are gone, so neither kind needs a finalizer, and any that a restore brings back are removed again. The
+ * exception is a cluster that has just adopted earlier data, where removal waits for the objects to be restored.
  */
 export class AccessReconciler {
   readonly #parts: AccessReconcilerParts;

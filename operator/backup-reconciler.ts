@@ -97,7 +97,7 @@ export class BackupReconciler {
     return requeueOnConflict(async () => {
       const written = await this.#writeStatus(BACKUP_KIND, object, plan.status, signal);
       this.#record(object, plan.events);
-      // The record names the file before a Job can write it.
+      // Write the record first, so that it names the file before a Job can create that file.
       const recorded = backup.deleting ? written : await writeRecord(client, written, signal);
       if (plan.action !== undefined) await this.#act(recorded, plan.action, signal);
       return { requeueAfterMs: plan.requeueAfterMs };

@@ -11,7 +11,7 @@ const READ_BYTES = { first: 1 << 14, most: 1 << 20 } as const;
 const ABANDONED_MS = 60_000;
 /** File systems round modification times down by up to this much. */
 const TIMESTAMP_GRAIN_MS = 2_000;
-/** A folder remembers this many directories whose names it has made durable. */
+/** The maximum number of directories that a folder remembers as already synced. */
 const DURABLE_DIRECTORIES_MAX = 10_000;
 /** Matches `.NAME.RANDOM.partial`. The names of 0.2.0 lack the first dot, and those of 0.1.0 also the random part. */
 const PARTIAL = /(?<=^|\/)\.?([^/]+?)(?:\.[0-9a-f]{8})?\.partial$/;
@@ -161,8 +161,8 @@ async function readEnd(path: string, bytes: number): Promise<Uint8Array> {
 }
 
 /**
- * Creates a directory and syncs its parents, without which it would not survive a power cut. One that exists needs that
- * too, because a concurrent write or a killed process may have just created it.
+ * Creates a directory and syncs its parents, so that it survives a power cut. An existing directory is synced too,
+ * because a concurrent write or a killed process may have just created it.
  *
  * @param top - existing directories above this one count as durable
  * @param durable - the directories that earlier calls have made durable
@@ -175,7 +175,7 @@ export async function makeDirectory(path: string, top: string = path, durable = 
     const isNew = each.length >= (first?.length ?? Infinity);
     if (!isNew && durable.has(each)) continue;
     await syncDirectory(dirname(each)).catch((error: unknown) => {
-      // The parent of a directory that an administrator has provided may be closed to this user.
+      // This user may lack permission to open the parent of a directory that an administrator created.
       if (isNew || each !== resolve(top)) throw error;
     });
     durable.add(each);
@@ -207,13 +207,13 @@ interface OpenFile extends AsyncDisposable {
   readonly descriptor: number;
 }
 
-/** Unlike a descriptor, a `FileHandle` raises an error when it is collected, as it is after an abandoned download. */
+/** Opens a plain descriptor. A `FileHandle` would raise an error when garbage-collected after an abandoned download. */
 async function openToRead(path: string): Promise<OpenFile> {
   const descriptor = await openDescriptor(path, "r");
   return { descriptor, [Symbol.asyncDispose]: () => close(descriptor) };
 }
 
-/** Reads until the buffer is full or the file ends, and returns the number of bytes. A pipe has no positions. */
+/** Reads until the buffer is full or the file ends, and returns the byte count. Omit `position` for a pipe. */
 async function fill({ descriptor }: OpenFile, buffer: Buffer, position?: number): Promise<number> {
   let length = 0;
   while (length < buffer.length) {

@@ -53,13 +53,13 @@ export interface Folder {
   /** @param name - a relative name, as returned by `list` */
   location(name: string): BackupLocation;
   /**
-   * Discards the unfinished writes whose names start with this text. Only a bucket has it, because `list` shows the
-   * partial files of a directory.
+   * Discards the unfinished writes whose names start with this text. Only buckets implement this, because in a
+   * directory, `list` shows the partial files.
    */
   abortWrites?(start: string): Promise<void>;
   /**
-   * Makes the present names in a subfolder survive a power cut. Removals need it, and so do files that a killed process
-   * has written. Only a directory has it, because each change to a bucket is durable at once.
+   * Syncs a subfolder's entries, so that they survive a power cut. This is needed after removals, and for files that a
+   * killed process wrote. Only directories implement this, because changes to a bucket are durable at once.
    */
   sync?(below: string): Promise<void>;
 }

@@ -1,5 +1,5 @@
 const DAY_MS = 86_400_000;
-/** Callers alternate between a few days, such as today and that of an expiry. */
+/** The size of the date cache. Callers alternate between a few days, such as today and an expiry date. */
 const DATES_MAX = 16;
 const DATES = new Map<number, string>();
 const PAIRS = Array.from({ length: 100 }, (_, number) => String(number).padStart(2, "0"));

@@ -23,7 +23,7 @@ export const toAscii = (given: string): string =>
         .replace(/\p{Nd}/gu, asciiDigit)
         .trim();
 
-/** In "+44 (0)20 …", the writer marks the zero as the one that is left out after a country code. */
+/** Removes separators, and the "(0)" in "+44 (0)20 …", which is not dialed after a country code. */
 export const withoutSeparators = (typed: string): string =>
   /^\+?\d*$/.test(typed) ? typed : typed.replace(/(?<=\d[\s\p{Pd}).]{0,3})\(\s?0\s?\)/u, "").replace(SEPARATORS, "");
 
@@ -32,14 +32,14 @@ export function digitsOf(typed: string): string | undefined {
   return /^[+(\d]/.test(typed) ? /^(?:\+|00)?([1-9]\d{6,14})$/.exec(withoutSeparators(typed))?.[1] : undefined;
 }
 
-/** The mobile numbers of Mexico, Argentina and Brazil are written with or without one digit. */
+/** Mobile numbers in Mexico, Argentina and Brazil have an optional digit. Each entry is a pattern and that digit. */
 const OPTIONAL_DIGITS = [
   [/^(52)(1?)(\d{10})$/, "1"],
   [/^(54)(9?)(\d{10})$/, "9"],
   [/^(55\d\d)(9?)([6-9]\d{7})$/, "9"],
 ] as const;
 
-/** Returns the other form of a number that has two. */
+/** Adds or removes a number's optional digit. Returns undefined if the number has no such variant. */
 export function otherFormOf(digits: string): string | undefined {
   for (const [pattern, digit] of OPTIONAL_DIGITS) {
     const [, start, optional, end] = pattern.exec(digits) ?? [];
@@ -61,8 +61,8 @@ export function otherFormsOf(digits: string): string[] {
 }
 
 /**
- * Returns whether two international numbers can be forms of one. Countries add digits after their code or an area code,
- * but a number that ends with the whole other one has got a second country code.
+ * Returns whether two international numbers may be variants of the same number. Some countries insert digits after the
+ * country or area code. If `other` ends with all of `one`, it has a second country code instead, and does not match.
  */
 export const mayBeSameNumber = (one: string, other: string): boolean =>
   one === other ||

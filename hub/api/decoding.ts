@@ -8,9 +8,12 @@ import { MEMORY_BYTES } from "../load/memory.ts";
 
 /** A decoder lets other work run after this many tokens. */
 export const STEP_TOKENS = 2048;
-/** This is about twice what fits into a message. Every pass over a larger object would be one long step. */
+/** The most fields in one object, about twice what fits in a message. A larger object would block the event loop. */
 export const FIELDS_MAX = 65_536;
-/** Two bytes of a request can become 60 in memory, in several copies. From 1.5 GiB, no request reaches the limit. */
+/**
+ * The memory budget per object, list or field, since 2 bytes of a request can become 60 in memory, in several copies.
+ * With 1.5 GiB of memory or more, no request can reach the resulting limit.
+ */
 export const MEMORY_PER_PART_BYTES = 768;
 const PARTS_MAX = Math.floor(MEMORY_BYTES / MEMORY_PER_PART_BYTES);
 

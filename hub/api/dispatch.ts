@@ -23,7 +23,7 @@ import { SMALL_BYTES, type Usage } from "./shares.ts";
 
 /** The headers that writes reject. A write that ignored one would change more than its sender intended. */
 const CONDITIONS = ["If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range"];
-/** The operations that need space. Deletions and settings may use what is kept for the hub. */
+/** The operations that need storage space. Deletions and settings are exempt, and may use the hub's reserve. */
 const STORING = ["append", "update", "send", "reply", "upload"];
 
 /** Runs one route: checks the caller, then reads the input, calls the handler and sends its result. */
@@ -63,14 +63,14 @@ export async function handle(route: ProtectedRoute, call: Call, usage: Usage): P
   const { space } = usage.shares;
   if (usage.bodyBytes > SMALL_BYTES) {
     await stepSlice(usage.caller);
-    // Copying a small body costs less than marking it.
+    // Only large bodies are marked, because copying a small one is cheaper.
     markDecoded(call.body);
   }
-  // The token may have ended while the request was waiting.
+  // The token is checked again after a wait, because it may have expired or been revoked.
   const waiting = usage.occupy(route.id, call.exchange);
   if (waiting !== undefined) await waiting.then(() => call.access.recheck(call.admission));
   if (!STORING.includes(route.id)) return route.handle(call);
-  // The history charges what it writes. This check rejects a batch as a whole, and before it creates any person.
+  // The history accounts for the space that it writes. This early check rejects a whole batch before creating people.
   space.check(usage.caller, route.id === "upload" ? 0 : usage.bodyBytes, messagesIn(call.body).length || 1);
   return space.watch(() => Promise.resolve(route.handle(call)));
 }

@@ -22,7 +22,7 @@ const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;\s*charset="?utf-?8"?\s*)?
 export const FULL_BODY_MS = 120_000;
 /** How long unread input is discarded. Closing at once would reset the connection, and could lose the response. */
 const DISCARD_MS = 10_000;
-/** A body that trickles in takes memory for each piece. This counts beyond the pieces that an ordinary one has. */
+/** Each chunk of a body costs memory. Chunks beyond the `ordinary` number count as `overheadBytes` extra each. */
 const CHUNKS = { ordinary: 4096, overheadBytes: 256 } as const;
 
 /** A server's requests always have a method and a URL. */
@@ -178,7 +178,10 @@ export class Exchange {
     this.send(JSON.stringify(problem), "application/problem+json");
   }
 
-  /** A client that is still sending learns the reason. Any other request may already have had an effect. */
+  /**
+   * Ends an evicted request. A client that is still sending gets the error. Any other client is disconnected, because
+   * its request may already have had an effect.
+   */
   #interrupt(reason: ConcordError): void {
     if (this.request.complete || this.response.headersSent) {
       this.#disconnect();

@@ -176,7 +176,7 @@ class Follower {
 
   async #sendNext(): Promise<boolean> {
     const next = await this.#events.next();
-    // The events of one person have had their time slice. Each follower has its own copy, which must not wait in memory.
+    // A single person's events have already waited for a time slice. Waiting again would hold each follower's copy.
     if (this.#admission.person === undefined) await stepSlice(this.#usage.caller);
     if (next.done === true || !this.#mayGoOn()) return false;
     const json = JSON.stringify(next.value);
@@ -197,7 +197,7 @@ class Follower {
   }
 }
 
-/** Frees the message of an event that was sent, which its paused generator would keep until the next one. */
+/** Frees the message of a sent event. The paused generator would otherwise retain it until the next event. */
 export function dropData(event: HistoryEvent): void {
   Reflect.set(event, "data", undefined);
 }

@@ -8,7 +8,7 @@ import type { Steps } from "../load/time-slices.ts";
 /** A position at which a value inside a list or an object has just ended. */
 export interface Cut {
   readonly at: number;
-  /** The current field of each object that is open there, from the outside in. A list has none. */
+  /** The current field name of each open object at that position, outermost first. It is undefined for a list. */
   readonly path: readonly (string | undefined)[];
 }
 
@@ -28,7 +28,7 @@ export function* parseInPieces(text: string, cuts: readonly Cut[]): Steps<unknow
   let whole: unknown;
   for (const to of [...cuts, { at: text.length, path: [] }]) {
     const opening = from.path.map((name) => (name === undefined ? "[" : `{${JSON.stringify(name)}:`)).join("");
-    // The value that ended at the cut is replaced by one that no following character can extend.
+    // `null` stands in for the value that ended at the cut, because no following character can extend it.
     const before = from.at === 0 ? "" : `${opening}null`;
     const closing = to.path.map((name) => (name === undefined ? "]" : "}")).reverse();
     const piece = parse(before + text.slice(from.at, to.at) + closing.join(""), from.at - before.length);

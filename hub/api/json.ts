@@ -37,7 +37,7 @@ export function* readJson(body: Uint8Array): Steps<unknown> {
   return value;
 }
 
-/** Checks all but the syntax without building values, and finds their depth and where the text can be divided. */
+/** Checks everything except the syntax, without building values. Returns the depth and the possible split points. */
 function* scan(text: string): Steps<{ readonly levels: number; readonly cuts: readonly Cut[] }> {
   /** The names in each object that is open. A list has none. */
   const open: (Set<string> | undefined)[] = [];
@@ -131,7 +131,7 @@ export function* splitRows(text: string): Steps<{ columns: unknown; rows: string
   }
 }
 
-/** Serializes a response. The items of a page or batch are steps, and one that is a string is JSON already. */
+/** Serializes a response, with one step for each item of a page or batch. String items are already JSON. */
 export function* writeJson(result: unknown): Steps<string> {
   const fields = result as Readonly<Record<string, unknown>>;
   const name = ["items", "messages"].find((each) => Array.isArray(fields[each]));

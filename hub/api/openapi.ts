@@ -162,7 +162,7 @@ function operationOf(route: Route): object {
 
 const contentOf = (schemas: Readonly<Record<string, TSchema>>): object => mapValues(schemas, (schema) => ({ schema }));
 
-/** The name of each schema by its JSON. TypeBox copies a schema to make it optional, so its identity is no key. */
+/** Schema names, keyed by the schema's JSON. Object identity would not work, since TypeBox copies optional schemas. */
 const NAMES = new Map(NAMED_SCHEMAS.map(([name, schema]) => [JSON.stringify(schema), name]));
 
 /** Moves each named schema to `schemas` and leaves a reference, so that generated clients get one type for it. */

@@ -1,7 +1,7 @@
 import { decodeName } from "./parameters.ts";
 import type { Route } from "./route.ts";
 
-/** The routes of one path, and the names that a request has put into it. */
+/** The routes of one path, and the path parameters of the request. */
 export interface Match {
   readonly routes: readonly Route[];
   readonly names: Readonly<Record<string, string>>;
@@ -20,7 +20,7 @@ export class Paths {
   readonly #fixed = new Map<string, Match>();
   readonly #patterns: { readonly pattern: RegExp; readonly routes: readonly Route[] }[] = [];
 
-  /** @param all - a path without names wins, and otherwise the first one that matches */
+  /** @param all - a path without parameters takes precedence, and otherwise the first match does */
   constructor(all: readonly Route[]) {
     for (const [path, routes] of Map.groupBy(all, (route) => route.path)) {
       const source = path.replaceAll(".", "\\.").replace(/\{(\w+)\}/g, "(?<$1>[^/]+)");

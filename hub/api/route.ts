@@ -114,7 +114,7 @@ const PERSON_HEADERS = {
   "Concord-Person": "The person's percent-encoded name, if the request has another address or spelling.",
   "Concord-Others": "Other people who have the same address, as a percent-encoded JSON list.",
 };
-/** Keeps the header small enough for proxies. */
+/** These limits keep the header small enough for proxies. */
 const OTHERS_MAX = 5;
 const NAMES_CHARACTERS = 4000;
 
@@ -126,10 +126,10 @@ export function setNames(exchange: CommonExchange, header: string, names: readon
 }
 
 /**
- * Names the histories that a request has not reached.
+ * Sets `Concord-Others` and a warning if there are related histories that the request did not cover.
  *
- * @param linked - the linked ones among them
- * @param covered - the linked histories that it has reached
+ * @param linked - the linked histories that it did not cover
+ * @param covered - the linked histories that it covered
  */
 export function reportOthers(
   { exchange, admission }: Pick<Call, "exchange" | "admission">,

@@ -262,7 +262,7 @@ export const ROUTES: readonly Route[] = [
         const found = (await engine.keyOf(engine.pseudonymOf(names.person))) !== undefined;
         const linked = scope.covered.map(({ name }) => name);
         reportScope(exchange, admission, { found, linked, others: scope.others });
-        // A download that breaks off may have revealed any of them.
+        // Audit the linked histories first, because even an interrupted download may reveal any of them.
         const target = { linkedTo: access.audit.pseudonym(names.person) };
         for (const person of linked) access.audit.record({ ...admission, person }, { target });
         await exchange.download(engine.exportWith(names.person, scope, query), {

@@ -36,9 +36,9 @@ export const STALLED_MS = 120_000;
 export const KEEP_ALIVE_MS = 75_000;
 export const HEADERS_MS = 60_000;
 const CLIENT_LEFT = 499;
-/** With this much for each, a connection pauses at 64 pipelined requests. */
+/** The pending output that each pipelined request counts as. A connection therefore pauses at 64 such requests. */
 const PIPELINED_BYTES = 1024;
-/** One read holds fewer requests than this, so only several deep pipelines together can reach it. */
+/** The limit for `excessRequests`. One socket read holds fewer requests, so a single pipeline cannot reach it. */
 const EXCESS_REQUESTS_MAX = 2200;
 /** The requests that were parsed on paused connections in this iteration of the event loop. */
 let excessRequests = 0;
@@ -188,12 +188,12 @@ async function openGrpc(options: ApiOptions, { services, overload, shares }: Rou
 const hasResponse = (socket: Socket): boolean => "_httpMessage" in socket && socket._httpMessage !== null;
 
 /**
- * Node.js stops reading a connection only while its responses wait to be sent. This counts a pipelined request as such
- * output, or a client could start any number of them.
+ * Applies backpressure to pipelined requests. Node.js stops reading a connection only while output is pending, so each
+ * request is counted as pending output. Otherwise a client could start any number of them.
  */
 function slowPipeline(response: ServerResponse): void {
   const { socket } = response.req;
-  // Node.js parses the bytes that it has read even after the pause. A client must repeat a closed pipeline's requests.
+  // Node.js parses buffered bytes even after the pause. Closing is safe, since clients must retry pipelined requests.
   if (socket.isPaused()) {
     if (excessRequests === 0) setImmediate(() => (excessRequests = 0));
     if (++excessRequests > EXCESS_REQUESTS_MAX) socket.destroy();
@@ -249,7 +249,7 @@ class Router {
     let failure: unknown;
     try {
       if (response.socket === null && !exchange.usage.multiplex()) request.socket.destroy();
-      // The caller is not known yet. Requests with one token share a lane, and so do those without one.
+      // The caller is not known yet, so requests are scheduled by token. Those without a token share one lane.
       exchange.usage.size = isShort(request) ? "short" : "any";
       await callerSlice(request.headers.authorization ?? "", exchange.usage.size === "short" ? "gathered" : "any");
       if (request.method === "GET" && request.socket.destroyed) throw cancelled();
@@ -283,7 +283,7 @@ class Router {
   }
 }
 
-/** A request that adds messages with a small body takes a short step, whatever the history holds. */
+/** Returns whether a request adds messages with a small body, which is fast regardless of the history's size. */
 const isShort = ({ method, url, headers }: Request): boolean =>
   method === "POST" && sizeOf(Number(headers["content-length"])) === "short" && ADDING_URL.test(url);
 

@@ -10,7 +10,7 @@ import { isPerson } from "./access/caller.ts";
 import { CONNECTION_BYTES, Connections } from "../load/connections.ts";
 import { Space } from "../load/space.ts";
 
-// What each caller may use of the hub's memory and slots, over HTTP and gRPC together: see adr/0020.
+// Limits each caller's share of the hub's memory and slots, across HTTP and gRPC. See adr/0020.
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -22,13 +22,13 @@ export const UNREAD_BYTES = 256 * MIB;
 /** How long a request waits for its caller to read earlier responses. */
 export const UNREAD_WAIT_MS = 5000;
 const UNREAD_CHECK_MS = 50;
-/** The parts of the memory for one caller's running requests, and for all transfers. */
+/** The hub's memory is divided by these to get the budgets for one caller's running requests and for all transfers. */
 export const MEMORY_DIVISORS = { running: 128, transfers: 8 } as const;
-/** What a page counts for before its size is known. */
+/** The assumed size of a page, before its real size is known. */
 const PAGE_BYTES = 512 * KIB;
-/** Any request can load a file or parse a large message, so a person's further requests wait for these. */
+/** The most concurrent requests for a person's token, because any request can load a file or parse a large message. */
 export const PERSON_REQUESTS = 4;
-/** The least that a running operation counts for. An append can create a person, who then has a lane of their own. */
+/** The minimum memory charged for a running operation. An append can create a person, who then gets their own lane. */
 export const RUNNING_BYTES: Readonly<Record<string, number>> = {
   list: PAGE_BYTES,
   context: PAGE_BYTES,
@@ -46,7 +46,9 @@ export const TRANSFER_BYTES: Readonly<Record<string, number>> = {
   export: 16 * MIB,
 };
 
-/** A connection whose body is not being read counts as stalled, so an upload cannot wait for as long as an export. */
+/**
+ * How long an upload waits for memory. Exports can wait longer, but a connection with an unread body counts as stalled.
+ */
 export const UPLOAD_WAIT_MS = 50_000;
 export const DOWNLOAD_BYTES_MAX = 2 * MIB;
 
@@ -68,7 +70,7 @@ export class Shares {
   }
 }
 
-/** What one request holds. Its transport calls `handled` when the handler has returned, and `close` at the end. */
+/** The resources of one request. The transport calls `handled` when the handler returns, and `close` at the end. */
 export class Usage {
   readonly shares: Shares;
   caller = ANONYMOUS;
@@ -84,7 +86,7 @@ export class Usage {
   #runningBytes = 0;
   #isClosed = false;
 
-  /** @param interrupt - ends the request, because another caller needs what it holds */
+  /** @param interrupt - ends the request when another caller needs its resources */
   constructor(shares: Shares, interrupt: (reason: ConcordError) => void) {
     this.shares = shares;
     this.#interrupt = interrupt;
@@ -96,7 +98,7 @@ export class Usage {
     return pool.take(this.#holdIn(pool), CONNECTION_BYTES.call);
   }
 
-  /** Names the caller, to whom the request's place on its connection passes. */
+  /** Sets the caller, and moves the request's connection memory to that caller's share. */
   identify(caller: string, callBytes: number = CONNECTION_BYTES.call): void {
     const { pool } = this.shares.connections;
     const hold = this.#holds.get(pool);
@@ -119,7 +121,7 @@ export class Usage {
   /** Resolves when the request may be decoded and handled. */
   async start(operation: string, hasWholeTurns = false): Promise<void> {
     const { running, unread } = this.shares;
-    // An export waits for memory of its own instead.
+    // Exports are exempt, because they wait for transfer memory instead.
     const isBehind = (): boolean => operation !== "export" && unread.heldBy(this.caller) >= unread.capacity;
     const bytes = Math.max(
       (RUNNING_BYTES[operation] ?? 0) * (hasWholeTurns ? 4 : 1),
@@ -164,7 +166,7 @@ export class Usage {
     const bytes = "bytes" in file ? Math.min(DOWNLOAD_BYTES_MAX, 4 * Number(file.bytes)) : 0;
     if (this.#eviction !== undefined) throw this.#eviction;
     if (bytes <= hold.amount || transfers.take(hold, bytes)) return;
-    // Downloads that kept their holds could all wait for each other.
+    // Release the memory before waiting for more, or downloads could deadlock.
     transfers.release(hold);
     await transfers.wait(hold, bytes, signal);
   }
@@ -192,7 +194,7 @@ export class Usage {
     this.buffer(bytes);
   }
 
-  /** Passes the holds to a stream that outlives its request. */
+  /** Transfers the reserved resources to a stream that outlives its request. */
   handOver(interrupt: (reason: ConcordError) => void): void {
     this.#interrupt = interrupt;
   }

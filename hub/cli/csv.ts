@@ -4,7 +4,7 @@ import type { StreamingIo } from "../../node/cli/program.ts";
 import type { SqlResult } from "../history/model/schema.ts";
 import { escapeControls, formatResult, warnOfMissing } from "./format.ts";
 
-// Writes the result of a query as CSV whose texts a spreadsheet neither runs nor converts.
+// Writes a query result as CSV, escaped so that spreadsheets do not evaluate or convert its text.
 
 export interface ResultFlags {
   readonly output: "text" | "json" | "csv";
@@ -18,7 +18,9 @@ const FORMULA = /^[\s\p{Cf}]*[-+=@－＋＝＠]/u;
 /** The words that can be part of a number, a date or a time. */
 const NUMERIC_WORDS =
   /(?<!\p{L})(?:[et]|[ap]m|(?:jan|feb|mar|apr|may|ju[nl]|aug|sep|oct|nov|dec)[a-z]{0,6})(?!\p{L})/giu;
-/** A spreadsheet that expects another delimiter ignores the quotation marks, and begins a cell at these places. */
+/**
+ * Matches formulas inside a cell. A spreadsheet that expects another delimiter ignores quotes, and splits cells here.
+ */
 const INNER_FORMULA = /(?==|[-+@][^\n;,]{0,200}\w[(|])(?<=[;,\t\n][ "]*)/g;
 
 /** Returns whether a spreadsheet would take a text for a formula, a number, a date or a truth value. */
@@ -62,7 +64,7 @@ export async function printResult(
   if (output !== "csv") print(io, output, result, () => formatResult(result));
   else
     for (const chunk of csvOf(result, delimiter)) {
-      // The carriage returns of a string would be escaped.
+      // Write bytes, because `stdout` would escape the carriage returns in a string.
       io.stdout(Buffer.from(chunk));
       await io.drained();
     }

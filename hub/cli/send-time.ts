@@ -3,7 +3,7 @@ import { promptYesNo } from "../../node/cli/confirm.ts";
 import type { StreamingIo } from "../../node/cli/program.ts";
 import { oneLine } from "./format.ts";
 
-/** A script that passes the present time means now. */
+/** A time up to this far in the past counts as now, since a script may pass the current time. */
 const PRESENT_MS = 60_000;
 
 /** Warns of a time in the past, and asks whether to send now. A script is never asked. */

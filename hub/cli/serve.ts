@@ -225,7 +225,7 @@ function tuneCollector(): Disposable {
     if (isScarce === wasScarce) return;
     wasScarce = isScarce;
     setFlagsFromString(isScarce ? "--optimize-for-size" : "--no-optimize-for-size");
-    // With 0, V8 chooses the growth. A small hub cannot afford more.
+    // 0 lets V8 choose the growth, because a hub with little memory cannot afford the larger setting.
     setFlagsFromString(`--heap-growing-percent=${isScarce || MEMORY_BYTES < 2 ** 30 ? 0 : HEAP_GROWTH_PERCENT}`);
   }, HEAP_CHECK_MS).unref();
 }

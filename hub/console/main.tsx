@@ -33,7 +33,7 @@ import { hasValidToken, SignInForm, signOut } from "./sign-in.tsx";
 const PAGES = [
   { id: "sandbox", name: "Sandbox", icon: "chat", Content: Sandbox },
   { id: "conversations", name: "Conversations", icon: "changes", Content: Conversations },
-  // An address without a page has the id `overview`, and opens `Start`.
+  // This page cannot use the id `overview`, which is the id of a URL without a page and opens `Start`.
   { id: "activity", name: "Overview", icon: "overview", Content: Overview },
   { id: "campaigns", name: "Campaigns", icon: "send", Content: Campaigns },
   { id: "accounts", name: "Accounts", icon: "settings", Content: Accounts },
@@ -147,7 +147,7 @@ function Frame({ about }: { about: About }): VNode {
   );
 }
 
-// The effects of components wait for a timer, which a hidden tab may delay.
+// This effect is outside any component, because component effects wait for a timer, which a hidden tab may delay.
 effect(() => {
   const state = failure.value === undefined ? count.value : lostAt.value === undefined ? "Alerts stopped" : "Offline";
   document.title = `${state && `(${state}) `}${currentPage() === START ? "" : `${currentPage().name} · `}Concord hub`;

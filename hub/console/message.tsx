@@ -19,7 +19,7 @@ export interface MessageActions {
 
 const TONES: Partial<Record<Message["status"], "good" | "warn" | "bad">> = { read: "good", failed: "bad" };
 const URL_IN_TEXT = /(https?:\/\/[^\s<>"\\]*[^\s<>"\\.,;:!?)'])/;
-/** A bubble has its own presentation for these fields, and describes the others in words. */
+/** The fields that a bubble renders specially. All other fields are described in words. */
 const DRAWN = ["files", "location", "template", "reaction", "choice", "choices"] as const;
 
 function Words({ text, isNote = false }: { text: string; isNote?: boolean }): VNode {

@@ -25,7 +25,7 @@ const RANGES = [
   ["30", "30 days"],
 ] as const;
 
-/** A row without a day is the total of the range, and one without a name that of all names. */
+/** A row without a day is the total for the range. A row without a name is the total for all names. */
 interface Row {
   readonly figure: "messages" | "reply" | "failures";
   readonly name: string | null;
@@ -80,7 +80,7 @@ export function Overview(): VNode {
     // A time without a zone is in the browser's, which is the only choice besides UTC.
     const since = new Date(new Date(fromMs).toISOString().slice(0, zone.value === "UTC" ? undefined : -1));
     const request = { body: { sql: SQL, params: { zone: zone.value }, since }, signal, timeoutMs: LONG_TIMEOUT_MS };
-    // An error is returned, because `useLoad` would repeat a query that has timed out without end.
+    // Return the error instead of throwing it, because `useLoad` would retry a timed-out query forever.
     return call<Result>("POST", "v1/sql", request).then(
       ({ rows }) => ({ rows, fromMs, days: Number(days) }),
       failureOf,

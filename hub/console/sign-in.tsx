@@ -64,7 +64,7 @@ function rejection(error: ConcordError): string {
   return describeError(error.code === "CONCORD_OUTCOME_UNKNOWN" ? new ConcordError("CONCORD_UNREACHABLE") : error);
 }
 
-/** A user without a name pastes a token, so that a password manager sees one name and one password. */
+/** The sign-in form. A token goes in the password field with no name, so password managers see one pair of fields. */
 export function SignInForm(): VNode {
   const [name, setName] = useState("");
   const [secret, setSecret] = useState("");

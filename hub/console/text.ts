@@ -50,7 +50,7 @@ const PREFIXES: Partial<Record<Message["status"], string>> = {
   open: "Writing",
 };
 
-/** Returns what precedes the preview of a message. Only an answer that is whole and has not failed gets `You`. */
+/** Returns the prefix of a message's preview. `You` is used only for a complete reply that has not failed. */
 export const prefixOf = (last: Message): string => (isOutgoing(last) ? `${PREFIXES[last.status] ?? "You"}: ` : "");
 
 const HANDOVERS = {

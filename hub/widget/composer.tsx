@@ -8,7 +8,7 @@ const CHARACTERS_MAX = 4000;
 const FILES_MAX = 10;
 const FILE_MB_MAX = Number(setting("max-file-mb") ?? 20);
 
-/** Safari ends a composition before it reports the key that has ended it, which then has the code 229. */
+/** Safari ends an IME composition before it reports the confirming key, which then has the key code 229. */
 // oxlint-disable-next-line typescript/no-deprecated -- Nothing else identifies that key.
 export const isComposing = (event: KeyboardEvent): boolean => event.isComposing || event.keyCode === 229;
 

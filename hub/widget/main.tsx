@@ -30,7 +30,7 @@ function mount(): void {
   root.style.cssText = accentColours();
   // In the top layer, no transform or stacking order of the page can move or cover the widget.
   if ("popover" in HTMLElement.prototype) root.showPopover();
-  // The page's shortcuts cannot tell that the visitor is typing in a shadow tree.
+  // Keep key events from the page, whose shortcuts cannot detect that the visitor is typing in a shadow tree.
   for (const type of ["keydown", "keypress", "keyup"]) root.addEventListener(type, (event) => event.stopPropagation());
   // A phone's keyboard covers the page instead of making it smaller.
   for (const type of ["resize", "scroll"])

@@ -3,7 +3,7 @@ import { type ComponentChildren, h, type VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { addInlineRules } from "../connectors/text/inline-rules.ts";
 
-// A text becomes elements through the parser's tokens, so no string is ever read as HTML.
+// Renders Markdown by building elements from the parser's tokens, so that no string is ever parsed as HTML.
 
 // The rule for references would hide a line such as `[Note]: important`.
 const markdown = new MarkdownIt().disable("reference").use(addInlineRules);

@@ -7,7 +7,7 @@ import { chat, isOffline, isRejected, loadedAt, messages, notice, send, takeBack
 import { say } from "./settings.ts";
 
 const TIME = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
-/** A message shows its time after a pause as long as this. */
+/** A message shows its time if at least this long has passed since the previous one. */
 const PAUSE_MS = 15 * 60_000;
 
 export const reportFailure = (): void => void (notice.value = say("failed"));
@@ -39,7 +39,7 @@ function Choices({ message: { id: replyTo, choices = [] } }: { message: ChatMess
   return <div class="choices">{buttons}</div>;
 }
 
-/** The log is a live region. Only a finished answer that is new takes part in it, so that it is announced once. */
+/** Renders a message. Only new, finished answers join the log's live region, so screen readers announce each once. */
 export function Message({ message, before }: { message: ChatMessage; before: ChatMessage | undefined }): VNode {
   const { id, role, sender, status, text, format, files, location: place, time, problem } = message;
   const isOwn = role === "user";

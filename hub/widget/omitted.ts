@@ -1,4 +1,4 @@
-// The build puts this file in the place of modules that the widget would load but not use, which saves 30 KB.
+// The build substitutes these stubs for modules that the widget imports but does not use, which saves 30 KB.
 
 const NAMES = "amp lt gt quot apos nbsp euro pound copy reg trade ndash mdash hellip times deg".split(" ");
 const CHARACTERS = "&<>\"'\u00a0€£©®™–—…×°";

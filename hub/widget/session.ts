@@ -4,7 +4,7 @@ import { type Chat, type ChatMessage, type ChatSnapshot, connect } from "../clie
 import { randomKey } from "../history/client/remote.ts";
 import { HUB_URL, say, setting } from "./settings.ts";
 
-// The widget's state. It replaces a chat that has closed, and keeps each message until the hub has it.
+// The widget's state. It reopens a closed chat, and keeps each outgoing message until the hub has stored it.
 
 type Written = Pick<ChatMessage, "id" | "time" | "choice" | "replyTo"> & { text: string; files: File[] };
 

@@ -33,6 +33,6 @@ const TEXTS = {
   "too-many": "You can send up to {} files at a time.",
 };
 
-/** Returns a text in the shop's wording, with `value` in the place of `{}`. */
+/** Returns a UI text, or the site's override for it, with `{}` replaced by `value`. */
 export const say = (name: keyof typeof TEXTS, value: string | number = ""): string =>
   (setting(`text-${name}`) ?? TEXTS[name]).replace("{}", () => String(value));

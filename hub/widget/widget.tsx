@@ -14,7 +14,7 @@ document.addEventListener("visibilitychange", () => (isVisible.value = !document
 // On a phone, a chat that stayed open would hide the page to which the visitor has gone.
 if (phone.matches && setting("open") === undefined) isOpen.value = false;
 
-/** A chat that opens with its page leaves the focus where it is. */
+/** The chat takes the focus only if the visitor opened it, and not if it opens on page load. */
 let wasToggled = false;
 const toggle = (): void => void ([wasToggled, isOpen.value] = [true, !isOpen.value]);
 

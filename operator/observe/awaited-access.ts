@@ -4,7 +4,7 @@ import { originOfUser, userName } from "../resources/names.ts";
 import type { Cluster } from "./caches.ts";
 import { clusterInfo, identityOf } from "./object-info.ts";
 
-/** Tells whether the object of a user or tenant in the cluster may not have been restored yet. */
+/** Reports whether the Kubernetes object of a user or tenant may still be waiting to be restored. */
 export interface AwaitedObjects {
   readonly user: (username: string) => boolean;
   readonly tenant: (name: string) => boolean;
@@ -14,16 +14,16 @@ export interface AwaitedObjects {
 const RESTORE_MS_MAX = 3_600_000;
 const NONE: AwaitedObjects = { user: () => false, tenant: () => false };
 
-/** Whether a ConcordCluster has recently taken over the identity, and with it the data, of an earlier one. */
+/** Whether a ConcordCluster has recently adopted the identity and data of an earlier one. */
 export function isBeingRestored(cluster: Cluster, now: number): boolean {
   const { uid, createdAt } = identityOf(cluster);
   return clusterInfo(cluster).uid !== uid && now < createdAt + RESTORE_MS_MAX;
 }
 
 /**
- * Tells an object that has not been restored yet from one that was deleted, by remembering which ones it has seen.
- * Removing a user too early would lose what only the cluster knows, such as that the user is disabled, and removing a
- * tenant would delete the users that were created by hand.
+ * Distinguishes objects that are not restored yet from deleted ones, by remembering which objects it has seen. Removing
+ * a user too early would lose state that only the cluster has, such as that the user is disabled. Removing a tenant
+ * would delete its manually created users.
  */
 export class AwaitedAccess {
   readonly #seen = new Map<

@@ -37,7 +37,7 @@ export class NamedCache<T extends KubernetesObject> {
     return this.read(namespace, name, signal);
   }
 
-  /** Like `get`, but an object that blocks progress is read again within seconds, so that the wait ends with its cause. */
+  /** Like `get`, but rereads an object that blocks progress within seconds, so that a fix is noticed quickly. */
   async getUnless(
     namespace: string,
     name: string,

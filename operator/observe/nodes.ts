@@ -35,7 +35,9 @@ export class Nodes {
     return found.filter((node) => node !== undefined).map(aged);
   }
 
-  /** Returns all nodes, with these as `named` returns them: the list is older, and lacks nodes that were deleted. */
+  /**
+   * Returns all nodes. Those in `names` come from `named`, because the cached list is older and omits deleted nodes.
+   */
   async all(names: Iterable<string>, signal: AbortSignal): Promise<readonly NodeInfo[]> {
     const named = await this.named(names, signal);
     if (this.#all === undefined || performance.now() - this.#all.atMs > ALL_AGE_MS_MAX) {

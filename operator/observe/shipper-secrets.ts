@@ -8,8 +8,8 @@ import type { SecretObject, StatefulSetObject } from "./shapes.ts";
 const AGE_MS_MAX = 5_000;
 
 /**
- * Returns a text that changes with the Secrets that a shipper reads only at startup: the bucket's credentials and its
- * CA bundle. It covers their versions and not their values, because anyone who can read the pod sees it.
+ * Returns a hash that changes with the Secrets that a shipper reads only at startup: the bucket's credentials and its
+ * CA bundle. It covers their versions and not their values, because anyone who can read the pod can see the hash.
  */
 export async function shipperSecretsVersion(
   secrets: NamedCache<SecretObject>,

@@ -23,7 +23,7 @@ export interface OpenCluster {
   readonly auth: AuthSettings;
   /** The CA bundle that its clients must trust. */
   readonly authorities: string;
-  /** Whether the cluster has just taken back its data, so that more of its objects may be restored at any moment. */
+  /** Whether the cluster has just adopted earlier data, so that more of its objects may be restored at any moment. */
   readonly isBeingRestored: boolean;
   readonly access: AccessClient;
   readonly signal: AbortSignal;

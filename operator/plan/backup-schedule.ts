@@ -49,7 +49,7 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 /** Days from the Monday before 1970-01-01, which was a Thursday. */
 const MONDAY = 3;
-/** How long after a schedule its backups may be restored, and still return to it. */
+/** A backup that is restored within this time after its schedule still counts as that schedule's. */
 const RESTORE_MS_MAX = DAY_MS;
 const REQUEUE_MS_MIN = 1_000;
 const REQUEUE_MS_MAX = 60 * MINUTE_MS;
@@ -132,8 +132,8 @@ const ownBackups = ({ schedule, backups }: ObservedSchedule): readonly BackupInf
 };
 
 /**
- * Whether a backup was taken by this schedule before both were restored. It must be older than the schedule's object,
- * so that a lookalike cannot displace a backup that was taken since.
+ * Whether this schedule took a backup before both were restored. The backup must have run before the schedule's object
+ * was created, so that a forged backup cannot displace a newer one.
  */
 const wasRestoredWith = (schedule: ScheduleInfo, backup: BackupInfo): boolean =>
   backup.labels[LABEL.schedule] === schedule.name &&
@@ -212,7 +212,7 @@ const bySuccess = (backups: readonly BackupInfo[]): BackupInfo[] =>
 
 const completedAt = ({ status, createdAt }: BackupInfo): number => parseTime(status.completionTime ?? "") ?? createdAt;
 
-/** The creation time comes last, because a restored object has a new one. */
+/** Returns the start time. The creation time is only a fallback, because restoring an object resets it. */
 const startedAt = ({ status, createdAt }: BackupInfo): number => parseTime(status.startTime ?? "") ?? createdAt;
 
 /**

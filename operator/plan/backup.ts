@@ -89,7 +89,7 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
   const rest: BackupPlan = { status: backup.status, action: undefined, requeueAfterMs: undefined, events: [] };
   const record = recordOf(backup);
   if (record.uid !== backup.uid) {
-    // The finalizer came with the copy, and has nothing to protect.
+    // A copy inherits the finalizer from the original, but needs it only when retention deletes the file.
     const action = backup.finalizers.includes(FINALIZER) && !isExpired(backup) ? RELEASE : undefined;
     return { ...rest, status: statusFromRecord(backup, record, now), action };
   }
@@ -130,13 +130,13 @@ export function planBackup(observed: ObservedBackup, now: number): BackupPlan {
   return failed(backup, failureText(saving, backup.status.conditions), now);
 }
 
-/** Whether a backup has the kind of name that the schedule in its label gives. */
+/** Whether a backup's name has the form `<schedule>-<number>`, for the schedule in its label. */
 export const isNamedBySchedule = ({ name, labels }: BackupInfo): boolean =>
   /^(.+)-\d+$/.exec(name)?.[1] === (labels[LABEL.schedule] ?? "");
 
 /**
- * Recognizes an object that stands for an earlier backup, although nothing says which. A plain manifest that is applied
- * again gives no such sign, and takes a new backup to a new file.
+ * Returns whether an object is a copy of an earlier backup, but has no record that identifies the file. A plain
+ * manifest that is applied again does not count as a copy, and takes a new backup to a new file.
  */
 function isCopyWithoutRecord({ backup, cluster, schedule }: ObservedBackup): boolean {
   const { name, labels, annotations, status } = backup;

@@ -142,7 +142,7 @@ function memberObjects(
   const stopped = member.name === stopMember || isStopped(view, member);
   // The PVC of a member that has joined is never recreated, because an empty volume would hide the data loss.
   const makeClaim = (claim !== undefined || !everJoined(member)) && !isReplaceable(view, member);
-  // A member that has yet to join waits for a free node like a new one (`missingSerials`).
+  // Like a new member, one that has not joined gets no StatefulSet until a node is free (see `missingSerials`).
   const isEarly = statefulSet === undefined && !everJoined(member) && membersOccupyingNodes(view).length > 0;
   return [
     makeClaim ? applyIfNeeded(view, claimOf(view, member.serial), claim) : undefined,

@@ -224,7 +224,7 @@ export function unknownData(view: View): BlockedStep | undefined {
 const NO_VOLUMES =
   "The cluster existed before, but its PVCs are missing. If they are being restored, wait. Otherwise, delete this ConcordCluster and create it again, with spec.bootstrap.restore if you have a backup";
 
-/** **FoundOnce** for volumes that appeared after a cluster that should adopt them was created. */
+/** **FoundOnce**: blocks an empty bootstrap if volumes that the cluster should adopt appeared after its creation. */
 export function mayStartEmpty({ observed, firstSerial }: View): BlockedStep | undefined {
   const late = adoptableCluster(observed.cluster.spec, retainedClusters(observed.leftovers));
   if (late === undefined || firstSerial > 1) return undefined;
@@ -260,7 +260,7 @@ function hasLostData(member: MemberView | undefined): boolean {
   return report?.state === "waiting" || (recorded?.volumeClaimUID ?? claim.uid) !== claim.uid;
 }
 
-/** **FoundOnce** for a cluster that has a past, but no member with data. */
+/** **FoundOnce**: blocks a cluster that existed before, if none of its members has data. */
 function withoutData(view: View): BlockedStep | undefined {
   const { members, clusterId, firstSerial, observed } = view;
   if (!members.every(hasLostData) || (members.length === 0 && !view.resuming)) return undefined;

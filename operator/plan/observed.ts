@@ -47,7 +47,7 @@ export interface Observed {
   readonly hashes: readonly HashReport[] | undefined;
   /** The state of a restore, until the cluster is bootstrapped. */
   readonly restoration: Restoration | undefined;
-  /** Objects without an owner that other clusters with the same name have left, such as their PVCs. */
+  /** Unowned objects, such as PVCs, left by other clusters with the same name. */
   readonly leftovers: readonly ObjectInfo[];
   /** The resolved data source of a restore operation. */
   readonly restoreSource: Pick<Restoration, "source" | "fault"> | undefined;
@@ -409,7 +409,7 @@ export interface ShipperInfo {
   /** The current minute since the epoch, while the pod is being refused. */
   readonly retryMinute?: number | undefined;
   readonly report: ShipperReport | undefined;
-  /** How long this process has seen the same last revision. It compares no clocks. */
+  /** How long the last revision has been unchanged, measured only by this process's clock. */
   readonly unchangedMs?: number | undefined;
   /** The last report that this process received, possibly from an earlier pod. */
   readonly lastReport: ShipperReport | undefined;

@@ -37,7 +37,7 @@ export interface ObservedUser {
   /** IDs of tokens with an expiry. The operator never sets one, so these were rotated manually. */
   readonly expiring: readonly string[];
   readonly secret: UserSecretInfo | undefined;
-  /** Whether the cluster has just taken back its data, so that the user's Secret may be restored at any moment. */
+  /** Whether the cluster has just adopted earlier data, so that the user's Secret may be restored at any moment. */
   readonly isBeingRestored: boolean;
 }
 

@@ -44,7 +44,7 @@ export interface View {
   /** Whether all initial members have become voters. */
   readonly bootstrapped: boolean;
   /**
-   * Whether the cluster existed before its status did, and no leader has confirmed its members since. Any of its
+   * Whether the status was rebuilt for an existing cluster, and no leader has confirmed the members since. Any of its
    * volumes may then hold the only copy of the data.
    */
   readonly resuming: boolean;
@@ -169,7 +169,7 @@ export function buildView(observed: Observed): View {
   };
 }
 
-/** Returns whether the status has neither bootstrapped the cluster nor seen a leader confirm its members. */
+/** Returns whether the status records neither a bootstrap nor any member that a leader has confirmed. */
 const knowsNoBootstrap = ({ founding, renewal, bootstrapTime, members = [] }: ConcordClusterStatus): boolean =>
   (founding ?? renewal ?? bootstrapTime) === undefined && members.every(({ id }) => id === undefined);
 
@@ -324,7 +324,7 @@ export const targetOf = (member: MemberView): MemberTarget => ({
 
 const STATES_WITH_DATA: ReadonlySet<string> = new Set(["founding", "running"]);
 
-/** Returns the members that respond and have the cluster's data. The log of the first would win an election. */
+/** Returns the responding members that have the cluster's data, with the most up-to-date log first. */
 export const holdersOf = ({ members }: View): readonly MemberView[] =>
   members
     .filter(({ report }) => report !== undefined && STATES_WITH_DATA.has(report.state))

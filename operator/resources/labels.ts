@@ -39,7 +39,7 @@ export const ANNOTATION = {
   firstSerial: "concord.io/first-member-serial",
   /** On a PVC: what its cluster needs to continue from its volumes. */
   volumeRecord: "concord.io/volume-record",
-  /** On a ConcordOperation: the cluster that it was requested of, and its outcome. */
+  /** On a ConcordOperation: the cluster that it was created for, and its outcome. */
   operationRecord: "concord.io/operation-record",
   /** On a CA's Secret: the time of the last rotation step. On a user's Secret: the time its token was issued. */
   rotatedAt: "concord.io/rotated-at",

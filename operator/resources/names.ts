@@ -11,7 +11,7 @@ const UID_PREFIX_LENGTH = 5;
 export interface ClusterName {
   readonly name: string;
   readonly namespace: string;
-  /** The UID of the first ConcordCluster that stood for this cluster. It is part of the members' data. */
+  /** The UID of the cluster's first ConcordCluster object. It is part of the members' data. */
   readonly uid: string;
   /** The UID of the current ConcordCluster, if that is a later one. */
   readonly adoptedBy?: string | undefined;

@@ -234,7 +234,7 @@ function antiAffinity(cluster: ClusterName, spec: ConcordClusterSpec, member: st
   const mode = spec.scheduling?.antiAffinity ?? "Preferred";
   if (mode === "Disabled") return undefined;
   const topologyKey = "kubernetes.io/hostname";
-  // A single member has company only while it is being replaced, and that must be possible on one node.
+  // A one-member cluster has more pods only during a replacement, which must be possible on a single node.
   if (mode === "Preferred" || spec.replicas === 1) {
     const podAffinityTerm = { labelSelector: otherMembers(cluster, leaving), topologyKey };
     return { podAntiAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 100, podAffinityTerm }] } };

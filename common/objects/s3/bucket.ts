@@ -20,7 +20,9 @@ export interface Timeouts {
 
 const TIMEOUTS: Timeouts = { silenceMs: 300_000, retryMs: 180_000 };
 const CONNECT_MS = 10_000;
-/** Node.js abandons an address for the next one after this time. Its default is too short for a slow link. */
+/**
+ * The connection timeout per IP address, after which Node.js tries the next. The default is too short for slow links.
+ */
 const ADDRESS_MS = 2000;
 /** A service may correct the region and the addressing style, once each. */
 const CORRECTIONS_MAX = 2;

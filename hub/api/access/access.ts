@@ -74,7 +74,7 @@ export interface Demand extends Omit<Action, "caller"> {
 export interface Admission extends Demand {
   readonly caller: Caller;
   readonly headerToken: string | undefined;
-  /** Other people whom the name in the request may mean, as far as the caller has the permission on them. */
+  /** Other people that the requested name may refer to, limited to those for whom the caller has the permission. */
   readonly others?: readonly string[];
 }
 
@@ -85,7 +85,7 @@ const NAME_USES: Readonly<Record<string, NameUse>> = {
   erase: "whole",
   export: "whole",
 };
-/** These operations can start a history or prepare that, so they take a name without a channel as it is. */
+/** The operations that create a history or prepare one. They treat a name without a channel prefix as an exact name. */
 const STARTING = new Set(["append", "upload", "importSalt", "createToken"]);
 const NARROW_TOKEN = "A token with post or conversations";
 const BEARER = /^bearer +([!-~]+)$/i;
@@ -133,7 +133,7 @@ export class Access {
     const identified = { ...request, caller: await this.#identify(request) };
     const admission = demand.person === undefined ? identified : await this.#resolved(identified);
     this.#require(admission, demand.permission);
-    // An older hub that owns the person would ignore the limits.
+    // If the person's partition were on an older hub, that hub would ignore the token's limits.
     if (isNarrow(admission.caller)) this.#hubs?.requireUpgraded(NARROW_TOKEN);
     // The caller's own limit comes first, so that a caller who exceeds it cannot use up the total.
     const { person, user } = admission.caller;
@@ -159,7 +159,7 @@ export class Access {
     await this.#authorize(admission);
   }
 
-  /** Returns the person whom a name in `copyTo` stands for, and the others whom it may mean. */
+  /** Resolves a name in `copyTo` to a person, and also returns the other people that it may refer to. */
   async memberNamed(admission: Admission, name: string): Promise<{ person: string; others: readonly string[] }> {
     const { person = name, others = [] } = await this.#resolved({ ...admission, person: name, others: [] });
     return { person, others };
@@ -263,8 +263,8 @@ export class Access {
   }
 
   /**
-   * Replaces an address with the name of its person, if it fits only one and the caller has the permission on them.
-   * Otherwise the name stands for itself, so that a denial reveals nothing.
+   * Resolves an address to a person's name, if exactly one person matches and the caller has the permission for them.
+   * Otherwise the name is left unchanged, so that a denial reveals nothing.
    */
   async #resolved(admission: Admission): Promise<Admission> {
     const { caller, person, permission, operation } = admission;
@@ -278,7 +278,7 @@ export class Access {
     };
     const [only, another] = fits;
     if (only === undefined) return admission;
-    // An application may name its users after their numbers. A person's token can resolve only to its own history.
+    // An application may use phone numbers as exact names. A person's token can resolve only to its own history.
     const isOwnName = STARTING.has(operation) && !person.includes(":") && caller.person === undefined;
     if (another === undefined && !isOwnName && isPermitted(only))
       return { ...admission, person: only, others: related.filter(isPermitted) };
@@ -301,7 +301,7 @@ export class Access {
 
   async #authenticate({ headerToken, queryToken }: Omit<Admission, "caller">): Promise<Caller> {
     const token = headerToken ?? queryToken ?? "";
-    // A web chat needs its person even in development, because a bot answers only what a person's token has added.
+    // Web chat tokens are verified even with auth off, because bots answer only messages added with a person's token.
     if (this.isOff) return (claimsLimits(token) ? await this.#personTokens.verify(token) : undefined) ?? EVERYBODY;
     if (token === "")
       throw new ConcordError(

@@ -1,6 +1,6 @@
 export const VERBS = ["read", "write", "delete"] as const;
 export type Verb = (typeof VERBS)[number];
-/** A person's token can also have `post`, the part of `write` that adds and changes the person's own words. */
+/** The verbs of a person's token. `post` is the subset of `write` that adds and edits the person's own messages. */
 export const PERSON_VERBS = ["read", "post", "write", "delete"] as const;
 export type PersonVerb = (typeof PERSON_VERBS)[number];
 
@@ -38,13 +38,13 @@ export interface Caller {
 }
 
 export const ADMIN_KEY = "admin";
-/** Users whose role names this key can sign in. It holds no data, and is among the keys that the hub may write. */
+/** Users whose role grants this key can sign in as agents. The key holds no data, and the hub may write it. */
 export const AGENT_KEY = "data/sign-in";
 export const accountKey = (account: string): string => `account/${account}`;
 export const endpointKey = (endpoint: string): string => `endpoint/${endpoint}`;
 export const personKey = (person: string): string => `person/${person}`;
 
-/** Names the holder of a share. All tokens of one person or user have the same one. */
+/** Identifies a caller for resource limits. All tokens of one person or user have the same key. */
 export const callerKey = ({ person, user = "" }: Caller): string =>
   person === undefined ? `user ${user}` : `person ${person}`;
 

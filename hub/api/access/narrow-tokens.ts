@@ -14,7 +14,7 @@ const LIMITABLE = [
 
 const onlyPosts = ({ verbs }: Caller): boolean => verbs?.includes("post") === true && !verbs.includes("write");
 
-/** Returns whether a token has limits that a hub of 0.2.0 does not know. */
+/** Returns whether a token is limited by `post` or `conversations`, which 0.2.0 hubs do not support. */
 export const isNarrow = (caller: Caller): boolean => caller.conversations !== undefined || onlyPosts(caller);
 
 /** Returns whether `post` takes the place of `write` in a request. */
@@ -28,7 +28,7 @@ export const reaches = ({ conversations }: Caller, conversation: string): boolea
 
 export const withinOf = ({ conversations }: Caller): Within => ({ within: conversations });
 
-/** Returns the limits that the person's owner applies to a caller's change. */
+/** Returns the limits on a caller's change, which the hub that owns the person's partition enforces. */
 export function actingOf(caller: Caller): Acting {
   if (caller.person === undefined) return {};
   return isNarrow(caller)

@@ -10,7 +10,7 @@ import type { HistoryEvent } from "../../history/model/schema.ts";
 import { type Caller, personKey, PERSON_VERBS, type PersonVerb } from "./caller.ts";
 
 const OWN_ISSUER = "concord-hub";
-/** A verifier must reject a token with a critical header that it does not know, so no older hub drops the limit. */
+/** A critical JWT header for tokens with `conversations`. Older hubs reject it, so they cannot ignore the limit. */
 const LIMITED = { limited: true };
 export const TTL_SECONDS = 3600;
 const DOWNLOAD_TIMEOUT_MS = 5_000;
@@ -49,9 +49,9 @@ export class PersonTokens {
   ): Promise<PersonToken & { id: string }> {
     const id = randomBytes(6).toString("hex");
     const exp = Math.ceil(Date.now() / 1000) + ttlSeconds;
-    // The token records the last erasure instead of its own time, so that no clock can make it look newer.
+    // The token records the last erasure instead of an issue time, so that revocation does not depend on clocks.
     const erased = await this.#revocations.lastErasureOf(person)(true);
-    // Without aliases, nothing would tell the next holder of the name from this one.
+    // The holder is recorded only if the person has aliases. Otherwise a later owner of the name looks the same.
     const known = await this.#revocations.holderOf(person);
     const holder = known?.[1] === undefined ? undefined : known;
     const claims = { iss: OWN_ISSUER, sub: person, verbs, conversations, exp, jti: id, erased, holder };
@@ -84,7 +84,7 @@ export class PersonTokens {
     }
   }
 
-  /** Ends a person's own subscription after the event of their erasure, because later events are somebody else's. */
+  /** Ends a person's own subscription after their erasure event, because later events belong to a new history. */
   untilErased(caller: Caller, following: Following): Following {
     const check = this.#checks.get(caller);
     if (check === undefined) return following;
@@ -111,13 +111,13 @@ export class PersonTokens {
   async #checked(caller: Caller, { iat, exp = 0, holder }: JWTPayload, knownErasure: unknown): Promise<Caller> {
     const { person = "" } = caller;
     const lastErasure = this.#revocations.lastErasureOf(person);
-    // Without `iat`, as in the tokens of release 0.2.0, a token counts as being as old as the hub's own can be.
+    // A token without `iat`, such as one from 0.2.0, is assumed to have had the longest lifetime that the hub issues.
     const issuedMs = iat === undefined ? Math.min(Date.now(), 1000 * (exp - TTL_SECONDS_MAX)) : 1000 * iat;
     const isRevokedBy = (erasedMs: number): boolean =>
       erasedMs > 0 && (knownErasure === undefined ? issuedMs <= erasedMs : knownErasure !== erasedMs);
     const check: ErasureCheck = async (isExact) => {
       if ((isExact || isRevokedBy(await lastErasure(false))) && isRevokedBy(await lastErasure(true))) throw revoked();
-      // The retention revokes no token, but the history that follows may be that of the number's next holder.
+      // Retention does not revoke tokens, but a later history under this name may belong to the number's next owner.
       if (knownErasure === undefined || !Array.isArray(holder)) return;
       if ((await this.#revocations.holderOf(person))?.some((hash) => holder.includes(hash)) === false) throw revoked();
     };

@@ -3,7 +3,7 @@ import { ConcordError } from "../../../common/errors.ts";
 import type { Hubs } from "../../cluster/hubs.ts";
 import { within } from "../../../common/timers.ts";
 
-/** How long to wait for the hub that counts a key. After that it is counted here, so a failed hub delays little. */
+/** The timeout for the hub that keeps a key's counter. After it, this hub counts locally, which bounds the delay. */
 const OWNER_MS = 500;
 
 /** A limit of requests per minute across all hubs. Each key is counted at one of them. */

@@ -10,7 +10,7 @@ import { Rate } from "./rates.ts";
 import type { Users } from "./users.ts";
 
 export const ATTEMPTS_PER_MINUTE = 10;
-/** The attempts of unknown devices run one at a time, and each takes this long, so that they need little processor. */
+/** The minimum duration of an attempt from an unknown device. These run one at a time, which limits their CPU use. */
 const TURN_MS = 100;
 const WAITING_MAX = 500;
 const DEVICE_MS = 30 * 86_400_000;
@@ -36,7 +36,8 @@ export class SignIns {
     const network = networkOf(from);
     const logIn = (): ReturnType<Users["logIn"]> => this.#users.logIn(name, password);
     try {
-      // An agent's devices share a further limit. A former one can use that up, so the network's limit remains.
+      // An agent's known devices share their own limit. An old device could exhaust it, so attempts beyond it fall back
+      // to the network's limit.
       const [own] = isKnown ? await Promise.allSettled([this.#rate.count(`agent ${name}`)]) : [];
       const isCounted = own?.status === "fulfilled";
       if (!isCounted) await this.#rate.count(network);

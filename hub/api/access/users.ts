@@ -44,8 +44,8 @@ export class Users {
   }
 
   /**
-   * The store accepts only agents, and leaves it to the hub to limit their attempts. A member of 0.3.0 cannot tell an
-   * agent from root, but it rejects the unknown field before it checks the password.
+   * Logs in an agent. The store accepts only agents here, and relies on the hub to limit attempts. A 0.3.0 member
+   * cannot distinguish an agent from root, but it rejects the unknown field before it checks the password.
    */
   logIn(name: string, password: string): Promise<PersonToken> {
     const call = post("/api/v1/login", { name, password, signInKey: this.#signInKey });

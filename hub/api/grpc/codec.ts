@@ -85,7 +85,7 @@ function* readMessage(type: Type, bytes: Uint8Array, outer: number, tally: Tally
   return toRest(type, json);
 }
 
-/** Assigning a field named "1000" would allocate a thousand elements, so `JSON.parse` lays the object out. */
+/** Builds an object with `JSON.parse`, because assigning a new field named "1000" would allocate 1000 elements. */
 function objectOf(entries: readonly Json[]): Json {
   const object = JSON.parse(`{${entries.map(({ key = "" }) => `${JSON.stringify(key)}:""`).join()}}`) as Json;
   for (const { key = "", value = "" } of entries) object[key as string] = value;
@@ -123,7 +123,7 @@ function toRest({ name }: Type, json: Json): unknown {
   throw invalidArgument(`${twice} is both a field and in ${remove.length > 0 ? "remove" : "settings"}. Send it once`);
 }
 
-/** The items of a page, batch or result are steps. An item that is a string is JSON. */
+/** Encodes a message, with one step for each item of a page, batch or result. String items contain JSON. */
 export function* encode(type: Type, json: unknown): Steps<Buffer> {
   const output = new Output();
   const fields = json as Json;

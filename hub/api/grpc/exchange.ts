@@ -201,7 +201,8 @@ class GrpcExchange implements CommonExchange {
     this.observation.bytes += message.length;
     if (stream.method.requestStream !== true && (await stream.receive(LIMITS.requestBytes)) !== undefined)
       throw invalidArgument("The call has more than one request message. Send one");
-    // A large request must wait before it is decoded, and a small one may ask for a larger page.
+    // A large request is decoded only after admission. A small one is decoded first, since `wholeTurns` raises its
+    // cost.
     const small = message.length <= SMALL_BYTES ? await stream.decode(message) : undefined;
     await stream.usage.start(id, small?.["wholeTurns"] !== undefined || small === undefined);
     return small ?? stream.decode(message);

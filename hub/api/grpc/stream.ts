@@ -54,7 +54,7 @@ export class Stream {
       (isReady) => this.#until(isReady),
     );
     this.usage = new Usage(shares, (reason) => {
-      // A status would wait behind the unsent data, and could misreport a write that has begun.
+      // Reset the stream, because a status would queue behind unsent data, and could misreport a write in progress.
       if (this.#unsentBytes > 0 || this.usage.isHandling) stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
       if (this.#unsentBytes > 0) stream.destroy();
       this.abort(reason);
@@ -89,7 +89,9 @@ export class Stream {
     this.#wake?.();
   }
 
-  /** Returns the next request's bytes, or undefined after the last. It counts as the body, with `keptBytes`. */
+  /**
+   * Returns the next request's bytes, or undefined after the last. Its size plus `keptBytes` counts as the body size.
+   */
   receive(bytesMax: number, keptBytes = 0): Promise<Buffer | undefined> {
     const { usage } = this;
     return this.#input.read(
@@ -115,9 +117,9 @@ export class Stream {
   }
 
   /**
-   * Resolves with the size of the message, once the client is ready for another.
+   * Sends a message, and resolves with its size once the client is ready for another.
    *
-   * @param onEncoded - frees a message that has had its time slice already
+   * @param onEncoded - frees the message after encoding. Passing it means that the message has already had a time slice
    */
   async write(json: unknown, onEncoded?: () => void): Promise<number> {
     const { usage } = this;

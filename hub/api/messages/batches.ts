@@ -37,13 +37,13 @@ export async function addMessages(
   return batch === undefined ? visible[0] : { messages: visible };
 }
 
-/** Returns the messages with the names of the people whom their `copyTo` stands for, if the caller may write to them. */
+/** Resolves the addresses in each message's `copyTo` to people. Throws unless the caller may write to all of them. */
 export async function withMembers(
   { access, admission, exchange }: Pick<Call, "access" | "admission" | "exchange">,
   given: unknown[],
 ): Promise<NewMessage[]> {
   const typed = namesIn(given, "copyTo");
-  // An address has a channel or a plus sign. A person's token may copy to nobody.
+  // Only names with a channel prefix or a plus sign need resolving. A person's token may not use `copyTo`.
   if (admission.caller.person !== undefined || !typed.some((name) => /[:+＋]/.test(name))) {
     access.checkCopies(admission, typed);
     return given as NewMessage[];

@@ -23,7 +23,7 @@ async function permitted({ access, admission, delivery }: Asking, name: string):
   return name;
 }
 
-/** Throws if a send request would add its account to another sender's campaign, who could then no longer stop it. */
+/** Throws if a request would add its account to another sender's campaign. That sender could then no longer stop it. */
 export async function checkCampaigns(
   { access, admission, delivery }: Asking,
   given: readonly unknown[],

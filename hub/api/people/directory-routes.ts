@@ -7,7 +7,7 @@ import { json, type Route, route, warn } from "../route.ts";
 /** A list waits this long for the entries that are built after an upgrade or a restore. */
 const BUILD_WAIT_MS = 5000;
 
-/** Removes what the caller may not know: the other histories that it cannot read, and for a person, the staff's fields. */
+/** Hides linked histories that the caller cannot read. For a person's token, it also hides the staff's fields. */
 export function visibleTo(caller: Caller, info: PersonInfo): PersonInfo {
   const { linked, ...own } = info;
   if (caller.person !== undefined) return withoutInternals(own);
@@ -70,7 +70,7 @@ export const DIRECTORY_ROUTES: readonly Route[] = [
           );
         },
         undefined,
-        // The log names the fields, because the values of the others are personal data.
+        // Fields with personal data are logged by name only, without their values.
         () => ({ handledBy: patch.handledBy, optedOut: patch.optedOut, done: patch.done, ...namedIn(patch) }),
       );
       const { name, changed, handledBy } = info;

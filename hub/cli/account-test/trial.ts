@@ -32,13 +32,13 @@ const TEXT = { text: "This is a test of Concord. More messages follow." };
 const CHOICES = { text: "Please reply to finish the test.", choices: [{ id: "concord-test", text: "It works" }] };
 const LOCATION = { location: { latitude: 51.4779, longitude: -0.0015, name: "Greenwich", address: "London" } };
 
-/** Proves an account with a real recipient. It uses only the hub's API, so messages take their usual path. */
+/** Tests an account with a real recipient. It uses only the hub's API, so messages take their usual path. */
 export class Trial {
   readonly #hub: Hub;
   readonly #options: TrialOptions;
   /** The messages that the channel has accepted, by step. */
   readonly #sent = new Map<string, Message>();
-  /** A message has waited in vain, so the next one would too. */
+  /** Whether a message timed out in the queue, in which case the remaining steps are skipped. */
   #isStuck = false;
 
   constructor(hub: Hub, options: TrialOptions) {
@@ -133,7 +133,7 @@ export class Trial {
       return this.#record(step, await this.#send(content));
     } catch (error) {
       if (!ConcordError.is(error) || error.code !== "CONCORD_INVALID_ARGUMENT") throw error;
-      // A channel need not have every kind of message, but the user has asked for the template.
+      // Unsupported kinds of messages are skipped, except for the template, which the user explicitly requested.
       this.#options.report({ step, result: step === "template" ? "failed" : "skipped", detail: error.message });
       return false;
     }

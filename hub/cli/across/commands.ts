@@ -37,7 +37,7 @@ export const withAllOptions = (sql: Command): Command =>
     .addOption(option("--since <time>", "with --all: only messages from this date, time or age such as 7d", TIME))
     .addOption(option("--until <time>", "with --all: only messages before this date, time or age", TIME));
 
-/** Checks the two arguments of a command, of which `--all` leaves out the person. Returns the person and the other. */
+/** Checks a command's two arguments and returns them. With `--all`, the person argument is omitted. */
 export function subjectOf(
   first: string | undefined,
   second: string | undefined,

@@ -25,20 +25,20 @@ type Source = Pick<Hub, "people" | "exportMessages">;
 export interface ExportReport {
   /** The number of people in the export. */
   people: number;
-  /** Those whose messages this run has read, because they are new or have changed. */
+  /** The number of new or changed people whose messages this run read. */
   updatedPeople: number;
-  /** Those who have been erased since the last run. */
+  /** The number of people erased since the last run. */
   removedPeople: number;
   /** The number of messages that this run has read. */
   messages: number;
-  /** Those who could not be read. It is present only if the export is incomplete. */
+  /** The people who could not be read. It is present only if the export is incomplete. */
   missing?: MissingPerson[];
 }
 
 /** The people who cannot be read, by their name, or else by the error. */
 type Missing = Map<string, MissingPerson>;
 
-/** A kill loses the work on at most this many people. */
+/** The most people in one part, which bounds the work lost if the process is killed. */
 const PART_PEOPLE = 5000;
 const HELD_CHARACTERS = 32 * 2 ** 20;
 
@@ -100,7 +100,9 @@ export async function exportAll(
   }
 }
 
-/** Without both ids, an erased history looks like a changed one, whose rows are replaced too. */
+/**
+ * Returns whether the history ids differ. If one is missing, an erasure counts as a change, which also replaces rows.
+ */
 const areOtherHistories = ({ historyId: a }: Version, { historyId: b }: Version): boolean => (a ?? b) !== (b ?? a);
 const isSame = (a: Version, b: Version): boolean => a.changed === b.changed && a.historyId === b.historyId;
 
@@ -165,7 +167,7 @@ async function* download(
       yield page.items;
       if (page.rest.length > 0) batches.push(page.rest);
     }
-    // A hub of 0.3.0 does not tell whose file has failed a request, and halving it works with every hub.
+    // A 0.3.0 hub does not report whose file caused the failure, so bisect the batch, which works with every hub.
     else if (people.length > 1) batches.push(people.splice(people.length >> 1), people);
     else for (const { name } of people) missing.set(name, missingPerson(name, page));
   }

@@ -5,10 +5,10 @@ import { fileLocation, makeDirectory } from "../../../common/objects/file-locati
 import type { Message } from "../../history/model/schema.ts";
 import { MESSAGES, messagesIn, writeTable } from "./tables.ts";
 
-/** Engines skip a folder whose name starts with an underscore. */
+/** The folder of the export's state. Query engines skip folders whose names start with an underscore. */
 export const STATE = "_state";
 export const SPOOL = join(STATE, "spool");
-/** No person has this version, so the next run reads them again. */
+/** A version that never matches a real one, so that the next run reads the person again. */
 export const UNKNOWN = -1;
 
 /** The number of a person's messages on a day, and their highest `changed`. Every change moves one of the two. */
@@ -16,7 +16,7 @@ type Tally = readonly [count: number, changed: number];
 
 export interface Version {
   readonly changed: number;
-  /** Neither a hub nor an export of 0.3.0 has this. */
+  /** Absent if the hub or the export is from 0.3.0. */
   readonly historyId?: string | undefined;
 }
 
@@ -52,9 +52,9 @@ export class Part {
   }
 
   /**
-   * Replaces all messages of some people, and rewrites the days on which that changes anything.
+   * Replaces all messages of the given people, and rewrites the files of the days that change.
    *
-   * @param versions - has the version of each person, or undefined for one who is to be removed. It is read after `pages`
+   * @param versions - each person's version, or undefined to remove the person. The values are read after `pages` ends
    */
   async replace(
     versions: ReadonlyMap<string, Version | undefined>,
@@ -76,7 +76,8 @@ export class Part {
       this.#doubt(name, differing);
       for (const day of differing) outdated.add(day);
     }
-    // After a kill, the next run must know every file that may have these people, in case one is erased meanwhile.
+    // Save first. After a crash, the next run must know every file that may contain these people, in order to erase
+    // them.
     await this.#save();
     for (const [name, version] of versions)
       if (version === undefined) this.people.delete(name);
@@ -103,7 +104,7 @@ export class Part {
     if (existsSync(folder) && readdirSync(folder).length === 0) rmSync(folder, { recursive: true });
   }
 
-  /** Records that a person's messages in the files of these days are not known. */
+  /** Marks a person's messages on these days as unknown, so that the next run exports them again. */
   #doubt(name: string, doubted: readonly string[]): void {
     if (doubted.length === 0) return;
     const days = { ...this.people.get(name)?.days };

@@ -74,7 +74,7 @@ export async function submit(
     } catch (error) {
       if (ConcordError.is(error) && CODES_OF_ROWS.has(error.code)) return postValid(batch, error);
       if (forecast || !ConcordError.is(error) || error.code !== "CONCORD_TOO_MANY_REQUESTS") throw error;
-      // Some limits last until the user acts, and the connection has already retried.
+      // The connection has already retried, and some limits last until the user acts, so report the wait.
       if (retry === 0) warn(`Waiting for the hub: ${error.message}`);
       await connection.pause(pauseMs(retry), undefined);
       await post(batch, retry + 1);

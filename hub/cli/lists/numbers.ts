@@ -22,7 +22,9 @@ export function checkCell(cell: string): void {
     throw invalidArgument("is an error of the spreadsheet. Correct the cell, and save the list again");
 }
 
-/** Spreadsheets round from twelve digits on, usually to six, and keep the zeros when the file is saved again. */
+/**
+ * Rejects a number that looks rounded. Spreadsheets round numbers of 12 or more digits, usually to 6, and save zeros.
+ */
 export function checkRounding(cell: string, fix: string): void {
   if (/^-?[1-9]\d{6,}0{5}$/.test(cell))
     throw invalidArgument(`ends in so many zeros that a spreadsheet has probably rounded it. ${fix}`);
@@ -31,19 +33,19 @@ export function checkRounding(cell: string, fix: string): void {
 const plainOf = (cell: string): string => withoutSeparators(toAscii(cell).replace(/^(tel|whatsapp):/i, ""));
 const isMobile = (number: PhoneNumber): boolean => number.getType()?.includes("MOBILE") === true;
 
-/** Returns the valid number that digits with a country code stand for. WhatsApp still uses some former forms. */
+/** Parses digits with a country code into a valid number. It accepts obsolete forms that WhatsApp still uses. */
 const international = (digits: string): PhoneNumber | undefined =>
   [digits, otherFormOf(digits)].map((form) => form && parse(`+${form}`)).find((n) => n && n.isValid()) || undefined;
 
-/** Returns the valid number that digits stand for if they are the complete number within a country. */
+/** Parses digits as a complete national number of the given country. Returns undefined if it is invalid. */
 function national(digits: string, code: string): PhoneNumber | undefined {
   const number = parse(`+${code}${digits}`);
   return number?.isValid() === true ? number : undefined;
 }
 
 /**
- * Returns the calling codes of the countries that a list may be from: those of its numbers with a plus sign, and those
- * that explain the most rows. The result only ever rejects numbers.
+ * Guesses the calling codes of a list's countries, from its numbers with a plus sign and from the codes that make the
+ * most rows valid. The guess is used only to reject ambiguous numbers.
  */
 function likelyCodes(cells: readonly string[]): string[] {
   const step = Math.ceil(cells.length / SAMPLE_ROWS);
@@ -78,7 +80,7 @@ export function numberReader(cells: readonly string[], given: string | undefined
 
   function withoutMark(digits: string): string {
     const abroad = international(digits);
-    // Fixed lines have so many lengths in some countries that most long numbers would be one.
+    // Landline lengths vary so much in some countries that most long numbers would match, so those matches are ignored.
     const rivals = (codes ??= likelyCodes(cells))
       .flatMap((code) => national(digits, code) ?? [])
       .filter((n) => !abroad || isMobile(n) || (digits.length < 12 && !digits.startsWith(n.countryCallingCode)));
@@ -93,7 +95,7 @@ export function numberReader(cells: readonly string[], given: string | undefined
 
   return (cell) => {
     checkRounding(cell, "If it is right, write it with a plus sign");
-    // A spreadsheet calculates +49-151-234 and +49151/234.
+    // A spreadsheet evaluates +49-151-234 and +49151/234 as formulas.
     if (/^-\d+$|^0[.,]\d+$|^\+?\d{7,}[.,]0+$/.test(cell))
       throw invalidArgument(`is a negative or decimal number, as a spreadsheet writes it. ${AS_TEXT}`);
     const [, mark = "", digits] = /^(\+|00)?(\d{4,20})$/.exec(plainOf(cell)) ?? [];
@@ -103,7 +105,7 @@ export function numberReader(cells: readonly string[], given: string | undefined
     if (mark === "" && country === undefined) throw invalidArgument(`has no country code. ${fix}`);
     const number = mark === "" ? parse(digits, country) : parse(`+${digits}`);
     if (number?.isValid() === true) return number.number;
-    // A plus sign leaves nothing to guess, and a range of numbers can be newer than the library's data.
+    // With a plus sign, a plausible length is enough, because a number range can be newer than the library's data.
     const isPossible = mark === "+" && number?.number === `+${digits}` && number.isPossible();
     if (isPossible || (mark !== "" && international(digits) !== undefined)) return `+${digits}`;
     throw invalidArgument(`is not a valid number${mark === "" ? ` in ${country}` : ""}. Check its digits`);

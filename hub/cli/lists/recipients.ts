@@ -132,7 +132,7 @@ function nameIn(cells: readonly string[]): Pick<SendRequest, "recipientName"> {
 }
 
 function checkShape({ cells }: Row, header: Row): void {
-  // The parser keeps the first quotation mark of a cell if the one that it has paired with it does not end a cell.
+  // A cell keeps its opening quote if the parser paired it with a quote in the middle of a later cell.
   if (cells.some((cell) => cell.startsWith('"') && cell.includes("\n")))
     throw invalidArgument("A quotation mark is not closed, so the row includes the next lines. Close it, or remove it");
   if (cells.length > header.cells.length)

@@ -46,10 +46,10 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
   const hub = new Hub(remote);
   try {
     const type = await typeOf(hub, given.account, flags);
-    // Accounts share the names of campaigns, and often those of templates.
+    // The default name includes the account, because campaign names are global and template names often repeat.
     const campaign =
       given.campaign ?? `${given.account}-${given.template?.name ?? `text-${digestOf(given.text ?? "").slice(0, 8)}`}`;
-    // Version 0.3.0 did not make these checks, so they reject only a dry run.
+    // These checks fail only a dry run. A real send just warns, because 0.3.0 did not make them.
     const onMismatch = (error: ConcordError): void => {
       if (dryRun) throw error;
       warn(`Warning: ${error.message}`);
@@ -58,7 +58,7 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
     const { template, found } = given.template ? await checkedTemplate(hub, given, given.template, checks) : {};
     let files = given.files?.map((file) => (found ? headerFile(file, found, onMismatch) : file));
     if (dryRun && files) files = await Promise.all(files.map((file) => probed(file, warn)));
-    // All recipients get the same id, so a history accepts one message of a campaign, and the id reveals nothing.
+    // The id depends only on the campaign, so each history accepts its message once, and the id has no personal data.
     const pattern = { ...given, template, files, campaign, id: `list_${digestOf(campaign)}` } as Pattern;
     const list = readList(text, pattern, { ...flags, connector: BUILT_IN.find((each) => each.name === type) });
     const { recipients, invalid, duplicates } = list;
@@ -87,7 +87,7 @@ export async function sendList(path: string, given: Pattern, flags: ListFlags, i
       for (const problem of [...problems, ...closed]) warn(`Warning: ${problem}`);
       await confirmTime(given.sendAt, flags, io);
     }
-    // People can still write before a later time, and so open their window.
+    // A closed window does not fail a scheduled message yet, because the person may still write and reopen it.
     const failing = optedOut.length + (isLater ? 0 : windowClosed.length);
     const isFutile = dryRun && (problems.size > 0 || failing === recipients.length);
     const predicted = dryRun ? expected : undefined;

@@ -1,7 +1,7 @@
 import type { PersonInfo } from "../../history/model/schema.ts";
 import { isFromMember, isOutgoing, isUnsent } from "../text.ts";
 
-/** A bot gets this long to answer. The console cannot ask whether there is one, and an existing one may be down. */
+/** How long a bot has to answer before an alert. The console cannot check whether a bot exists or is running. */
 export const BOT_MS = 30_000;
 
 /** Returns a key for each reason why a person needs a human. A key that is new causes an alert. */
@@ -14,7 +14,7 @@ export function needsOf(person: PersonInfo, nowMs: number): string[] | undefined
     // The members of a group also talk to each other, so a group alerts only once for each wait.
     return [last && isFromMember(last) ? `${historyId} ${waitingSince}` : message];
   }
-  // Neither a colleague who takes a person over nor the last words of a bot are news.
+  // A takeover by a colleague causes no alert, and neither does a bot's last message if it was sent.
   const isHandover = heldBy === undefined || handoverReason !== undefined;
   const isNews = last !== undefined && (!isOutgoing(last) || isUnsent(last));
   return [...(isHandover ? [`${historyId} handover ${waitingSince}`] : []), ...(isNews ? [message] : [])];

@@ -5,7 +5,7 @@ import { scopedName } from "../../../common/console/storage.ts";
 import { pause } from "../../../common/timers.ts";
 
 export interface Alert {
-  /** Identifies the cause in every tab. */
+  /** Identifies the alert's cause. It is the same in every tab. */
   readonly key: string;
   /** A notification replaces the earlier one with the same tag. */
   readonly tag: string;
@@ -14,7 +14,7 @@ export interface Alert {
   readonly href: string;
 }
 
-/** Even a throttled tab learns of an alert within this time. */
+/** How long a tab holds its claim on an alert. Even a throttled tab sees the alert within this time. */
 const CLAIM_MS = 5 * 60_000;
 const NOTIFICATIONS_MAX = 5;
 
@@ -50,7 +50,7 @@ export function chime(): void {
 
 export async function raise(alerts: readonly Alert[]): Promise<void> {
   for (const alert of alerts.slice(0, NOTIFICATIONS_MAX)) notify(alert).catch(ignore);
-  // A tab may play a sound only after its first click or key press. Until then, it leaves that to the others.
+  // A tab may play sounds only after a click or key press. Until then, it leaves the sound to other tabs.
   if (sound.value === "off" || !navigator.userActivation.hasBeenActive) return;
   if ((await Promise.all(alerts.map(({ key }) => isFirst(`sound ${key}`)))).includes(true)) chime();
 }
@@ -59,7 +59,7 @@ export async function raise(alerts: readonly Alert[]): Promise<void> {
 async function notify({ key, tag, title, body, href }: Alert): Promise<void> {
   if (notifications.value === "off" || permission() !== "granted" || !(await isFirst(`notify ${key}`))) return;
   if (document.hasFocus() && location.hash === href) return;
-  // The browser would replace the earlier one silently.
+  // Close the earlier notification first, because the browser would replace it without alerting the user.
   shown.get(tag)?.close();
   const notification = new Notification(title, { body, tag, silent: sound.value === "off" || null });
   shown.set(tag, notification);

@@ -25,9 +25,9 @@ export const count = signal("");
 /** Why the last check has failed. */
 export const failure = signal<ConcordError | undefined>(undefined);
 
-/** The keys of the last check. What the first check finds is only counted. */
+/** The alert keys from the last check. The first check only counts people, and raises no alerts. */
 let known: Set<string> | undefined;
-/** People who were last active before this time did not fit into the last check, so they are not new in the next. */
+/** People last active before this time were beyond the last check's page, so they do not count as new in the next. */
 let horizon = "";
 let wake = ignore;
 const tabs = new BroadcastChannel(scopedName("wake"));
@@ -38,7 +38,7 @@ async function check(signal: AbortSignal): Promise<void> {
   const list = (handledBy?: string): Promise<Page<PersonInfo>> =>
     call("GET", "v1/people", { query: { ...query, handledBy }, signal });
   const { items, cursor } = await list();
-  // The people whom a busy bot is about to answer must not crowd out a handover. Older hubs lack this filter.
+  // List handovers separately, since people waiting for a busy bot could fill the page. Older hubs lack this filter.
   const held =
     cursor === undefined
       ? []

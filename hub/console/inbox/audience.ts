@@ -8,7 +8,7 @@ const SHARED_ADDRESS = /^-\d|^@|@g\.us$/;
 const IMPORTED_ID = /^(chatgpt|messenger|telegram|whatsapp)-/;
 const ON_SITE = "The person sees it only if your site shows this history.";
 
-/** Returns the label of the reply box, and who sees a reply. No reply is a private note. */
+/** Returns the label of the reply box and a hint about who sees the reply. Replies are never private notes. */
 export function audienceOf(messages: readonly Message[], account?: string, to = ""): [label: string, hint: string] {
   if (account === undefined) {
     if (messages.some(({ group }) => group !== undefined))

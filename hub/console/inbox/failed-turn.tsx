@@ -9,7 +9,7 @@ import { call } from "../api.ts";
 
 const CHECK_MS = 15_000;
 
-/** Tells why a person is waiting, if a bot's newest failures include their turn and the token may list those. */
+/** Shows why a person is waiting, if their turn is among a bot's latest failures and the token may list those. */
 export function FailedTurn({ person, since }: { person: string; since: string }): VNode | null {
   const find = async (signal: AbortSignal): Promise<{ bot: string; problem: string } | undefined> => {
     for (const { name, pull, failed } of (await call<Page<EndpointInfo>>("GET", "v1/endpoints", { signal })).items) {

@@ -53,10 +53,10 @@ function Person({ name, me }: { name: string; me: string }): VNode {
         const isTooOld = outcome.state === "failed" && outcome.error.code === "CONCORD_MEMBERS_TOO_OLD";
         if (isTooOld && body.heldBy !== undefined) change({ handledBy: "human" });
         else loaded.reload();
-        // The button that was pressed disappears.
+        // Move the focus to the heading, because the pressed button disappears.
         if (document.activeElement?.closest(".actions")) heading.current?.focus();
       });
-  // Otherwise the keyboard would have to pass the rest of the list.
+  // Focus the heading, so that keyboard users need not tab through the rest of the list.
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus({ preventScroll: true }), []);
   const isHuman = person?.handledBy === "human";
@@ -107,8 +107,8 @@ function leave({ key, target }: KeyboardEvent): void {
 
 function ConversationTabs(props: { person: string; current: string; items: Conversation[] }): VNode | null {
   const { person, current, items } = props;
-  // The newest conversation goes into the address, so that a new message elsewhere cannot switch the view.
-  // So does the person's name, which the hub may have found by another address.
+  // Put the newest conversation in the URL, so that a new message elsewhere cannot switch the view. Also put the
+  // person's name there, since the hub may have resolved it from an alias.
   useEffect(() => {
     if (current === "") setParameters({ person: items[0]?.last.person ?? person, conversation: items[0]?.name });
   }, [current]);

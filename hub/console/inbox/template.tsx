@@ -33,7 +33,7 @@ export function TemplateDialog({ target, onClose }: { target: Target; onClose: (
   const submit = async (info: TemplateInfo): Promise<void> => {
     const { name, language, placeholders, header: type, headerPlaceholder = "1" } = info;
     const byName = Object.fromEntries(placeholders.map((key) => [key, valueOf(key)]));
-    // An object lists its integer keys in ascending order.
+    // `Object.values` returns integer keys in ascending order, which is the order of the placeholders.
     const values = placeholders.every((key) => /^\d+$/.test(key)) ? Object.values(byName) : byName;
     const headings = headerPlaceholder === "1" ? [heading] : { [headerPlaceholder]: heading };
     const header = type && { type, values: type === "text" ? headings : undefined };

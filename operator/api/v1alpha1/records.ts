@@ -1,17 +1,17 @@
 import { type Static, Type } from "typebox";
 import { readJson } from "../../../common/read-json.ts";
 
-/** The state that a cluster needs to continue from its PVCs. Each has a copy, since nothing else outlives it. */
+/** The state that a cluster needs to resume from its PVCs. Each PVC has a copy, since only PVCs outlive the cluster. */
 const VolumeRecord = Type.Object({
   /** The members' addresses are part of their data, so the volumes work only in this namespace. */
   namespace: Type.String(),
   /** The creation time, in Unix milliseconds, of the ConcordCluster that used the volumes last. */
   usedSince: Type.Number(),
-  /** Absent until the cluster has had a leader. No volume from `firstSerial` on holds any write before that. */
+  /** Absent until the cluster has had a leader. Until then, volumes from `firstSerial` on contain no writes. */
   clusterID: Type.Optional(Type.String()),
   /** The number of initial members. */
   size: Type.Optional(Type.Integer({ minimum: 1 })),
-  /** The image that the members ran. A spec without one keeps it. */
+  /** The image that the members ran. It stays in use if the spec names no image. */
   image: Type.Optional(Type.String()),
   /** Volumes with a lower serial are from before an in-place restore or recovery. */
   firstSerial: Type.Integer({ minimum: 1 }),
@@ -26,7 +26,7 @@ export const readVolumeRecord = (text: string | undefined): VolumeRecord | undef
 
 /** The annotation that keeps an operation from running again after it is restored without its status. */
 const OperationRecord = Type.Object({
-  /** The identity of the cluster, and the UID of the ConcordCluster that stood for it. */
+  /** The identity of the cluster, and the UID of the ConcordCluster object that represented it. */
   clusterUID: Type.String(),
   objectUID: Type.String(),
   outcome: Type.Optional(Type.Object({ succeeded: Type.Boolean(), reason: Type.String(), message: Type.String() })),

@@ -3,7 +3,8 @@ import { pathOf } from "../../resources/destination.ts";
 import type { RestoredFrom } from "../observed.ts";
 
 /**
- * Recognizes a Job that refused to choose among the clusters of a continuous backup. A retry cannot help it.
+ * Recognizes a Job that failed because its path matches the continuous backups of several clusters. Retries cannot
+ * help.
  *
  * @param field - the restore's path field, such as `spec.bootstrap.restore.path`
  * @returns the Job's message with the next step in terms of that field, or undefined for any other message

@@ -1,6 +1,6 @@
 /**
- * Lets a ConcordBackup outlive its status. A _copy_ is an object that was created from a saved one, by a tool such as
- * Velero or by hand. It describes the original's file, and takes no backup of its own.
+ * Preserves a ConcordBackup's result if its status is lost. A _copy_ is an object that was created from a saved one, by
+ * a tool such as Velero or by hand. It describes the original's file, and takes no backup of its own.
  */
 import type { ConcordBackupStatus } from "../../api/v1alpha1/backup.ts";
 import { type BackupRecord, readBackupRecord, readManifestStatus } from "../../api/v1alpha1/backup-record.ts";
@@ -40,7 +40,7 @@ export const hasEnded = ({ saved, failure }: BackupRecord): boolean => (saved ??
 /** A record with another name came from a manifest that was used as a template, so it does not count. */
 function storedRecord({ name, annotations }: BackupInfo): BackupRecord | undefined {
   const record = readBackupRecord(annotations[ANNOTATION.backupRecord]);
-  // Anyone who may create a backup can write a record, and retention deletes the file that it names.
+  // Validate the path, because anyone who may create a backup can write a record, and retention deletes its file.
   return record?.name === name && (record.path === undefined || isFileOf(name, record.path)) ? record : undefined;
 }
 

@@ -74,8 +74,8 @@ export function continuousBackupStatus(view: View): ContinuousBackupStatus | und
   return compact({
     path,
     ...(first ?? { firstTime, firstRevision }),
-    // While shipping is interrupted, the status shows the last recoverable point. It keeps the one that it showed
-    // first, because the shipper's own may still advance slowly.
+    // While shipping is interrupted, the status shows the last recoverable point. The first value shown is kept,
+    // because the shipper's value may still advance slowly.
     ...(isInterrupted ? (lastTime === undefined ? last : { lastTime, lastRevision }) : {}),
   }) as ContinuousBackupStatus;
 }

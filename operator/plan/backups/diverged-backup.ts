@@ -5,15 +5,15 @@ import type { ShippedState } from "../observed.ts";
 import { formatTime } from "../time.ts";
 import { REPORT_AGE_MS_MAX, type View } from "../view.ts";
 
-/** A revision that the backup has had for this long is older than any report of a member. */
+/** Once the backup's last revision has been unchanged for this long, every current member report is newer than it. */
 const SETTLED_MS = 3 * REPORT_AGE_MS_MAX;
 const STOPPED = " The shipper stays stopped until then, because its image would mix the two histories.";
 
 /**
- * Describes a continuous backup whose history the cluster does not share, or returns undefined.
+ * Describes a continuous backup whose history has diverged from the cluster's, or returns undefined.
  *
- * The message is also the record of the finding. It holds for as long as it names the present folder, unless a shipper
- * that compares histories finds nothing wrong.
+ * The message in the condition also stores the finding. It stays in effect while it names the current folder, unless a
+ * shipper that compares histories reports no divergence.
  */
 export function divergenceMessage(view: View): string | undefined {
   const { cluster, shipper } = view.observed;
@@ -42,7 +42,9 @@ export function divergenceMessage(view: View): string | undefined {
   );
 }
 
-/** Whether the shipper is one of 0.3.0 that would append to the backup as soon as the cluster has passed its end. */
+/**
+ * Whether this is a 0.3.0 shipper, which would append to the diverged backup once the cluster passes its last revision.
+ */
 export const mustStopShipper = (view: View): boolean => divergenceMessage(view)?.endsWith(STOPPED) === true;
 
 function isCurrentPod({ observed: { shipper, statefulSets } }: View): boolean {
@@ -52,7 +54,10 @@ function isCurrentPod({ observed: { shipper, statefulSets } }: View): boolean {
   );
 }
 
-/** A leader has every committed entry, and each one that it has yet to apply adds at most one revision. */
+/**
+ * Returns whether the cluster is behind the backup. The leader has every committed entry, and each unapplied entry adds
+ * at most one revision.
+ */
 function isBehind({ observed, leader }: View, to: ShippedState): boolean {
   if (leader === undefined || (observed.shipper?.unchangedMs ?? 0) <= SETTLED_MS) return false;
   const { revision, lastLog, appliedIndex = 0 } = leader.report;

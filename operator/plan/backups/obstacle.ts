@@ -2,7 +2,7 @@ import type { Obstacle, Problem } from "../observed.ts";
 
 const SETTINGS = "spec.backupPods of the ConcordCluster";
 
-/** The steps that let a Job or the shipper start, by the reason that conditions report. */
+/** The advice for each reason why a Job or the shipper cannot start. */
 const ADVICE: Readonly<Record<Obstacle["reason"], string>> = {
   JobRefused: `Change the quota or policy, or meet it with ${SETTINGS}`,
   PodRefused: `Change the quota or policy, or meet it with ${SETTINGS}`,

@@ -30,7 +30,7 @@ export function restoring(
   if ("type" in source) return source;
   if (job === undefined) return { type: "begin", job: restoreJob(view, founder, size, source) };
   if (job.foreign) return wait("Restoring", job.message);
-  // The Job is kept, because only another path helps. Editing the path replaces it.
+  // Keep the Job, because a retry with the same path would fail again. Editing the path replaces the Job.
   const question = ambiguousPath(source, job.message, "spec.bootstrap.restore.path");
   if (question !== undefined) return wait("Restoring", question);
   if (job.state !== "failed") return wait("Restoring", `Restoring ${source.location}. ${job.message}`.trim());

@@ -188,7 +188,7 @@ function nextChange(
 /** Plans the renewal of a certificate that the operator has signed with the CA's own key. */
 function renewal(view: View, ca: CaKind, certificate: CertificateInfo, now: number): NextChange {
   const durationSeconds = view.spec.tls[ca].caDurationSeconds;
-  // A renewal drops the issuer chain of an inherited CA, so that waits until it is necessary.
+  // An inherited CA is renewed only when it nears expiry, because renewal drops its issuer chain.
   if (!isInherited(view, ca) && hasOtherLifetime(certificate, { durationSeconds }, now))
     return { change: "renew", dueAt: now, reason: "caDurationSeconds changed" };
   const dueAt = renewalTime(certificate, Math.floor(durationSeconds / 3));

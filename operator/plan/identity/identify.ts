@@ -11,9 +11,9 @@ export function withIdentity<Cluster extends ClusterName>(cluster: Cluster, uid:
 }
 
 /**
- * Decides which cluster a ConcordCluster stands for (adr/0006). A new object continues an earlier cluster of its name if
- * that cluster's objects were restored, or if its volumes are left and the spec asks for them. The decision is final once
- * the object has members or owns anything.
+ * Determines the cluster identity of a ConcordCluster (adr/0006). A new object continues an earlier cluster of the same
+ * name if that cluster's objects were restored, or if its volumes remain and the spec asks to adopt them. The decision
+ * is final once the object has members or owns anything.
  *
  * @param cluster - with the identity that its status records
  * @param labelled - all objects in the namespace that are labelled with the cluster's name
@@ -40,7 +40,7 @@ function identityOf(cluster: ClusterInfo, labelled: readonly ObjectInfo[]): stri
   // Deleting a ConcordCluster leaves only PVCs behind, so any other object was restored or deliberately orphaned.
   const restored = unowned.filter((each) => !isVolume(each)).map(clusterUidOf)[0];
   const record = retained.find(({ uid }) => uid === restored)?.record;
-  // A ConcordCluster that was itself restored cannot have a new request in its spec.
+  // If the ConcordCluster was itself restored, its `bootstrap.restore` is old and does not request other data.
   if (restored !== undefined && (cluster.isRestored === true || !asksForOtherData(cluster.spec, record)))
     return restored;
   return adoptableCluster(cluster.spec, retained)?.uid ?? objectUid(cluster);
@@ -70,9 +70,8 @@ export function isStatusObsolete({ cluster, objects, volumeClaims }: Observed): 
 }
 
 /**
- * Takes back the objects that have lost their owner reference. It must be planned only if all objects are the cluster's
- * (`OwnObjectsOnly`). Secrets come first: they are never listed, so they could not identify the cluster if only they were
- * left.
+ * Adopts the objects that have lost their owner reference. Call it only if all objects belong to the cluster
+ * (`OwnObjectsOnly`). Secrets come first: they are never listed, so they alone could not identify the cluster.
  */
 export const planAdoption = ({ secrets, objects, statefulSets }: Observed): readonly AdoptAction[] =>
   [...secrets, ...objects, ...statefulSets]

@@ -29,7 +29,7 @@ function positiveInteger(text: string | undefined): number | undefined {
   return Number.isInteger(value) && value > 0 ? value : undefined;
 }
 
-/** Returns the latest state that the copies know. Some may be outdated, or restored from an older backup. */
+/** Returns the latest state among the copies. Some copies may be outdated, or restored from an older backup. */
 export function rememberedState(observed: Observed): Remembered {
   const annotations = peersService(observed)?.annotations ?? {};
   const copies = [

@@ -11,10 +11,10 @@ const INTERRUPTED =
   "The operation was requested before the cluster was restored or created again, so it does not run. If you still need it, create a new one";
 
 /**
- * Ends an operation that was requested of an earlier object of the same cluster. A copy that a user applies to the very
- * same object is a new request.
+ * Ends an operation that was created for an earlier ConcordCluster object of the same cluster. If a user applies a copy
+ * of an operation to the same object, it counts as a new request.
  *
- * @returns undefined if the operation is to run
+ * @returns undefined if the operation should run
  */
 export function carriedOver(cluster: ClusterName, operation: OperationInfo): TaskPlan | undefined {
   const record = readOperationRecord(operation.record);

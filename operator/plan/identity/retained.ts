@@ -11,7 +11,9 @@ import type { View } from "../view.ts";
 /** The volumes that one cluster has left behind. */
 export interface RetainedCluster {
   readonly uid: string;
-  /** Undefined if only a release up to 0.3.0 has used the newest volume. Any other record may then be outdated. */
+  /**
+   * Undefined if the newest volume was last used by 0.3.0 or earlier. Records on older volumes may then be outdated.
+   */
   readonly record: VolumeRecord | undefined;
   /** The PVCs to restore its latest data from. */
   readonly claimNames: readonly string[];
@@ -43,7 +45,7 @@ export function retainedClusters(objects: readonly ObjectInfo[]): readonly Retai
     .filter(({ claimNames }) => claimNames.length > 0);
 }
 
-/** A `bootstrap.restore` that is still in the manifest has been used already. Any other is a new request. */
+/** Returns whether the spec requests a new restore, as opposed to repeating the one that the cluster started from. */
 export function asksForOtherData({ bootstrap }: ConcordClusterSpec, record: VolumeRecord | undefined): boolean {
   return bootstrap?.restore !== undefined && contentHash(bootstrap.restore) !== record?.restore?.hash;
 }

@@ -6,17 +6,20 @@ import type { VolumeClaimInfo } from "../observed.ts";
 import { everJoined, type MemberView, type View } from "../view.ts";
 import { volumeSize } from "./volume-size.ts";
 
-/** Stands for an unset class in the annotation. It is not a valid class name. */
+/** The annotation's value for an unset storage class. It cannot collide with a real class name. */
 const DEFAULT_CLASS = "(default)";
 
 /**
- * Returns whether a PVC is not of the class that the spec names. An unset class matches every PVC. So does the class
- * that a PVC was requested with, because an admission policy that rewrites it would also rewrite the next one.
+ * Returns whether a PVC's storage class differs from the spec's. An unset class matches every PVC. The class that the
+ * PVC was requested with also matches, because an admission policy that rewrote it would also rewrite a replacement.
  */
 const isOfOtherClass = (view: View, claim: VolumeClaimInfo): boolean =>
   ![undefined, claim.storageClassName ?? "", requestedClass(view, claim)].includes(view.spec.storage.storageClassName);
 
-/** Releases up to 0.3.0 did not record the class. If one of them found the cluster Ready, it had requested the spec's. */
+/**
+ * Returns the class that a PVC was requested with. Releases up to 0.3.0 did not record it, so the spec's class is
+ * assumed if such a release reported the current spec as Ready.
+ */
 function requestedClass({ spec, observed }: View, claim: VolumeClaimInfo | undefined): string | undefined {
   const { status, generation } = observed.cluster;
   const ready = status.identity === undefined ? status.conditions?.find(({ type }) => type === "Ready") : undefined;
@@ -48,7 +51,7 @@ export function claimOf(view: View, serial: number): KubernetesObject {
   // A volume that will be replaced, or that no member uses, is not expanded. Its class may not even allow that.
   const isMember = view.members.some((member) => member.serial === serial);
   const isKept = isMember && !isOfOtherClass(view, claim);
-  // A volume that was retained from an earlier member stays so, even if the policy has changed since.
+  // A volume retained from an earlier member stays retained, even if the policy has changed since.
   const whenDeleted = isMember || claim.controllerUid !== undefined ? storage.whenDeleted : "Retain";
   return build(
     view,

@@ -35,8 +35,9 @@ export const discardedMembers = (view: View): readonly MemberView[] => [
 ];
 
 /**
- * `whenScaled` applies to removed members. A rebuilt status does not know whether a member that it has never seen join
- * was one, and a volume that is older than that status may hold anything. Only an empty one is safe to delete.
+ * Returns whether to keep a discarded member's volume. `whenScaled` applies to removed members. After the status is
+ * rebuilt, it is unknown whether a member ever joined, and a volume older than the status may hold data. Such a volume
+ * is deleted only if it is empty.
  */
 export function keepsVolume(view: View, member: MemberView): boolean {
   const { founding, bootstrapTime = "" } = view.observed.cluster.status;

@@ -21,7 +21,7 @@ export function memberManifest(
   });
 }
 
-/** Returns the member that this one replaces. That lasts after it has joined, since its pod may start again. */
+/** Returns the member that this one replaces. It still does after joining, because the new pod may restart. */
 function replacedBy(view: View, serial: number): string | undefined {
   const present = presentMembers(view);
   const leaving = present.find(({ name }) => name === view.observed.cluster.status.relocation?.member);

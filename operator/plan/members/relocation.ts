@@ -65,7 +65,7 @@ export function relocationStatus(view: View, step: Step | undefined, now: number
   if (before.member === undefined) return now - (parseTime(before.startTime) ?? 0) < RETRY_MS ? before : undefined;
   const member = view.members.find(({ name }) => name === before.member);
   if (member?.configured === undefined) return undefined;
-  // Any node will do for another storage class, and a replacement that cannot start is reported instead.
+  // A storage class change needs no better node, so it is never abandoned. A replacement that cannot start is reported.
   if (storageClassName !== undefined && hasOtherClass(view, member)) return { ...before, storageClassName };
   if (before.storageClassName !== undefined) return undefined;
   return hasNoBetterNode(view, member) ? { startTime: formatTime(now) } : before;
@@ -84,8 +84,8 @@ function hasNoBetterNode(view: View, leaving: MemberView): boolean {
 }
 
 /**
- * Returns whether a voter gets no clients, because it only helps a single member to hand over. The last of two voters
- * cannot stop before it is removed, so the requests of its clients would fail.
+ * Returns whether a voter is kept out of client traffic, because it exists only to help replace a single member. One of
+ * the last two voters cannot stop before it is removed, so its clients' requests would fail.
  */
 export function isStandby(view: View, member: MemberView): boolean {
   const leads = view.leader === undefined ? member.recorded?.role === "Leader" : isLeader(view, member);

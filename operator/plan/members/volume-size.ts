@@ -15,7 +15,7 @@ function boundSizes({ clusterId, members }: View): ReadonlyMap<number, string> {
   );
 }
 
-/** Returns the size of a member's PVC. A new member must hold the same data, so it gets that of the smallest other. */
+/** Returns the size of a member's PVC. A new member holds the same data, so its PVC is at least the smallest in use. */
 export function volumeSize(view: View, serial: number): string {
   const { size } = view.spec.storage;
   const sizes = boundSizes(view);

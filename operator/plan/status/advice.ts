@@ -1,6 +1,8 @@
 import type { Problem, Rejection } from "../observed.ts";
 
-/** The next steps for problems that Kubernetes reports. It names the cause, but does not know a ConcordCluster's fields. */
+/**
+ * Advice for problems that Kubernetes reports. Its messages name the cause, but not the ConcordCluster field to fix.
+ */
 
 /** Steps for the causes that a message can mention. */
 type Steps = readonly (readonly [cause: RegExp, step: string])[];
@@ -26,7 +28,7 @@ const BY_REASON: Readonly<Record<string, string>> = {
   FailedAttachVolume: CHECK_VOLUME,
 };
 
-/** These replace the step of the reason. The first match counts. */
+/** Advice by message, which overrides the general advice for the reason. The first match wins. */
 const BY_MESSAGE: Steps = [
   [/failed quota: .*must specify/, "Set these in spec.resources, because the namespace's ResourceQuota requires them"],
   [/exceeded quota: .*requested: \S*(cpu|memory)/, "Raise the namespace's ResourceQuota, or lower spec.resources"],

@@ -18,7 +18,7 @@ export interface MemberProblem extends AdvisedProblem {
 
 /** Returns the known problems of all members that should be running but are not ready. */
 export function problemsOf(view: View): readonly MemberProblem[] {
-  // Only a recovery helps then, and the step that is blocked describes it.
+  // If quorum is lost, `VolumeLost` is omitted: only a recovery helps, and the blocked step already describes it.
   const isLost = view.leader === undefined && view.bootstrapped && quorumLost(view) !== undefined;
   return view.members
     .filter((member) => !isRemoved(view, member) && !isStopped(view, member))
@@ -83,7 +83,7 @@ const rolledBack = ({ leader }: View): AdvisedProblem => ({
       : "It rejoins within seconds. If it does not, delete its PVC and pod to have it replaced",
 });
 
-/** Returns the step that gives up a member's volume, provided that the others are known to have its data. */
+/** Returns advice on how to abandon a member's volume, if the other members are known to have its data. */
 function withoutVolume(view: View, member: MemberView): string | undefined {
   if (view.leader === undefined) return undefined;
   if (member.configured !== undefined) return `create a ConcordOperation with replaceMember for ${member.name}`;
