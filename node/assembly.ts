@@ -62,7 +62,7 @@ export interface AssemblyOptions {
   /** The number of log entries retained after a checkpoint for lagging members, up to 16 MiB. */
   readonly logEntriesKept: number;
   readonly quotaBytes: number;
-  /** A memory limit that the log must fit too, because a member holds parts of it in memory. */
+  /** The memory limit. It also limits the log's sizes, because a member holds parts of the log in memory. */
   readonly memoryBytes?: number | undefined;
   readonly spaceAdvice?: MemberOptions["spaceAdvice"];
   readonly limits: MachineLimits;

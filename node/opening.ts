@@ -4,10 +4,10 @@ import { pause } from "../common/timers.ts";
 import type { Member } from "./runtime/member/member.ts";
 import { explained } from "./runtime/member/readiness.ts";
 
-/** A quorum whose members are running forms in much less time. */
+/** How long `openWithoutQuorum` waits for a quorum. If the members are running, one forms much sooner. */
 const QUORUM_WAIT_MS = 2_000;
 const POLL_MS = 20;
-/** After a crash, a member without a quorum lacks the writes of at most this last interval. */
+/** The interval for recording the commit index. After a crash, a member without a quorum may lag by this much. */
 const RECORD_MS = 200;
 
 /** Waits for an embedded member to be ready, or with `openWithoutQuorum`, for it to have loaded its own data. */
@@ -75,7 +75,9 @@ export class Opening {
     this.#onCaughtUp();
   }
 
-  /** A member that has a leader is about to be ready, so it keeps waiting. */
+  /**
+   * Resolves once the member has loaded its own data and has no leader. With a leader, it will soon be ready anyway.
+   */
   async #loaded(afterMs: number): Promise<void> {
     const { member, node } = this.#assembled;
     for (let waitMs = afterMs; (await pause(waitMs, this.#end.signal)) && !this.#hasCaughtUp; waitMs = POLL_MS)

@@ -11,7 +11,7 @@ import { RootTokenFile } from "./storage/root-token-file.ts";
 import { shellWord } from "../common/text/shell.ts";
 
 const CHECK_INTERVAL_MS = 500;
-/** An additional token expires, because only a permanent one would revoke the initial token. */
+/** The lifetime of an additional token. It must expire, because a permanent token would revoke the initial one. */
 const ADDITION_LIFE_MS = 100 * 365 * 86_400_000;
 /** Anyone who can write to the data directory effectively has all permissions. */
 const OWNER: Principal = { kind: "admin", name: "data directory" };

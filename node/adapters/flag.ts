@@ -24,8 +24,8 @@ const meansDisabled = (value: unknown): boolean => typeof value === "string" && 
 const isTargeting = (value: unknown): boolean => isObject(value) && Object.keys(value).length > 0;
 
 /**
- * The fields that decide an evaluation, each with a test for a value that would change it. The value tells a misspelling
- * from an application's own field, such as `stage: "beta"` or `roles: ["admin"]`.
+ * The fields that affect an evaluation, each with a test for the values that would change the result. The test
+ * distinguishes a misspelled field from an application's own, such as `stage: "beta"` or `roles: ["admin"]`.
  */
 const FIELDS: Readonly<Record<string, (value: unknown) => boolean>> = {
   enabled: (value) => value === false || value === "false",
@@ -77,7 +77,7 @@ function ignoredRestriction(value: Fields): string | undefined {
   if (meansDisabled(state)) return `has ${JSON.stringify(state)} in "state". Change it to "DISABLED"`;
   for (const [name, given] of Object.entries(value))
     for (const [field, fits] of Object.entries(FIELDS)) {
-      // A patch with a misspelled field leaves the right one beside it, with the earlier value.
+      // A patch with a misspelled field leaves the correctly spelled field in place, with its old value.
       const wouldChange = !(field in value) || (typeof given !== "object" && given !== value[field]);
       if (wouldChange && fits(given) && isMisspelling(name, field))
         return `has the unknown field ${JSON.stringify(name)}. Rename it to "${field}"`;
@@ -93,7 +93,10 @@ function isMisspelling(name: string, field: string): boolean {
   return editDistance(left, right) <= (sorted(left) === sorted(right) ? 2 : 1);
 }
 
-/** Selects the variant of the first rule that applies. A user keeps the percentile, so a rollout only adds users. */
+/**
+ * Selects the variant of the first rule that applies. A user's percentile is stable, so increasing a rollout only adds
+ * users.
+ */
 export function variantOf(name: string, flag: Flag, context: EvaluationContext): { variant?: string; reason: string } {
   const [{ disabled = false, rules = [], defaultVariant }, user] = [flag, context.targetingKey];
   if (disabled) return { reason: "DISABLED" };

@@ -1,4 +1,4 @@
-/** The connections that have much unread output divide this amount between them. */
+/** The total limit on unread output, divided among the connections that have at least `OWN_BYTES` of it. */
 const SHARED_BYTES = 64 << 20;
 /** A connection may always have this much unread output. */
 const OWN_BYTES = 64 << 10;
@@ -6,7 +6,7 @@ const PING_BYTES = 8;
 
 /** Limits the unread output of all watchers of one API together. */
 export class UnreadBudget {
-  /** The number of connections that have used up their own amount. */
+  /** The number of connections with at least `OWN_BYTES` of unread output. */
   users = 0;
 
   get shareBytes(): number {
@@ -57,13 +57,13 @@ export class UnreadOutput {
     this.#sendPing(payload);
   }
 
-  /** Takes the response to a ping. A WebSocket client may also send responses with a payload of its own. */
+  /** Handles the response to a ping. Ignores the unsolicited pongs that a WebSocket client may send. */
   confirm(payload: Buffer): void {
     const position = payload.length === PING_BYTES ? payload.readDoubleBE() : 0;
     if (position > this.#confirmed && position <= this.#pinged) this.#move(this.#sent, position);
   }
 
-  /** Returns the connection's share. Nothing may be added afterwards. */
+  /** Releases the connection's share of the budget. No output may be added afterwards. */
   close(): void {
     this.#move(this.#sent, this.#sent);
   }

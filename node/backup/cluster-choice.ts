@@ -22,16 +22,16 @@ export type ClusterChoice<Cluster extends ShippedCluster = ShippedCluster> =
 
 /** The revision of a store that was never written to. */
 const EMPTY_REVISION = 1;
-/** The clusters that an error lists. With more, it would not fit a pod's termination message. */
+/** The maximum number of clusters listed in an error. More would not fit in a pod's termination message. */
 const LISTED_MAX = 4;
 
 /**
  * Chooses the cluster to restore from a folder. Clusters are ordered only by time, because the revisions and indexes of
  * different clusters are unrelated.
  *
- * The newest cluster that reaches the target wins, unless it began empty beside an older one with data. That is what a
- * cluster leaves behind that was deleted and created again, and only the user knows which of the two is wanted. Later
- * writes to the new cluster, and restores of it, do not settle that question.
+ * The newest cluster that reaches the target wins, unless it began empty and an older one has data. That happens when a
+ * cluster is deleted and created again, and only the user knows which of the two is wanted. The choice stays ambiguous
+ * even after the new cluster is written to or restored.
  */
 export function chooseCluster<Cluster extends ShippedCluster>(clusters: readonly Cluster[]): ClusterChoice<Cluster> {
   const newestFirst = clusters.toSorted((a, b) => b.to.timeMs - a.to.timeMs);
@@ -51,8 +51,8 @@ export function chooseCluster<Cluster extends ShippedCluster>(clusters: readonly
 const hasData = ({ to }: ShippedCluster): boolean => to.revision > EMPTY_REVISION;
 
 /**
- * An entry of the log adds at most one revision, and a restore restarts the log but not the revisions. Every state of
- * a cluster therefore shows how it began, whichever release wrote it.
+ * Whether a cluster began empty rather than from a restore. A log entry adds at most one revision, and a restore
+ * restarts the log but not the revisions. This test therefore works on any state, whichever release wrote it.
  */
 const beganEmpty = ({ from }: ShippedCluster): boolean => from.revision <= EMPTY_REVISION + from.index;
 

@@ -21,10 +21,10 @@ export interface Divergence {
 }
 
 /**
- * Keeps a rolled-back cluster, or a copy of a cluster, away from the backup of the original.
+ * Prevents a rolled-back cluster, or a copy of a cluster, from writing to the backup of the original.
  *
- * The evidence disappears when the members compact their logs, so a finding leaves a marker in the folder. A marker
- * stops only a cluster that cannot show the backup's last entries, and it expires when the backup advances.
+ * The evidence disappears when the members compact their logs, so a divergence is recorded as a marker in the folder. A
+ * marker blocks only a cluster whose log no longer has the backup's last entries, and expires when the backup advances.
  */
 export class DivergenceGuard {
   readonly #folder: Folder;
@@ -63,7 +63,7 @@ export class DivergenceGuard {
     throw new ConcordError("CONCORD_UNHEALTHY", this.#text(this.#found));
   }
 
-  /** Records the finding in the folder. It does so only once, so that the original's progress outdates the marker. */
+  /** Writes a marker for the divergence. It does so only once, so that the marker expires as the backup advances. */
   async mark(): Promise<void> {
     const found = this.#found;
     if (found === undefined || this.#isMarked) return;
@@ -92,8 +92,8 @@ export class DivergenceGuard {
     if (comparison === "unknown" && (await history.isLaterThan(admin))) return true;
     const markers = comparison === "unknown" ? await this.#markers(clusterId) : [];
     if (markers.some(({ index, timeMs }) => index >= end.index && timeMs >= end.timeMs)) return true;
-    // A known copy looks like the original after a gap, and a copy of an idle cluster like one that has restarted. They
-    // differ only in whether the original is still being shipped.
+    // Two cases are ambiguous: a known copy looks like the original after a gap in the log, and a copy of an idle
+    // cluster looks like a restarted original. To tell them apart, check whether the original is still being shipped.
     const mayBeCopy = comparison === "unknown" ? markers.length > 0 : status.term > (history.term ?? Infinity);
     if (!mayBeCopy || liveMs <= 0) return false;
     await sleep(liveMs, undefined, { signal });

@@ -76,8 +76,8 @@ export class History {
   }
 
   /**
-   * Returns whether a state cannot be one of this history. Clock skew does not matter, because the time of a backup's
-   * state is never before the timestamp of an entry in it.
+   * Returns whether a state contradicts this history. Clock skew does not matter, because the time of a backup's state
+   * is never before the timestamp of an entry in it.
    *
    * @param stampMs - the timestamp of the state's last command
    */
@@ -104,8 +104,8 @@ export class History {
   }
 
   /**
-   * Returns whether the member's clock shows a rollback. Cluster time never goes back, so a rolled-back cluster is
-   * earlier than the backup until it has run for as long as it lost. This holds even if its log was compacted.
+   * Returns whether the member's cluster time shows a rollback. Cluster time never decreases, so a rolled-back cluster
+   * is behind the backup until it has made up the lost time. This works even if its log was compacted.
    */
   async isLaterThan(admin: AdminClient): Promise<boolean> {
     const command = this.#entries.find((entry) => stampOf(entry) !== undefined);

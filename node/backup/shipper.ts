@@ -80,7 +80,7 @@ export class Shipper {
   readonly #options: ShipperOptions;
   readonly #guard: DivergenceGuard;
   #tail: LogTail | undefined;
-  /** The end of what the folder and the tail hold. */
+  /** The end of the backup, including the entries that are still in the tail. */
   #history = new History();
   /** When a member that shares the history last sent its log, on the monotonic clock. */
   #heardAt = -Infinity;

@@ -16,7 +16,7 @@ const PARENT_CHECK_MS = 250;
 /** A young generation of V8's default size, 64 MiB, is no faster and takes about 100 MB more memory: see adr/0005. */
 const YOUNG_GENERATION_BYTES = 16 << 20;
 const YOUNG_GENERATION_CHECK_MS = 100;
-/** The time for each address of a name but the last. Three attempts fit into the shortest connect timeout. */
+/** The time to try each address of a host name except the last. Three attempts fit in the shortest connect timeout. */
 const ADDRESS_MS = 1000;
 
 if (process.env.npm_lifecycle_event === "npx" && /^\W?concord\W?$/.test(process.env.npm_lifecycle_script)) endWithNpx();
@@ -28,7 +28,7 @@ async function run() {
   // libuv reads this when it first needs a thread. With the default of 4, DNS lookups could delay a disk sync.
   process.env.UV_THREADPOOL_SIZE ??= "16";
   const program = programFor(process.argv.slice(2));
-  // A hub keeps V8's size, which depends on the memory: its requests live longer, and fewer are copied that way.
+  // A hub keeps V8's default, which depends on the memory. Its requests live longer, so a larger size copies fewer.
   if (program !== "hub") limitYoungGeneration();
   // Node.js abandons an address after 250 ms, which is less than the round trip of a slow link.
   if (!hasNodeFlag("network-family-autoselection-attempt-timeout"))

@@ -18,8 +18,9 @@ export const SEVERAL_CLUSTERS = "ffffffffffffffff";
 export const STAGES = ["loading", "resuming", "seeding"] as const;
 
 /**
- * What a replica with data does before it serves. `loading` reads its data directory. `resuming` is a member that looks
- * for a copy of itself. `seeding` has a restored or standalone directory, which would start a cluster.
+ * The startup stage of a replica that has data but does not serve yet. `loading`: it is reading its data directory.
+ * `resuming`: it is a member, and is checking that no copy of it is running. `seeding`: it has a restored or standalone
+ * directory, which would start a new cluster.
  */
 export type Stage = (typeof STAGES)[number];
 

@@ -9,7 +9,7 @@ import { plainValue, ValueOrder } from "./value-order.ts";
 
 /** A compare that must hold for each key of its range. */
 export type RowCompare = Exclude<Compare, { target: "count" }>;
-/** What a row or an operand is compared by, in a form that can be the key of a map. */
+/** The compared value of a row or an operand, in a form that can be a Map key. */
 type Identity = number | bigint | string;
 
 interface Measure {
@@ -94,7 +94,10 @@ interface Found {
 
 const NOT_FOUND: Found = { segment: -1, version: 0 };
 
-/** Knows the least version since any segment. It keeps only those that no later one undercuts, one per segment. */
+/**
+ * Finds the least version from any segment onward. It is a monotonic stack: it drops a version when a later one is
+ * smaller, and keeps at most one per segment.
+ */
 class Least {
   readonly #order: Measure["order"];
   readonly #kept: Found[] = [];

@@ -11,7 +11,9 @@ type Applied = Extract<Outcome, { ok: true }>;
 /** The expiries of a write, and the revision before it. */
 type EndsInWrite = ReturnType<RowEnds["inWrite"]> & { readonly revision: number };
 
-/** A range with a limit is short unless it passes over deleted keys. After this many, a write defers those too. */
+/**
+ * A range with a limit is fast unless it skips deleted keys. Once a write has skipped this many, it defers those too.
+ */
 const SKIPPED_MAX = 2_000_000;
 
 interface DeferredRead {
@@ -85,7 +87,7 @@ function checked(outcome: Applied, meter: ReplyMeter): Applied {
   return meter.isIncomplete ? { ...outcome, isIncomplete: true } : outcome;
 }
 
-/** A view of a part of a revision also shows versions that the rest of that revision replaced. */
+/** Returns the oldest revision that a view needs. A view of part of a revision also needs the revision before it. */
 function oldestRevision({ revision, changes }: View): number {
   return changes === ALL_CHANGES ? revision : revision - 1;
 }

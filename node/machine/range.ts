@@ -71,7 +71,7 @@ export function* rangeVersions(store: Store, view: View, range: KeyRange, budget
   return (yield* collectRange(store, view, range, Infinity, budget)).versions;
 }
 
-/** At most `wanted` versions in key order, how many there are in all, and how many deleted keys it passed. */
+/** Returns up to `requested` versions in key order, the total count, and the number of deleted keys skipped. */
 function* collectRange(
   store: Store,
   view: View,

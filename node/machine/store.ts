@@ -25,7 +25,7 @@ import { VersionTable } from "./tables/versions.ts";
 import { WriteRecords } from "./tables/write-records.ts";
 import { WriteSessions } from "./tables/write-sessions.ts";
 
-/** This takes about two milliseconds. */
+/** The number of key hints that one sweep adds, which takes about two milliseconds. */
 const HINTS_PER_SWEEP = 4_000;
 
 /** A reader's view: the keys under a root, as of a revision. */
@@ -339,7 +339,10 @@ export class Store {
     this.changes.compact(revision);
   }
 
-  /** Continues the sweep and the hints of loaded keys, unless a writer is active. Returns whether nothing is left to free. */
+  /**
+   * Continues sweeping, and adds hints for loaded keys, unless a writer is active. Returns whether nothing is left to
+   * free.
+   */
   sweep(units: number): boolean {
     if (this.#writerEpoch !== 0) return false;
     this.keys.addHints(HINTS_PER_SWEEP);

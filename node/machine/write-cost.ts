@@ -212,7 +212,7 @@ class Estimate {
   }
 }
 
-/** A put of the write itself, which its reads can return, with the bytes of all such rows up to its key. */
+/** A put in the write, whose row the write's own reads can return. `bytesUpTo` is a running total in key order. */
 interface OwnPut {
   readonly key: Bytes;
   readonly bytesUpTo: number;

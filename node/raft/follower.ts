@@ -30,8 +30,9 @@ export function setLeader(state: CoreState, leader: MemberId): void {
 }
 
 /**
- * Abandons a transfer from an earlier term, or one that the log has overtaken. Any other outlasts a silent leader: a
- * member that lacks the snapshot could not win an election anyway. Once the shell has the last chunk, it decides.
+ * Abandons a transfer from an earlier term, or one that the log has overtaken. Other transfers continue even if the
+ * leader is silent, because a member that lacks the snapshot could not win an election anyway. Once the shell has the
+ * last chunk, the shell decides the outcome.
  */
 export function dropObsoleteSnapshot(state: CoreState): void {
   const { receiving, log } = state;
@@ -182,7 +183,7 @@ function acceptAppend(state: CoreState, to: MemberId, index: Index, durableFrom:
 function handleHeartbeat(state: CoreState, from: MemberId, message: Of<"heartbeat">): void {
   const { log } = state;
   if (message.commit > log.lastIndex) {
-    // The leader caps this at what we have acknowledged, so our disk was rolled back. The rejection tells it.
+    // The leader caps `commit` at what we have acknowledged, so our disk was rolled back. Reject to tell the leader.
     state.lostIndex = Math.max(state.lostIndex, message.commit);
     state.lostAt = state.now;
     rejectAppend(state, from, message.commit, state.term);

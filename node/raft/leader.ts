@@ -302,7 +302,7 @@ function sendHeartbeats(state: CoreState, leadership: Leadership, to: "members" 
     const isVoter = state.isVoter(id);
     if (to === "voters" && !isVoter) continue;
     if (progress.isRolledBack) {
-      // A voter that gives up its ID cannot take it back, so the others must be able to commit its removal.
+      // Giving up an ID is irreversible, so dismiss the voter only if the others can commit its removal.
       const commit = hasActiveQuorum(state, leadership) ? DISMISSAL : 0;
       state.send(id, { type: "heartbeat", term: state.term, commit, round: 0 });
       continue;
@@ -333,7 +333,10 @@ function failRead(state: CoreState, { from, context }: ReadRequest): void {
   else state.send(from, { type: "readIndexResponse", term: state.term, context, index: 0 });
 }
 
-/** Nothing commits before the leader has stored it, and its heartbeats would prevent an election while its disk hangs. */
+/**
+ * Transfers leadership if the leader's disk hangs. Nothing commits until the leader has stored it, and its heartbeats
+ * would prevent an election.
+ */
 function handOverIfStalled(state: CoreState, leadership: Leadership): void {
   const { durable } = state.log;
   const ahead = [...leadership.peers].filter(([id, { match }]) => match > durable && state.isVoter(id));

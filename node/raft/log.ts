@@ -239,7 +239,7 @@ export class RaftLog {
     return Math.min(this.#commit, this.#handed);
   }
 
-  /** The commit index that the store has. After a restart, the log may imply a higher one, which needs a record. */
+  /** The commit index on disk. After a restart, the log may imply a higher one that has yet to be recorded. */
   get durableCommit(): Index {
     return this.#durableCommit;
   }

@@ -31,7 +31,7 @@ export class Progress {
   isSpare = false;
   /** Tick of the last message from the peer in this term, or undefined. */
   heardAt: number | undefined;
-  /** Ticks since then, or since the peer was added. */
+  /** Ticks since the last message from the peer, or since the peer was added. */
   silentTicks = 0;
   /** The peer is a voter that has lost acknowledged entries. Its messages are ignored for the rest of the term. */
   isRolledBack = false;

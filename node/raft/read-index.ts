@@ -54,8 +54,8 @@ export class ReadRounds {
   }
 
   /**
-   * Returns a number that no round will have. A response with this or a higher one was sent after the call, so every
-   * earlier message to that peer has arrived or is lost.
+   * Reserves a number that no read round will use. A response with this number or a higher one was sent after this
+   * call, so every earlier message to that peer has either arrived or been lost.
    */
   takeMark(): number {
     return (this.#lastRound += 1);

@@ -12,8 +12,8 @@ type AppendResponse = Extract<Message, { type: "appendResponse" }>;
 export const QUERY_INDEX: Index = 2 ** 52;
 
 /**
- * Asks a peer whether it still has the entry at its match index. A rejection below that index may be an old message.
- * The response to a query is not, because it repeats the match index, which the peer had acknowledged before.
+ * Asks a peer whether it still has the entry at its match index. An ordinary rejection below that index may be stale.
+ * The response to this query cannot be, because it repeats the match index that the peer has already acknowledged.
  */
 export function sendQuery(state: CoreState, to: MemberId, { match }: Progress): void {
   const { term } = state;

@@ -75,7 +75,7 @@ export class CoreState {
   campaignDelay = 0;
   /** The earliest tick for the next response to a message that is still arriving. */
   keepAliveAt = 0;
-  /** The highest index that a leader has said this member acknowledged but its log lacks, and the tick of that. */
+  /** The highest index that this member has acknowledged (according to a leader) but lacks, and when it was told. */
   lostIndex: Index = 0;
   lostAt = 0;
 
@@ -146,8 +146,8 @@ export class CoreState {
   }
 
   /**
-   * Whether this member stays out of elections, because it has lost entries and may have forgotten a vote. One of two
-   * voters need not: its vote cannot elect anyone without the other, which has everything.
+   * Whether this member stays out of elections, because it has lost entries and may have forgotten a vote. With two
+   * voters it may still vote: no election can succeed without the other voter, which has every entry.
    */
   abstains(): boolean {
     return this.lostIndex === DISMISSAL || (this.lostIndex > this.log.commit && this.configuration.voters.length !== 2);

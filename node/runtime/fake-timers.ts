@@ -13,13 +13,13 @@ export interface FakeClock {
   clearTimeout(timer: unknown): void;
 }
 
-/** Fake timers replace all of `node:timers`, and node:test also a method of `scheduler`, but none its prototype. */
+/** Fake timers replace `node:timers`, and node:test also patches `scheduler`, but its prototype stays untouched. */
 const realScheduler = Object.getPrototypeOf(scheduler) as typeof scheduler;
 /** This uses the `nextTick` of Node.js, and not that of Jest's sandbox. */
 const afterTick = callbackify(() => Promise.resolve());
 const mockClocks = new WeakMap<typeof setTimeout, FakeClock>();
 
-/** The mocks of node:test are its private methods. */
+/** node:test installs bound private methods as its mocks, which shows in their names. */
 const isMock = (timer: { readonly name: string }): boolean => timer.name.startsWith("bound #");
 
 export const isFake = (timer: { readonly name: string }): boolean => "clock" in timer || isMock(timer);

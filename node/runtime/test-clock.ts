@@ -25,7 +25,7 @@ export class TestClock implements Environment {
   #fake = installedClock();
   /** Jest makes `performance` unusable at the end of a test file, when a store may still be open. */
   #elapsed = this.#fake?.performance.now;
-  /** The member's time under fake timers, and otherwise its distance from the system's. */
+  /** Under fake timers, this is the member's time. Otherwise, it is the offset from the system's time. */
   #ms = 0;
   #seen = { elapsedMs: this.#elapsed?.() ?? 0, dateMs: this.#fake?.now ?? Date.now() };
   #catchingUp: Promise<void> | undefined;
@@ -112,7 +112,7 @@ export class TestClock implements Environment {
     const { machine } = replica;
     const apply = (command: Command): Promise<unknown> =>
       new Promise((resolve) => replica.propose(command, Infinity, resolve));
-    // Requests from before the move are applied at the earlier time, and their callers begin to keep new leases alive.
+    // First apply the pending requests at the old time, so that their callers can start keeping new leases alive.
     await apply({ type: "advanceTime" });
     await new Promise<void>((resolve) => this.defer(resolve));
     const expiry = new Expiry(replica);

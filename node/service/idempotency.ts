@@ -19,7 +19,7 @@ const SESSION_ID_BYTES = 16;
 const PREFIX_BYTES_MAX = 17;
 /** The buffer of a longer command is not kept for the next one. */
 const REUSED_BYTES_MAX = 64 * 1024;
-/** A digest detects a number that is reused for another request, which a session in this process never does. */
+/** Replaces the request digest for in-process sessions. The digest detects reused numbers, and they never reuse one. */
 const NO_DIGEST = new Uint8Array(REQUEST_DIGEST_BYTES);
 
 export interface WriteOptions extends RequestOptions {
@@ -111,7 +111,7 @@ function nameOf(
     throw invalidArgument(
       `The write has sequence number ${sequence} and acknowledges those below ${acknowledgedBelow}; the difference must be 0 to ${SESSION_WINDOW - 1}`,
     );
-  // A client reaches a session only through the digest of its id, so it cannot name one whose id is used as it is.
+  // Only in-process sessions use their raw id as the key. A client's id is hashed, so it cannot refer to one of them.
   const key = sessionWrite.isInProcess === true ? session : digest(KEY_DIGEST_BYTES, session);
   return { key, inSession: { sequence, acknowledgedBelow } };
 }

@@ -60,7 +60,7 @@ export class NodeDisk implements Disk {
 
   makeDirectory(path: string): void {
     const topmost = mkdirSync(path, { recursive: true, mode: 0o700 });
-    // Each name is durable once the directory that holds it is. A killed process may have left any of them unsynced.
+    // Sync every ancestor to make the whole path durable. A killed process may have left any of them unsynced.
     for (let named = path; named !== dirname(named); named = dirname(named)) {
       try {
         this.syncDirectory(dirname(named));

@@ -39,7 +39,7 @@ export class NoteFiles {
       if (copy === lineOf(text)) return text;
     }
     const plain = bytes.toString().trim();
-    // A flipped bit changes an ID or the line feed of an empty note, but cannot turn one into the other.
+    // A flipped bit can corrupt an ID or an empty note, but the length still shows which of the two it was.
     if (note === FORMER_ID) return plain.length <= 1 ? "" : /^[\da-f]{16}$/.test(plain) ? plain : UNKNOWN_ID;
     if (/^[^\s\0]*$/.test(plain)) return plain;
     const message = `The file "${path}" is damaged. Replace this member with one that has an empty data directory`;

@@ -8,7 +8,7 @@ const LOG_SHARE = 0.2;
 /** Fraction of the log's size limit that triggers a checkpoint. The rest absorbs writes during the checkpoint. */
 const CHECKPOINT_SHARE = 0.3;
 const CHECKPOINT_LOG_BYTES_MAX = 32 * MIB;
-/** The most of a memory limit that a segment takes, and the log between two checkpoints. A restart loads both. */
+/** The maximum share of the memory limit for one segment, and for the log between checkpoints. A restart loads both. */
 const MEMORY_SHARE = 1 / 64;
 
 /**

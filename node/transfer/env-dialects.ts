@@ -52,7 +52,7 @@ const COMPOSE: Dialect = {
   looksAhead: false,
   decode({ double, single, bare = "" }, scope) {
     if (single !== undefined) return single.replace(/\\[^]/g, (text) => (text === "\\'" ? "'" : text));
-    // Compose takes a comment for the value if no value, or a tab, precedes it.
+    // Compose reads a comment as part of the value if it follows a tab or an empty value.
     if (/^#\s|\t#|^`/.test(bare)) scope.doubt();
     const text = double?.replace(/\\(?:([abfnrtv$"\\])|0([0-3][0-7]{2}))/g, (_, code?: string, octal?: string) =>
       code === undefined ? String.fromCharCode(parseInt(octal ?? "", 8)) : (COMPOSE_ESCAPES[code] ?? code),
@@ -78,7 +78,7 @@ const DOTENV: Dialect = {
   decode({ double, single, bare = "" }, scope) {
     const text = double === undefined ? (single ?? bare.trimEnd()) : withLineEnds(double);
     const value = interpolate(text, "dotenv", scope);
-    // Whoever wrote these expected what a shell does: escapes in double quotes, and no references in single ones.
+    // Escapes in double quotes and references in single quotes suggest that the file was written for a shell.
     const escaped = Array.from(double?.matchAll(/\\([^])/g) ?? [], ([, character]) => character).join("");
     const isEscaped = /^["\\$fnrtv]+$/.test(escaped) && /["\\]/.test(escaped);
     if (isEscaped || (single !== undefined && value !== single)) scope.doubt();
@@ -93,7 +93,7 @@ const VERCEL: Dialect = {
   decode(written, scope) {
     const { pulled } = written;
     if (pulled === undefined) return DOTENV.decode(written, scope);
-    // A string of JSON cannot contain a line end, so a \n in it was stored that way, as in a service account's key.
+    // A JSON string cannot contain a line end, so a \n inside one is a literal escape, as in a service account key.
     const json = pulled.replace(/"[^"\\]*(?:\\.[^"\\]*)*"?|\\[nr]/g, (text) =>
       text.startsWith('"') ? text : withLineEnds(text),
     );

@@ -47,8 +47,8 @@ export function readProperties(fileText: string, name: string, document?: number
 }
 
 /**
- * Reads a file of which only the name says that it is Java's. Such files are also written for shells, and 0.2.0 read
- * them as `.env` or YAML. That reading stays, unless it plainly misreads a value.
+ * Reads a file that is identified as Java properties only by its name. Such files are also written for shells, and
+ * 0.2.0 read them as `.env` or YAML. They are still read that way, unless that clearly misreads a value.
  *
  * @param plain - the file as `.env` or YAML, if it is valid as such
  */

@@ -45,7 +45,7 @@ export function checkKeys(calls: readonly Call[], watches: readonly Watch[], log
 }
 
 /**
- * Describes how a call precedes one that had already ended when it began, if it does.
+ * Describes the violation if a call is ordered before another call that had already ended when it began.
  *
  * @param writtenAt - the revision at which the call took effect, if it is a write
  */
@@ -99,7 +99,7 @@ function replay(key: string, register: Register, watches: readonly Watch[], log:
   advance(Infinity);
 }
 
-/** Returns whether it is certain that no unseen change lies after one revision and up to another. */
+/** Returns whether every change after revision `after`, up to and including `upTo`, is known to have been seen. */
 const isWatched = (watches: readonly Watch[], after: number, upTo: number): boolean =>
   after === upTo ||
   watches.some(

@@ -87,7 +87,7 @@ class Workload {
       ...Array.from({ length: clients }, (_, each) =>
         this.#useKeys(`client-${at * clients + each + 1}`, target, () => this.#choose(), periodMs, load.signal),
       ),
-      // On a member that is cut off, the other clients soon wait for a write, and would miss its stale reads.
+      // This client only reads. On a partitioned member, the others soon block on a write and would miss stale reads.
       this.#useKeys(`reader-${at + 1}`, target, read, periodMs, load.signal),
       // Two clients compete for the lock even if there is only one endpoint.
       ...[1, 2].map((each) => this.#useLock(`locker-${at * 2 + each}`, target, load.signal)),
@@ -113,7 +113,7 @@ class Workload {
     throw firstError;
   }
 
-  /** Records a call. All attempts of a target lie within it. */
+  /** Records a call in the history. Its start and end enclose all of the target's retries. */
   async #call(client: Client, operation: Operation, send: () => Promise<Success>): Promise<Success | undefined> {
     const end = this.#history.begin(operation, client);
     try {

@@ -29,12 +29,12 @@ const PROBLEMS = [
   },
 ] as const;
 
-/** Five minutes. */
+/** The number of recent steps in which to look for a sustained problem. They span five minutes. */
 const LASTING_STEPS = 30;
 /** A problem is sustained if it appears in this share of the steps, and ends below `OVER_SHARE`. */
 const LASTING_SHARE = 0.8;
 const OVER_SHARE = 0.2;
-/** Half an hour, the minimum for a forecast over days. */
+/** The number of steps required to forecast growth over days. They span half an hour. */
 const GROWTH_STEPS_MIN = 180;
 const FORECAST_MS_MAX = 30 * 86_400_000;
 

@@ -11,7 +11,7 @@ import type { AnyOpenOptions, ClusterOptions, FoundingMember, MemberDiscovery, O
 const DISCOVERY: Names<MemberDiscovery> = { service: true, size: true, servers: true };
 const MEMBER: Names<FoundingMember> = { name: true, peerUrls: true };
 const PLACEMENT: Names<NonNullable<JoinOptions["placement"]>> = { host: true, zone: true };
-/** The same as the limit of the flags. */
+/** The maximum length of a host or zone name. The command-line flags have the same limit. */
 const PLACEMENT_LENGTH_MAX = 4096;
 const LEVELS = ["debug", "info", "warn", "error"] as const;
 const FORM = 'Expected either dataDir or memory: true, as in Concord.open({ dataDir: "./data" })';
@@ -100,7 +100,10 @@ export function checkedShape(options: AnyOpenOptions): AnyOpenOptions {
   }
 }
 
-/** With `join`, two options may be inside or beside `cluster`. This gives each of them one place. */
+/**
+ * With `join`, `name` and `listenPeerUrls` may be given inside or beside `cluster`. This moves `name` to the top level
+ * and `listenPeerUrls` into `cluster`.
+ */
 function merged(options: AnyOpenOptions): AnyOpenOptions {
   const { cluster } = options;
   if (cluster === undefined || cluster.members !== undefined) return options;

@@ -31,7 +31,10 @@ export function fittingQuota(memoryBytes: number, isInCluster: boolean): number 
   return Math.min(DEFAULT_QUOTA_MAX, Math.floor(Math.max(bytes, SHARES.least * memoryBytes)));
 }
 
-/** Returns the quota of a store that may have data. If that fills `fitting`, it keeps the quota that admitted it. */
+/**
+ * Returns the quota of a store that may already have data. If the data would fill the `fitting` quota, the store keeps
+ * the quota under which the data was written.
+ */
 export function quotaFor(fitting: number, { bytes, recordBytes, hasAlarm, lastQuota }: Usage): number {
   if (Math.max(bytes, 2 * recordBytes) < FULL_SHARE * fitting) return fitting;
   // Data beyond a quota without an alarm was admitted elsewhere: by other members, an older release or `quotaBytes`.
@@ -43,7 +46,7 @@ export function quotaFor(fitting: number, { bytes, recordBytes, hasAlarm, lastQu
 
 /** The quota of one store: `quotaBytes`, or a default that is settled when its member has caught up. */
 export class Quota {
-  /** The memory limit, if the default follows from it. */
+  /** The memory limit, if it has lowered the default quota. */
   readonly memoryBytes: number | undefined;
   readonly #fitting: number;
   #settled: number | undefined;
@@ -57,7 +60,7 @@ export class Quota {
     this.#settled = given;
   }
 
-  /** Until the quota is settled, this neither raises an alarm nor clears one that is still due. */
+  /** The current quota. Until it is settled, the value neither raises a new alarm nor clears one that still applies. */
   get bytes(): number {
     if (this.#settled !== undefined) return this.#settled;
     const member = this.#member;

@@ -12,7 +12,7 @@ const BACKOFF_MAX_MS = 500;
 
 type Attempt = (settings: BackendOptions) => Promise<BackendResponse>;
 
-/** Whether a request goes through the log. The member itself repeats any other after a change of leader. */
+/** Whether a request goes through the log. The member itself retries other requests after a change of leader. */
 export function isProposed(request: SessionRequest): boolean {
   return !isRead(request) || ["lock", "campaign", "leaseTimeToLive"].includes(request.type);
 }

@@ -2,7 +2,7 @@ import { createHash, randomInt } from "node:crypto";
 import { MEMBER } from "../../machine/access/objects.ts";
 import type { NodeApi } from "../../runtime/node-api.ts";
 
-/** The low bits of an ID count the leases. The other 35 are the mark, which a random ID practically never has. */
+/** The low bits of a lease ID are a counter. The other 35 hold the mark, which a random ID almost never matches. */
 const COUNT_BITS = 28n;
 
 /**

@@ -43,7 +43,7 @@ export function parseJsonInSteps(text: string, valuesMax = FIELDS_LEAST): Genera
   return new Reader(text).document(valuesMax);
 }
 
-/** Runs work that could yield to its end. */
+/** Runs a generator to completion without pausing, and returns its result. */
 export function allSteps<T>(steps: Generator<undefined, T, undefined>): T {
   for (;;) {
     const step = steps.next();
@@ -71,7 +71,7 @@ const PLAIN_STRING = /"[ !#-[\]-~]{0,64}"/y;
 
 /** An object or array whose end has not been read yet. */
 interface Open {
-  /** The position of its first member or item in the reader's list of them. */
+  /** The index of its first member or item in the reader's shared `#members` or `#items` list. */
   readonly from: number;
   /** The name of the member that is being read. An array has none. */
   name: string | undefined;

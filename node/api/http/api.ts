@@ -35,7 +35,7 @@ import { StalledResponses } from "./stalled-responses.ts";
 
 const EXPOSED_HEADERS = [...Object.keys(RESPONSE_HEADERS), "Retry-After", "Warning", "WWW-Authenticate"].join(", ");
 
-/** Starts the pipelined requests of one HTTP/1.1 connection in order, a share in each iteration of the event loop. */
+/** Starts the pipelined requests of one HTTP/1.1 connection in order, a limited number per event loop iteration. */
 class Pipeline {
   readonly #socket: Socket;
   readonly #share = new LoopShare(() => this.#continue());
@@ -347,8 +347,9 @@ function isWebSocket({ headers }: IncomingMessage): boolean {
 }
 
 /**
- * A listed page can reach the same data through a WebSocket session, to which CORS does not apply. Administration and
- * monitoring stay closed to it, because with auth off a browser on the member's machine counts as an administrator.
+ * Whether pages from a listed origin may use this path. They can already reach the same data through a WebSocket
+ * session, to which CORS does not apply. Administration and monitoring are excluded, because with auth off a browser on
+ * the member's machine counts as an administrator.
  */
 const isOpenToPages = (path: string): boolean => path.startsWith("/api/v1/") && !path.startsWith("/api/v1/cluster");
 

@@ -13,7 +13,7 @@ const BLANK_BODY = /^\s*(\{\s*\}|null|""|)\s*$/;
 const FILTERS = ["where", "until"];
 /** Fields with which a body tries to set a condition: JSON Pointers and common names. */
 const CONDITION_FIELD = /^(\/.*|compare|if[A-Z_-].*|If[A-Z-].*|prev(Value|Index|Exist|Revision|Version))$/;
-/** Fields with which a body tries to select some of many keys. For a single key, they only describe it. */
+/** Body fields that look like an attempt to select keys. They are checked only if a request changes many keys. */
 const SELECTING_FIELD = /^(\d+|keys|keyText|items|value|valueText|version|(mod|create)?Revision|filter|and|or|not)$/i;
 const UNINSPECTED = ["CONCORD_REQUEST_TOO_LARGE", "CONCORD_UNSUPPORTED_MEDIA_TYPE"];
 const PATCH_TYPE = /^application\/(json|merge)-patch\+json/i;

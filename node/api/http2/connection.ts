@@ -127,7 +127,7 @@ export class Connection {
     this.#end();
   }
 
-  /** From now on, sends only as much ahead of the client as the budget allows, and waits for it however long it takes. */
+  /** Limits the output that the client has not read yet to the budget. A lagging client no longer times out. */
   limitUnread(budget: UnreadBudget): void {
     this.#unread ??= new UnreadOutput(budget, (payload) => this.#writer.frame(FRAME.ping, FLAG.none, 0, payload));
   }

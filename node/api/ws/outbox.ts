@@ -24,7 +24,7 @@ const FRAME_BYTES = 64 * 1024;
 export class Outbox {
   readonly #socket: WebSocket;
   readonly #options: OutboxOptions;
-  /** Counts the changes of watches. */
+  /** Counts the bytes of watch changes that the client has not confirmed yet. */
   readonly #unread: UnreadOutput;
   #writer: WireWriter | undefined;
   /** A frame is likely to be about as long as the previous one, and growing a buffer means allocating another. */

@@ -76,7 +76,10 @@ export async function clusterHealth(options: ClientOptions): Promise<ClusterRepo
   return { named, perMember: all.length === 0 ? named : all, health };
 }
 
-/** An embedded member publishes no client URL, but another can relay its report, and a leader's view of the others. */
+/**
+ * Fills in the reports of embedded members, which publish no client URL. The member at `url` relays them, together with
+ * the leader's view of each member's replication.
+ */
 async function withRelayedReports(
   members: readonly MemberHealth[],
   url: string | undefined,

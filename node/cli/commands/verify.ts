@@ -52,7 +52,7 @@ export function registerVerify(program: Command, io: CommandIo, setStatus: (stat
       try {
         setStatus(await verify(options, io));
       } catch (cause) {
-        // An error must not end with a status that stands for a result, as "not found" and a crash would.
+        // The lowest exit statuses report the verdict, so errors such as "not found" or a crash must not use them.
         if (!ConcordError.is(cause)) throw new ConcordError("CONCORD_INTERNAL", String(cause), { cause });
         if (exitStatus(cause.code) > STATUSES.inconclusive) throw cause;
         throw new ConcordError("CONCORD_UNREACHABLE", cause.message, { cause });

@@ -134,7 +134,7 @@ export class Attempts implements Disposable {
 
   /** Returns the error to report for the request, taking all attempts into account. */
   failure(error: unknown): unknown {
-    // A member removes only a queue entry that the same attempt created, so the caller must remove an earlier one's.
+    // A member removes only the queue entry of the current attempt, so the caller must clean up after earlier ones.
     if (isHeld(error) && this.#count > 1)
       return new ConcordError(error.code, error.message, { details: { ...error.details, wasRetried: true } });
     if (!ConcordError.is(error) || isRead(this.#request)) return error;

@@ -19,7 +19,10 @@ export interface FailoverLink {
 const INTERVAL_MS_MIN = 100;
 const INTERVAL_MS_MAX = 3_000;
 const CHECKS_PER_TIMEOUT = 5;
-/** The current member's probe starts this share of the interval before the others, and may end as long after them. */
+/**
+ * The current member's advantage over the others, as a fraction of the interval. Its probe starts this much earlier
+ * than theirs, and may finish this much later.
+ */
 const MARGIN = 1 / 4;
 
 interface Check {
@@ -58,7 +61,7 @@ export class Failover {
         return;
       }
       void this.#checkCurrent(intervalMs).then((hasMoved) => {
-        // The request itself may be what stalls a member, and the next one must get the time to finish it.
+        // The request itself may be stalling the member, so give the next member more time to finish it.
         if (hasMoved && Number.isFinite(timeoutMs)) intervalMs *= 2;
         if (timer !== undefined && !this.#link.closed.aborted) wait(intervalMs);
       });

@@ -32,7 +32,7 @@ export interface LinkOptions {
 }
 
 const BACKOFF_MS = 25;
-/** The next member is also dialed after this share of the grace period. */
+/** If a member has not accepted the connection after this fraction of the grace period, the next is dialed too. */
 const DIAL_DELAY = 1 / 6;
 const CLUSTER_POLL_MS = 250;
 /** The maximum time that a member spends on a request. */
@@ -102,7 +102,7 @@ export class SessionLink {
       const connection = await (this.current ?? this.#connection(deadline, attempts, last));
       while (last?.code === "CONCORD_NO_LEADER" && deadline.leftMs < retryBudgetMs(timeoutMs))
         await this.#pause(deadline, 0, attempts, last);
-      // Such a request cannot move to another member once it is sent, so its member must first show that it serves.
+      // This request cannot fail over once it is sent, so first check that the member is serving requests.
       if (this.#failover !== undefined && attempts.isUnsafeIfLate) {
         const probedAt = performance.now();
         const outage = await deadline.race(outageOf(connection)).catch(() => undefined);

@@ -25,7 +25,7 @@ const POLL_MS_MAX = 5_000;
 /** With a watch and an automatic lease, reads are only a precaution. */
 const WATCHED_MS = 3_600_000;
 const READ_TIMEOUT_MS_MIN = 1_000;
-/** The keys of further locks are polled, so that the program keeps nearly all of its session's watches. */
+/** The maximum number of watched keys. Further keys are polled, which leaves most watches for the application. */
 const WATCHES_MAX = 64;
 /** A role can be edited in several steps without costing its users their locks. */
 const DENIAL_GRACE_PERIOD_MS = 5_000;
@@ -59,7 +59,7 @@ export class HeldKey {
     const periodMs = renewalPeriodMs(ttlSeconds);
     const pollMs = Math.min(periodMs, POLL_MS_MAX);
     const options = { signal, timeoutMs: Math.max(READ_TIMEOUT_MS_MIN, Math.ceil(pollMs)) };
-    // The renewals of an automatic lease report a cluster that is out of reach. Otherwise, these reads have to.
+    // With an automatic lease, failed renewals detect an unreachable cluster. Otherwise, these reads must detect it.
     const [watchedMs, trustMs] = ownLease ? [WATCHED_MS, Infinity] : [periodMs, 1000 * ttlSeconds];
     let trustedUntil = performance.now() + trustMs;
     signal.addEventListener("abort", () => this.#wake.abort(), { once: true });
@@ -109,7 +109,10 @@ export class HeldKey {
     this.#wake.abort();
   }
 
-  /** A new value, as from `proclaim`, is no loss. The code is that of an expired lease, which also deletes the key. */
+  /**
+   * Reports a loss unless the key still belongs to the holder. A new value, as from `proclaim`, is not a loss. Every
+   * loss has the error code of an expired lease, because expiry also deletes the key.
+   */
   #check(row: KeyValue | undefined): void {
     const { key, lease, fencingToken } = this.#held;
     const isSameKey = row !== undefined && row.version > 0 && row.createRevision === fencingToken;

@@ -57,7 +57,10 @@ export class Members {
     return this.#state.clusterId !== "";
   }
 
-  /** The removed ids without the departures, which would crowd out the clusters that this one was restored from. */
+  /**
+   * The removed ids, including those of the clusters that this one was restored from. Departures are left out, because
+   * they would crowd out the cluster ids.
+   */
   get retiredIds(): readonly string[] {
     const departed = new Set(this.#state.departures.map(({ id }) => id));
     return this.#state.removed.filter((id) => !departed.has(id));

@@ -64,7 +64,7 @@ export class RowEnds {
     this.#journal?.push([slot, endMs]);
   }
 
-  /** Returns the deadlines before the active writer, and those that it has staged. The list grows until it commits. */
+  /** Returns the deadlines from before the active write, and those that it has staged. `staged` grows until commit. */
   inWrite(): { readonly before: FrozenEnds; readonly staged: readonly Staged[] } {
     return { before: this.freeze(), staged: (this.#journal ??= [...this.#staged]) };
   }

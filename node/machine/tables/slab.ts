@@ -12,7 +12,7 @@ import { lastingMemory } from "./lasting-memory.ts";
  */
 export class Slab {
   readonly #chunks: (Chunk | undefined)[] = [undefined];
-  /** The bytes of each chunk. A large slab has too many `Chunk` objects for the processor's cache. */
+  /** The bytes of each chunk, kept separately because a large slab's `Chunk` objects do not fit in the CPU cache. */
   readonly #bytes: Uint8Array[] = [NOTHING];
   readonly #freeChunks: number[] = [];
   readonly #classes: SizeClass[] = SIZES.map(() => ({ current: 0, partial: [] }));

@@ -10,7 +10,7 @@ import { agreeOnSize, byPrecedence } from "./rules/arrival.ts";
 import { placementOf } from "./rules/placement.ts";
 import { type ClusterView, isAtRest, isSpare, type Observed, planStep, type Step } from "./rules/plan.ts";
 
-/** The most that one observation counts, so that a pause of the leader is not held against the others. */
+/** Caps the time counted between two observations, so that a pause of the leader does not make others look silent. */
 const ELAPSED_MAX_MS = 500;
 /** A learner counts as opening for this long after it has asked whether it will vote. */
 const ASKED_MS = 1_000;
@@ -125,7 +125,7 @@ export class Autopilot {
     invariant(leader !== undefined, "A leader in office is not a member");
     const { size, replaceAfterMs } = this.#options;
     const newcomers = this.#newcomers(own).filter(({ id }) => !this.#times.has(id) && !machine.isRemoved(id));
-    // A restored or switched cluster may have been started for more voters, and takes no write before it has them.
+    // A restored or switched cluster may have been started with a larger size, and rejects writes until it reaches it.
     const foundingSize = own.isFounding ? machine.founding.size : 0;
     return {
       size: Math.max(size, foundingSize),
@@ -139,7 +139,7 @@ export class Autopilot {
 
   #newcomers(own: Card): Card[] {
     const { heard } = this.#contacts;
-    // A cluster without data stops growing when it meets a better one, so that only one ever takes writes.
+    // A founding cluster stops growing if another has precedence, so that only one of them ever accepts writes.
     const isRival = (card: Card): boolean => card.clusterId !== "" && card.clusterId !== own.clusterId;
     if (own.isFounding && heard.some((card) => isRival(card) && byPrecedence(card, own) < 0)) return [];
     // A member that returns under a new ID has requests to finish, even if it is about to close.

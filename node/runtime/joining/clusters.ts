@@ -37,8 +37,9 @@ export class Sightings {
 const canHaveData = ({ clusterId, isFounding }: Card): boolean => clusterId !== "" && !isFounding;
 
 /**
- * Bounds the age of a member's cluster from both sides. Members pass the durations on, so no two clocks are compared.
- * They are lost when all members restart at once, after which the cluster neither stops nor makes another one stop.
+ * Tracks an upper bound on the age of a member's cluster, and a lower bound on how long it has served. Members exchange
+ * durations, so clocks are never compared. The durations are lost if all members restart at once. After that, the
+ * cluster neither yields to another cluster nor makes one yield.
  */
 export class Seniority {
   readonly #environment: Pick<Environment, "now" | "wallTime">;
@@ -74,7 +75,7 @@ export class Seniority {
     this.#ledAt = now;
   }
 
-  /** Takes another member's word for how long the cluster has served. */
+  /** Records how long the cluster has served, as reported by another member. */
   served(servingMs: number): void {
     if (this.#isInterrupted) this.#servingSince = Infinity;
     this.#servingSince = Math.min(this.#servingSince, this.#environment.now() - servingMs);

@@ -101,7 +101,7 @@ export class Contacts {
     const isSame = (known: Heard): boolean => known.card.run === card.run;
     const before = this.#unconfirmed.get(card.run) ?? [...this.#cards.values()].find(isSame);
     if (before !== undefined && before.card.sequence > card.sequence) return;
-    // The outcome of a call that preceded this process says nothing about its address.
+    // Forget the results of earlier calls to these addresses, because they predate this process.
     if (before?.card.id !== card.id && !this.isReached(card)) for (const url of card.urls) this.#addresses.delete(url);
     if (before !== undefined && !this.#unconfirmed.delete(card.run)) this.#cards.delete(before.card.id);
     const heard = { card, heardAt: this.#environment.now() };

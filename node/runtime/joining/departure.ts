@@ -25,7 +25,7 @@ export class Departure {
     return this.#intent;
   }
 
-  /** Whether the replica has asked to go. One that only drains still needs its cluster for the last requests. */
+  /** Whether the replica has asked to be removed. A draining one has not, because it still has requests to finish. */
   get hasBegun(): boolean {
     return this.#intent === "closing" || this.#intent === "leaving";
   }
@@ -61,8 +61,8 @@ export class Departure {
     const present = voters.filter((id) => id === memberId || transport.connected(id));
     const isCutOff = replica === undefined || replica.quorum.isCutOff || present.length < quorumOf(voters.length);
     const isRemoved = replica?.machine.isRemoved(memberId) === true;
-    // A removed member loses its connections at once, possibly before it has applied its removal. It must still hear
-    // that the others know of it.
+    // A removed member loses its connections at once, possibly before it has applied its removal. It must keep waiting
+    // until the others confirm the removal.
     const mayBeRemoved = this.#intent === "leaving" || isRemoved;
     const isFutile = isCutOff && !(mayBeRemoved && isLed);
     const isOver = this.#isReleased || this.#mayClose || isFutile || mayGo;

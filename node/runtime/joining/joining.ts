@@ -216,7 +216,7 @@ export class Joining {
     if (meeting.type !== "met" || meeting.card.run === this.#run) return;
     const { card } = meeting;
     const now = this.#context.now();
-    // A replica that is at its gate, or has yet to join, gives way by itself.
+    // If two replicas share an ID, one that is still at its start gate or has yet to join stops by itself.
     const isEven =
       card.stage === undefined && sent.stage === undefined && (card.clusterId !== "" || sent.clusterId === "");
     if (card.id === sent.id && isEven && now < this.#startedAt + STARTING_MS) {
@@ -309,7 +309,7 @@ export class Joining {
     }
     this.#voteWait.advance();
     this.#relief.advance();
-    // The note outlasts a log that is too damaged to name its cluster.
+    // Record the cluster ID in a note, which survives even if the log is too damaged to provide it.
     if (state === "running") this.#member.see(clusterId);
   }
 

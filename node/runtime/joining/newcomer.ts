@@ -9,10 +9,10 @@ import { type Arrival, decideArrival } from "./rules/arrival.ts";
 
 /** A replica that has heard of one cluster waits at most this long for other addresses, which may have another. */
 const SECOND_CLUSTER_MS = 1_000;
-/** The most that the time between two decisions counts, because responses are not read while the process stalls. */
+/** Caps the time counted between two decisions, because responses are not read while the process stalls. */
 const ELAPSED_MAX_MS = 150;
 
-/** The side of joining that has no cluster yet: it carries out the decisions of `decideArrival`. */
+/** Founds or joins a cluster for a replica that has none yet, by carrying out the decisions of `decideArrival`. */
 export class Newcomer {
   readonly #context: JoinContext;
   readonly #seniority: Seniority;
@@ -41,7 +41,7 @@ export class Newcomer {
     if (member.seen === "" || standing === "restored") member.see(clusterId);
   }
 
-  /** This runs before each response, so that a card never lags behind. */
+  /** Decides the next step. It runs before each response, so that the card in the response is current. */
   decide(own: Card): void {
     const context = this.#context;
     const { member, contacts } = context;
@@ -104,7 +104,7 @@ export class Newcomer {
     const before = this.#promise;
     if (before.founder === founder && before.wants === wants) return;
     this.#promise = { founder, wants };
-    // A proposal and its withdrawal concern everyone, and the rest only the founder or the leader.
+    // Tell all replicas when a proposal is made or withdrawn. Other changes concern only the founder or the leader.
     const context = this.#context;
     const { memberId } = context.member;
     if (founder === memberId || before.founder === memberId) context.hurry();

@@ -55,7 +55,10 @@ export class StartGate {
     return { stage: isSeed ? "seeding" : "resuming", revision: machine.revision, index: log.hardState.commit };
   }
 
-  /** The addresses in the checkpoint. A copy finds its original at its own. Those of a seed were never in use. */
+  /**
+   * The peer URLs in the checkpoint. They include the member's own, where a copied directory finds the original. A seed
+   * returns none, because its URLs were never in use.
+   */
   get urls(): string[] {
     if (this.description.stage === "seeding") return [];
     return this.#loaded.machine.members().flatMap(({ peerUrls }) => peerUrls);
@@ -106,7 +109,7 @@ export class StartGate {
     return this.#voters.length === 1 && this.#voters[0] === this.#context.member.memberId;
   }
 
-  /** A seed records the refusal, or it would start a second cluster as soon as the first one restarts. */
+  /** Stops the member. A seed records this, or it would start a second cluster as soon as the first one restarts. */
   #refuse(own: Card, other: Card): void {
     const { member } = this.#context;
     if (own.stage === "seeding" && !member.note("superseded", other.clusterId)) return;

@@ -3,13 +3,16 @@ import { NONE } from "../../raft/types.ts";
 import { isListed } from "../member/publisher.ts";
 import type { JoinContext } from "./context.ts";
 
-/** A spare needs both the leader's word and its own connections to all voters, or one of them for this long. */
+/**
+ * A spare is ready once the leader confirms its role and it is connected to all voters. If only one of the two holds,
+ * it is ready after this long.
+ */
 const ONE_WITNESS_MS = 3_000;
 
 /**
  * Keeps a replica from counting as ready while the cluster needs its vote, because a deploy stops the next replica as
- * soon as this one is ready. The leader notices a silent voter late, and a new replica cannot connect to one, so both
- * are asked.
+ * soon as this one is ready. The leader is slow to notice a silent voter, whereas a new replica fails to connect to it,
+ * so both the leader's response and this replica's connections are checked.
  */
 export class VoteWait {
   readonly #context: JoinContext;

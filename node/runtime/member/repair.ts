@@ -43,7 +43,7 @@ export class Repair {
     for (const { id, name } of new Map(machine.departures.map((each) => [each.name, each])).values()) {
       if (members.some((member) => member.name === name)) continue;
       this.#ifWaiting(name, (formerId, peerUrls) => {
-        // An administrator may have removed the name's later ID.
+        // Do not add the member again if an administrator has since removed it under a later ID.
         if (formerId === id || !machine.isRemoved(formerId)) this.#add(name, peerUrls);
       });
     }

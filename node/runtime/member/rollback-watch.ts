@@ -74,7 +74,7 @@ export class RollbackWatch {
           memberId,
         });
       } else if (this.#options.join !== undefined) {
-        // A member of 0.3.0 ignores its dismissal, but returns after this removal. With a list, it would stop instead.
+        // A member of 0.3.0 ignores its dismissal, but rejoins after this removal. Without `join`, it would stop.
         core.proposeChange({ type: "remove", member: memberId }, encodeDeparture("restarted"));
         this.#replica.schedule();
       }

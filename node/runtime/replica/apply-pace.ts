@@ -12,8 +12,9 @@ const WRITE_MS = 0.015;
 const HALVED_ENTRIES_MIN = 32;
 
 /**
- * Decides how long an iteration applies entries. All later writes wait for a partly applied one, so it gets as much time
- * as other work took since its last slice. With one slice each, it would wait for dozens of other requests' long steps.
+ * Decides how long an iteration applies entries. A partly applied entry blocks all later writes, so it gets as much
+ * time as other work has taken since its last slice. With only one slice per iteration, it would wait behind dozens of
+ * long steps of other requests.
  */
 export class ApplyPace {
   readonly #environment: Pick<Environment, "now">;

@@ -8,7 +8,7 @@ import type { Environment } from "../environment.ts";
 
 /** The longest that a message is held back, unless it is for one of many learners. */
 const HOLD_MS = 4;
-/** Each learner adds this to the interval between appends to a learner, so that their total rate stays the same. */
+/** The interval between appends to each learner grows by this much per learner, so their total rate is constant. */
 const PACE_MS_PER_LEARNER = 6;
 const PACED_LEARNERS_MIN = 3;
 /** A larger message is sent at once, because merging it would save little. */
@@ -56,7 +56,7 @@ export class Outbox {
     const next = merged ?? message;
     const continued = merged === undefined ? undefined : held;
     const entryBytes = (continued?.entryBytes ?? 0) + entryBytesOf(message);
-    // No commit waits for a learner, and the response to a request of its own sends its held entries.
+    // Appends to a learner can wait: no commit depends on them, and a response to the learner flushes them.
     const isPaced = next.type === "appendRequest" && this.#paced.has(to);
     const isUrgent = isPaced ? next.entries.length > PACED_ENTRIES_MAX : canWait !== true || this.#isPrompt(to);
     if (isUrgent || entryBytes > HELD_BYTES_MAX) {

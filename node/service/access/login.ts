@@ -14,8 +14,9 @@ export interface Login {
 
 interface LoginOptions extends RequestOptions {
   /**
-   * Set by an application that logs its own users in, which are those whose role names exactly this key. They share
-   * its address, so the backoff would let one lock out another. It does not apply if the caller may write the key.
+   * Set by an application that logs in its own users. Only users with a role that names exactly this key are accepted.
+   * They all share the application's address, so the backoff would let one user lock out another. The backoff is
+   * therefore skipped if the caller may write the key.
    */
   readonly key?: Uint8Array | undefined;
 }
@@ -125,7 +126,7 @@ export class LoginService {
 
   #names(role: string, key: Uint8Array): boolean {
     const { permissions = [] } = this.#authorizer.access.get("role", role) ?? {};
-    // The suffix keeps a permission on ordinary data from exposing a password to all who may write that data.
+    // Require the suffix, or anyone who may write an ordinary key could guess its users' passwords without backoff.
     const isMeant = Buffer.from(key).toString().endsWith("/sign-in");
     return isMeant && permissions.some((each) => isSingleKey(each) && compareBytes(each.key, key) === 0);
   }

@@ -28,7 +28,10 @@ const MESSAGE_BYTES = 256;
 const INTAKE_BYTES = 2 * 1024 * 1024;
 /** A request that takes longer is waiting, for example for a lock, and no longer keeps others from being decoded. */
 const DECODED_MS_MAX = 1_000;
-/** A request with many fields may be busy for that long, and two of them do not fit in a small member's memory. */
+/**
+ * Replaces `DECODED_MS_MAX` for a request with many fields. It can take this long, and two such requests do not fit in
+ * a small member's memory.
+ */
 const STAGED_MS_MAX = 10_000;
 /** The rows of a response and their encoded form are in memory together, beside the store. */
 const RESPONSE_SHARE_OF_MEMORY = 1 / 4;

@@ -36,7 +36,7 @@ export class SegmentPool {
   #nextBytes: number;
   /** Minimum size of the requested segment. */
   #bytesMin = 0;
-  /** The zeros that the segment under preparation should have by now. */
+  /** The number of zero bytes that should have been written by now to the segment that is being prepared. */
   #zerosDue = 0;
   #ready: PreparedSegment | undefined;
   #requested = false;

@@ -26,7 +26,9 @@ export interface NetworkDiscoveryOptions {
   readonly resolver?: NameResolver;
 }
 
-/** A loopback address is taken only after this many searches while a name that could reveal a better one is unknown. */
+/**
+ * While a name is unresolved, a loopback address is accepted only after this many searches, in case a better appears.
+ */
 const PATIENT_SEARCHES = 10;
 
 const NO_ADDRESS =
@@ -85,7 +87,8 @@ export class NetworkDiscovery implements Discovery {
     const problems = results.flatMap((each) => each.problems);
     const own = this.#ownUrls.length > 0 || this.#closed ? [] : await this.#findOwnUrls([...urls, ...known]);
     if (this.#ownUrls.length === 0) this.#ownUrls = own;
-    // A problem prevents founding. Anyone can send a datagram, so silence is one only if founding is impossible.
+    // Any problem prevents founding, and anyone can send a datagram. Silence is therefore reported only if the socket
+    // has failed, or if this replica is alone and could not found a cluster anyway.
     const isAlone = urls.length + known.length === 0 && this.#options.size > 1;
     for (const group of this.#groups.values()) if (isAlone || group.hasFailed) problems.push(group.explainSilence());
     if (this.#ownUrls.length === 0 && problems.length === 0) problems.push(NO_ADDRESS);

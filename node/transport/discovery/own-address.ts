@@ -10,8 +10,8 @@ export function isLoopback(address: string): boolean {
 
 /**
  * Returns the local address from which this host reaches the targets, or undefined if it has no route to any. If the
- * routes differ, loopback ranks last. Before it comes the most common address, and first one that is itself a target,
- * because the other replicas are given the same targets.
+ * routes differ, it prefers an address that is itself a target, because the other replicas are given the same targets.
+ * Next comes the most common address, and loopback comes last.
  */
 export async function addressTowards(targets: readonly string[]): Promise<string | undefined> {
   const routes = await Promise.all([...new Set(targets)].slice(0, TARGETS_MAX).map(routeTo));

@@ -47,7 +47,9 @@ export function secretFailure({ code = "", message }: NodeJS.ErrnoException): st
   return /CERT|^UNABLE_TO/.test(code) || message === HAS_CERTIFICATE ? HAS_CERTIFICATE : undefined;
 }
 
-/** The secret that a client claims: one of the server's, another with one of the server's to follow, or neither. */
+/**
+ * Whether the server has the secret that a client offers (`known`), only the one that it will try `next`, or neither.
+ */
 type Offer = "known" | "next" | "unknown";
 
 /** Returns the options of a server, which has no certificate and so completes no handshake without a key. */

@@ -229,7 +229,9 @@ export class TcpTransport implements Transport {
       });
   }
 
-  /** A standalone member needs no heartbeat, which a test with fake timers would have to run. */
+  /**
+   * Starts the heartbeat on demand. A standalone member needs none, and tests with fake timers would have to run it.
+   */
   #startHeart(): void {
     if (this.#heart !== undefined) return;
     this.#lastBeat = performance.now();

@@ -26,8 +26,8 @@ export const isKnownByValue = (contender: Contender): boolean =>
   contender.valueBytes > 0 && contender.holder === undefined && userOf(contender) === undefined;
 
 /**
- * A client chooses its own label, so the authenticated user is shown too. Without either, a candidate is known
- * by its value, and anyone else by an address.
+ * Returns a contender's display name. A client chooses its own label, so the authenticated user is shown too. Without
+ * either, the name is the contender's value, or else its address or lease.
  */
 export function whoIs(contender: Contender): string {
   const { holder, valueText, lease } = contender;

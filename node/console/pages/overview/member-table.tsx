@@ -17,7 +17,7 @@ import { type Member, membersOf } from "./members.ts";
 
 const ROLES = { leader: "Leader", follower: "Follower", learner: "Learner" };
 
-/** Long names, such as those of pods, take the place of two columns, so that each member keeps to one line. */
+/** If a name is longer than this, as pod names are, two columns are hidden so that each member fits on one line. */
 const SHORT_NAME_MAX = 14;
 const DISPENSABLE = ["Round trip", "Data"];
 

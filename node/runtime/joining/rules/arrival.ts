@@ -77,21 +77,21 @@ export function decideArrival(surroundings: Surroundings): Arrival {
   return { type: isAgreed ? "found" : "propose" };
 }
 
-/** A replica that has seen a cluster joins only that one. Among others, all choose the same. */
+/** Returns the cluster to join. A replica that has seen one joins only that one. Otherwise, precedence decides. */
 function chooseCluster({ seen }: Card, heard: readonly Card[], [choice]: readonly Sighting[]): string | undefined {
   if (seen === SEVERAL_CLUSTERS) return choice?.id;
   const members = heard.filter(({ clusterId }) => clusterId !== "" && (seen === "" || clusterId === seen));
   return members.sort(byPrecedence)[0]?.clusterId;
 }
 
-/** The leader's view counts, because the other members' cards are not renewed. */
+/** Whether the cluster's leader reports a rival. The other members' cards are not refreshed, so they are ignored. */
 function hasRival({ cards }: Sighting): boolean {
   return cards.some(
     ({ rival, urls, leaderUrls }) => rival !== undefined && leaderUrls.some((url) => urls.includes(url)),
   );
 }
 
-/** Orders members by their clusters: one that can have data, then one that a restore starts, and then the lower ID. */
+/** Orders members by cluster: first those that can have data, then those that a restore is starting, then by ID. */
 export function byPrecedence(a: Card, b: Card): number {
   const rankOf = ({ isFounding, stage }: Card): number => (isFounding ? (stage === "seeding" ? 1 : 2) : 0);
   if (rankOf(a) !== rankOf(b)) return rankOf(a) - rankOf(b);

@@ -103,7 +103,7 @@ function removeSurplusVoter(view: ClusterView): Step | undefined {
     const step = removal(voters, reasonOf);
     if (step !== undefined) return step;
   }
-  // A departing leader is itself the surplus, and a new one first waits to hear who is departing.
+  // A departing leader is itself the surplus voter. A new leader first waits to learn which members are departing.
   if (view.leader.intent !== "staying" || view.leader.knownMs < GRACE_MS) return undefined;
   const all = votersOf(view);
   const [crowded] = voters.filter(isStaying).sort((a, b) => crowding(b, all) - crowding(a, all));
@@ -113,7 +113,7 @@ function removeSurplusVoter(view: ClusterView): Step | undefined {
 
 function fillVacancy(view: ClusterView): Step | undefined {
   const vacancies = view.size - votersOf(view).length;
-  // A founder promotes nobody until all are ready, because with two voters it could not replace the other one.
+  // A founder waits until it can fill every vacancy, because with two voters it could not replace the other one.
   if (vacancies <= 0 || (view.isFounding && sparesOf(view).length < vacancies)) return undefined;
   // It also waits briefly for the other replicas, so that it can choose among all of them.
   const isGrowing = view.newcomers.length > 0 || view.members.some(({ isCaughtUp }) => !isCaughtUp);
@@ -132,7 +132,7 @@ function removeAbsentVoter(view: ClusterView): Step | undefined {
   });
 }
 
-/** Promotes a spare, which makes the departing voter the surplus. Without one, it removes those that must go. */
+/** Promotes a spare, so that the departing voter becomes surplus. Without a spare, removes the voters that must go. */
 function relieveDepartingVoter(view: ClusterView): Step | undefined {
   if (!votersOf(view).some((voter) => departure(voter) !== undefined)) return undefined;
   const remove = (reason: DepartureReason): Step | undefined =>

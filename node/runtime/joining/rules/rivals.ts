@@ -2,10 +2,10 @@ import type { Card } from "../../../codec/card.ts";
 
 /** A cluster that has had no leader for this long has lost its majority, and is not merely in an election. */
 export const MAJORITY_LOST_MS = 3_000;
-/** A cluster is older only if it leads by this much, since clocks run at slightly different rates. */
+/** The margin by which a cluster must be older to count as older, since clocks run at slightly different rates. */
 const LEAD_MS = 1_000;
 const LEAD_SHARE = 0.02;
-/** A cluster that has been in use for longer than this may be the one that its application relies on. */
+/** A cluster older than this never yields to another, because its application may already rely on it. */
 const YOUNG_MS = 86_400_000;
 /** The revision of a store that was never written to. */
 const FIRST_REVISION = 1;
@@ -42,7 +42,7 @@ export function contenders(clusters: readonly Sighting[]): readonly Sighting[] {
 
 function wasFoundedBeside(young: Card, old: Card): boolean {
   const { ageMs = Infinity, revision = 0 } = young;
-  // An older cluster that nobody has ever written to is hardly the right one.
+  // An older cluster that was never written to does not take precedence over one that has data.
   const isUnused = old.revision === FIRST_REVISION && revision > FIRST_REVISION;
   return !isUnused && ageMs < YOUNG_MS && (old.servingMs ?? 0) > ageMs * (1 + LEAD_SHARE) + LEAD_MS;
 }

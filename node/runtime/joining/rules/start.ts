@@ -28,7 +28,7 @@ export interface Outlook {
 export type StartObstacle =
   /** Another replica with data is starting, and goes first. */
   | "preceded"
-  /** A member of its cluster has entries that it must have had. */
+  /** This replica is the only voter, but another member has entries that it lacks, so its data is out of date. */
   | "outdated"
   /** Another cluster serves, or may be about to elect a leader. */
   | "otherCluster";
@@ -67,7 +67,8 @@ function decideSeeding({ own, heard, sources, ...outlook }: Outlook): Start {
   const other = serving ?? clusters.find(({ leaderlessMs }) => leaderlessMs < MAJORITY_LOST_MS)?.cards[0];
   if (other !== undefined) return { type: "wait", obstacle: "otherCluster", other };
   const { isSearching, isListed, unresponsive, waitedMs } = outlook;
-  // Beside survivors without a majority, the processes that hang are the voters that the restore gives up.
+  // If the surviving members have no majority, unresponsive processes are taken to be their lost voters, which the
+  // restore replaces.
   const isUnclear = (unresponsive > 0 && clusters.length === 0) || (!isListed && waitedMs < STALE_LOOKUP_MS);
   return { type: isSearching || isUnclear ? "search" : "start" };
 }
