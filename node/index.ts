@@ -94,9 +94,9 @@ async function shutDown(running: Running, leave: boolean, departMs: number): Pro
 /** A key-value store that runs inside your process. Create one with {@link Concord.open}. */
 export class Concord extends Store {
   /**
-   * Resolves with the cause if this member has to stop: a damaged or failed disk, its removal from the cluster, an
-   * older cluster that takes the place of its own, or a bug. It never rejects. The store's live maps, watches, workers
-   * and locks report the cause too.
+   * Resolves with the cause if this member has to stop. That can be a damaged or failed disk, its removal from the
+   * cluster, an older cluster that takes the place of its own, or a bug. It never rejects. The store's live maps,
+   * watches, workers and locks report the cause too.
    */
   readonly failed: Promise<Error>;
   /** The URLs that this member serves for `listenClientUrls`, with the assigned port in place of port 0. */
@@ -133,17 +133,17 @@ export class Concord extends Store {
   }
 
   /**
-   * Whether `get` and live maps may lack recent writes, because this member has no leader, or was opened without a quorum
-   * and has not caught up yet.
+   * Whether `get` and live maps may lack recent writes. That is so if this member has no leader, or was opened without
+   * a quorum and has not caught up yet.
    */
   get isStale(): boolean {
     return this.#running.opening.isStale;
   }
 
   /**
-   * Releases the locks and resigns the elections that this store holds on automatically granted leases, finishes
-   * requests in flight, transfers leadership, and unlocks the data directory. With `cluster.join`, it also waits for up
-   * to 10 seconds while a spare takes this member's vote.
+   * Shuts this member down gracefully. It releases the locks and resigns the elections that this store holds on
+   * automatically granted leases, finishes requests in flight, transfers leadership, and unlocks the data directory.
+   * With `cluster.join`, it also waits for up to 10 seconds while a spare takes this member's vote.
    *
    * @throws ConcordError if `leave` is set and the cluster did not confirm the removal. The store is closed anyway.
    */
@@ -157,7 +157,7 @@ export class Concord extends Store {
   }
 
   /**
-   * Removes the history that has been compacted from this member's disk, so that no file has a deleted or replaced value
+   * Removes compacted history from this member's disk. Afterwards, no file has a deleted or replaced value
    * from before the compaction. It writes the whole store once. Without this call, a member does so once an hour.
    *
    * @throws ConcordError `CONCORD_STORAGE_FAILED` if the disk has no space for a second checkpoint

@@ -23,10 +23,11 @@ export interface ChatMessage extends Readonly<Omit<Message, "status">> {
 
 /** The state of a chat. It never changes, and an unchanged message is the same object in the next snapshot. */
 export interface ChatSnapshot {
-  /** Oldest first. */
+  /** The loaded messages, oldest first. */
   readonly messages: readonly ChatMessage[];
+  /** Whether `loadOlder` can load more. */
   readonly hasOlder: boolean;
-  /** A chat reconnects by itself, unless it is `closed`. */
+  /** `connecting`, `connected`, `reconnecting` or `closed`. A chat reconnects by itself, unless it is `closed`. */
   readonly connection: "connecting" | "connected" | "reconnecting" | "closed";
   /** Why the chat could not be loaded, or has closed by itself. */
   readonly error?: ConcordError | undefined;
@@ -41,6 +42,7 @@ export interface ChatSendOptions extends Pick<NewMessage, "id" | "replyTo" | "ch
 export interface Chat {
   /** Calls `listener` after each change, and returns the function that removes it. A chat runs while it has one. */
   readonly subscribe: (listener: () => void) => () => void;
+  /** Returns the current messages and the state of the chat. */
   readonly getSnapshot: () => ChatSnapshot;
   /** Returns the empty snapshot with which every chat starts. */
   readonly getServerSnapshot: () => ChatSnapshot;

@@ -18,7 +18,7 @@ export interface ReceiveOptions
   readonly signal?: AbortSignal | undefined;
   /** The most turns that this worker runs at once. @default 100 */
   readonly concurrency?: number | undefined;
-  /** Learns of failed turns, and of a hub that cannot be reached. @default console.error */
+  /** Receives each error, and the turn that it has failed. @default console.error */
   readonly onError?: ((error: unknown, turn?: Turn) => void) | undefined;
 }
 

@@ -8,6 +8,7 @@ import type { Message, MessagePatch } from "../history/model/schema.ts";
 export interface SendOptions {
   /** Makes it safe to repeat the call, even from another process. */
   readonly idempotencyKey?: string | undefined;
+  /** Ends the call and its retries with `CONCORD_CANCELLED`. */
   readonly signal?: AbortSignal | undefined;
 }
 

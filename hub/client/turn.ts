@@ -14,7 +14,10 @@ export type ReplyStream = AsyncIterable<string | object> | (Iterable<string | ob
 
 /** The options of `receive` that concern a model's stream. */
 export interface AnswerOptions {
-  /** Sets a turn aside if its stream stops at the limit of tokens or at a tool call. Otherwise, its text is sent. */
+  /**
+   * Sets a turn aside if its stream stops at the limit of tokens or at a tool call. Otherwise, its text is sent.
+   * @default false
+   */
   readonly wholeAnswers?: boolean | undefined;
   /** With false, a turn whose stream has shown a tool call is set aside instead of being retried. @default true */
   readonly repeatTools?: boolean | undefined;

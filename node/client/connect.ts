@@ -18,14 +18,14 @@ export { Client };
 export interface ConnectOptions {
   /** Member addresses in any order: `https://host:2379`, `host:2379` or `unix:///path`. List several for failover. */
   readonly endpoints: readonly string[];
-  /** TLS settings for `https` endpoints. If set, endpoints without a scheme use `https`. */
+  /** `ca`, `cert` and `key` as PEM text, and `serverName`. If set, endpoints without a scheme use `https`. */
   readonly tls?: ClientTls;
   /** A token, a file with a token, or a user with a password. They take precedence over a client certificate. */
   readonly credentials?: Credentials | undefined;
   /**
-   * `session`: all requests share one WebSocket. `rest`: one HTTP/1.1 request per operation, for networks without
-   * WebSockets. With `rest`, each watch and each wait for a lock or election uses its own connection, and concurrent
-   * requests may run in any order. Otherwise the two behave the same.
+   * `session` sends all requests over one WebSocket, and `rest` sends one HTTP/1.1 request per operation, for networks
+   * without WebSockets. With `rest`, each watch and each wait for a lock or election uses its own connection, and
+   * concurrent requests may run in any order. Otherwise the two behave the same.
    *
    * @default a session, falling back to REST if something in front of the member rejects WebSockets
    */

@@ -284,7 +284,13 @@ export class HistoryMethods implements AsyncDisposable {
    */
   erase(person: string, options: schema.EraseOptions & { readonly report: true }): Promise<ErasureReport>;
   erase(person: string, options?: schema.EraseOptions): Promise<void>;
-  async erase(person: string, options?: schema.EraseOptions & { readonly report?: boolean }): Promise<unknown> {
+  async erase(
+    person: string,
+    options?: schema.EraseOptions & {
+      /** Returns whether there was a history, and how much it had. @default false */
+      readonly report?: boolean;
+    },
+  ): Promise<unknown> {
     const { linked, keepOptOut } = options ?? {};
     const report = await this.#run("erase", (backend) => backend.erase(person, { linked, keepOptOut }));
     return options?.report === true ? report : undefined;

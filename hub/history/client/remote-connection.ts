@@ -13,13 +13,13 @@ import {
 import { RenewedTokens, type TokenFunction, type Tokens } from "./remote-tokens.ts";
 
 export interface ConnectOptions {
-  /** The hub's address, such as `http://127.0.0.1:8480`. A path is kept, for a hub behind a proxy. */
+  /** The hub's address, such as `http://127.0.0.1:8480`, with a path if a proxy adds one. */
   readonly url: string;
   /** A token of a Concord user or of a person, or a function that returns one. A hub with `--auth=off` needs none. */
   readonly token?: string | TokenFunction | undefined;
-  /** A file with the token. It may be replaced while the program runs. Browsers do not have this option. */
+  /** A file with the token, which is read again when it changes. Browsers do not have this option. */
   readonly tokenFile?: string | undefined;
-  /** Browsers do not have this option. */
+  /** `{ ca }` with the PEM text of a private CA. Browsers do not have this option. */
   readonly tls?: ClientTls | undefined;
   /** How long a call is retried, and how long the hub may be silent during a call. @default 60000 */
   readonly timeoutMs?: number | undefined;
@@ -35,7 +35,7 @@ export interface RemoteCall {
   readonly content?: Content;
   /** Decides whether a call is retried after a lost response. A `write` is not, because it could be applied twice. */
   readonly effect: "read" | "repeatable" | "write";
-  /** With `rejections`, only a request that the hub has turned away is retried, so a wrong URL shows at once. */
+  /** Which failures are retried. `rejections` retries only what the hub has rejected, so a wrong URL fails at once. */
   readonly retries?: "all" | "rejections" | "none";
   /** How long the hub may wait or work before it responds, in addition to the timeout. */
   readonly waitMs?: number | undefined;
@@ -44,7 +44,7 @@ export interface RemoteCall {
 
 /** A response whose body is still to be read. Its methods fail with a `ConcordError`. */
 export interface RemoteResponse extends Pick<TransportResponse, "header"> {
-  /** Only the time spent waiting for the hub counts as silence. */
+  /** Yields the body. Only the time spent waiting for the hub counts toward the `silentMs` timeout. */
   chunks(silentMs?: number): AsyncGenerator<Uint8Array>;
   text(): Promise<string>;
   discard(): void;
@@ -52,20 +52,20 @@ export interface RemoteResponse extends Pick<TransportResponse, "header"> {
 
 /** The hub's response to a rejected attempt. */
 interface Rejection {
-  /** The token was rejected, but there is another one by now. */
+  /** Whether the token was rejected and a different one is now available. */
   hasNewToken: boolean;
   retryAfterMs: number;
 }
 
 export const TIMEOUT_MS = 60_000;
-/** Three missed heartbeats show that a stream is dead. */
+/** A stream counts as dead after this much silence, which is three missed heartbeats. */
 export const SILENT_STREAM_MS = 45_000;
 const BUSY_STATUSES = [429, 503];
 
 /** Exponential backoff with jitter, so that the clients of a restarted hub do not return together. */
 export const pauseMs = (attempt: number): number => withJitter(backoffMs(attempt, 50, 4000));
 
-/** @param base - the address of the page, against which a path is resolved */
+/** Parses and validates a hub's URL. A path is resolved against `base`, the address of the page. */
 export function hubUrl(url: string, base?: string): URL {
   try {
     const parsed = new URL(url, url[0] === "/" ? base : undefined);
@@ -78,7 +78,7 @@ export function hubUrl(url: string, base?: string): URL {
 
 /** Sends requests to a hub, and retries them where that is safe. */
 export class RemoteConnection {
-  /** Whether the hub has WebSockets with heartbeats for this caller. */
+  /** Whether the hub offers this caller WebSockets with heartbeats. */
   hasSockets = false;
   readonly #origin: string;
   readonly #prefix: string;
@@ -117,7 +117,7 @@ export class RemoteConnection {
         const status = error.details["status"] as number | undefined;
         const isLost = error.outcome === "unknown" || (attempt.wasSent && status === undefined);
         mayBeApplied ||= isLost && call.effect !== "read";
-        // A function that returns one wrong token after another must not be called until the deadline.
+        // Never retry twice in a row for a new token, or a function that returns invalid ones would loop until timeout.
         wasRenewed = rejection.hasNewToken && !wasRenewed;
         const isTurnedAway = !isLost && (wasRenewed || BUSY_STATUSES.includes(status ?? 0));
         const isInterrupted = isLost
@@ -216,7 +216,7 @@ export class RemoteConnection {
     const error = problemError(status, await response.text(), this.#origin) ?? this.#foreignResponse(status);
     rejection.retryAfterMs = 1000 * (Number(response.header("retry-after")) || 0);
     if (status === 401) {
-      // The hub has done nothing, even if the next token cannot be obtained.
+      // The hub has not applied the request, so the outcome is known even if getting the next token fails.
       attempt.wasSent = false;
       this.#tokens?.rejected(token);
       const renewal = this.#begin(call.signal);

@@ -24,7 +24,7 @@ import type {
 export interface AppendOptions {
   /** Derives the ids of messages that have none, so that a retry with the same key adds nothing. */
   readonly idempotencyKey?: string | undefined;
-  /** Decides how to treat a message whose id is known with other content. @default "reject" */
+  /** Whether to `reject` or `skip` a message whose id is known with other content. @default "reject" */
   readonly onConflict?: "reject" | "skip" | undefined;
 }
 
@@ -34,11 +34,11 @@ export interface Within {
 }
 
 export interface Acting extends Within {
-  /** Names the share of space that a write counts against. */
+  /** The caller whose share of space the write is charged to. */
   readonly caller?: string | undefined;
   /** The caller has a person's token, which must leave the messages of channels as they are. */
   readonly isByPerson?: boolean | undefined;
-  /** That token has `post` without `write`, so it adds and changes only the person's own words. */
+  /** The token has the verb `post` but not `write`, so it can only add and edit the person's own messages. */
   readonly isPost?: boolean | undefined;
 }
 
@@ -81,7 +81,7 @@ export interface Appended {
 }
 
 export interface FollowOptions {
-  /** Starts with every message that changed after this number. By default, only later changes are delivered. */
+  /** Starts with every message that changed after this number. @default only later changes */
   readonly after?: number | undefined;
   /** Ends the iteration without an error. */
   readonly signal?: AbortSignal | undefined;
@@ -93,8 +93,9 @@ export interface Following extends AsyncIterable<HistoryEvent> {
 }
 
 export interface UploadOptions {
+  /** The name of the file. */
   readonly name: string;
-  /** @default "application/octet-stream" */
+  /** The media type. @default "application/octet-stream" */
   readonly type?: string | undefined;
 }
 
@@ -105,6 +106,7 @@ export interface Download extends FileInfo {
 export type SqlFormat = "json" | "arrow";
 
 export interface SqlOptions {
+  /** Cancels the query. */
   readonly signal?: AbortSignal | undefined;
   /** The table also has the messages of the linked histories that the caller may read. */
   readonly linked?: boolean | undefined;

@@ -12,7 +12,7 @@ export interface OpenOptions {
   readonly memory?: boolean | undefined;
   /** A store or client for the keys and the journal, instead of an embedded one. You close it yourself. */
   readonly store?: KeyValueStore | undefined;
-  /** @default a journal in the store */
+  /** Your own implementation of `Journal`. @default a journal in the store */
   readonly journal?: Journal | undefined;
   /** The folder or `s3://bucket/prefix` for Parquet files and attachments. @default `history/` in `dataDir` */
   readonly history?: string | undefined;
@@ -20,11 +20,11 @@ export interface OpenOptions {
   readonly env?: Readonly<Record<string, string | undefined>> | undefined;
   /** With `false`, new Parquet files have plain text, which any engine can query. @default true */
   readonly encryption?: boolean | undefined;
-  /** Protects all other keys. @default `encryption.key` in `dataDir`, which is created on first use */
+  /** The file whose key protects all others. @default `encryption.key` in `dataDir`, which is created on first use */
   readonly encryptionKeyFile?: string | undefined;
   /** The history's keys in the store are below `<prefix>data/`. @default "hub/" */
   readonly prefix?: string | undefined;
-  /** The number of journal partitions. It can change only while the journal is empty. @default 16 */
+  /** The number of journal partitions, which can change only while the journal is empty. @default 16 */
   readonly partitions?: number | undefined;
   /** With `false`, appends and updates resolve before they are durable, so a crash can lose them. @default true */
   readonly sync?: boolean | undefined;

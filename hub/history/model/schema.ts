@@ -94,7 +94,10 @@ export const NewMessage = Type.Object(
   },
   CLOSED,
 );
-export type NewMessage = Omit<Static<typeof NewMessage>, "time"> & { time?: string | Date };
+export type NewMessage = Omit<Static<typeof NewMessage>, "time"> & {
+  /** When the message was written, as a `Date` or in RFC 3339 format with a time zone. @default now */
+  time?: string | Date;
+};
 
 /** An outgoing message only moves forward through these. A receipt can still follow `failed`. */
 export const SENDING_STATUSES = ["accepted", "sent", "failed", "delivered", "read"] as const;

@@ -17,7 +17,7 @@ export interface ImportOptions {
   readonly conversation?: string | undefined;
   /** The order of day, month and year in a WhatsApp export whose dates are ambiguous. */
   readonly dateOrder?: DateOrder | undefined;
-  /** The time zone of times that have none, such as `Europe/Oslo`. Chat exports default to UTC. */
+  /** The time zone of times that have none, such as `Europe/Oslo`. The default is UTC for chat exports. */
   readonly timeZone?: string | undefined;
   /** Is called for each part of a file that is read or uploaded, and for each batch that is stored. */
   readonly onProgress?: ((progress: ImportProgress) => void) | undefined;
@@ -92,8 +92,8 @@ function checkZone(timeZone: string): Zone {
 }
 
 /**
- * Only Telegram and Messenger put attachments beside the file, and choose their paths themselves. In other formats, a
- * participant could name any file of the folder.
+ * Returns the function that finds attachments. Outside an archive, only Telegram and Messenger may refer to nearby
+ * files, because they generate the paths. In other formats, a participant could name any file in the folder.
  */
 function finderOf(format: ImportFormat, files: Files): Files["attachment"] {
   if (files.isArchive || format === "telegram") return (path) => files.attachment(path);
@@ -103,7 +103,7 @@ function finderOf(format: ImportFormat, files: Files): Files["attachment"] {
   };
 }
 
-/** @param prefix - names the file in the report */
+/** Imports one document. `prefix` identifies it in the report. */
 async function importDocument(
   file: SourceFile,
   format: ImportFormat,

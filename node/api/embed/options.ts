@@ -37,7 +37,7 @@ export interface ClusterOptions {
   readonly members: readonly FoundingMember[] | MemberDiscovery;
   /** Where this member listens for the others. @default its URLs in `members` */
   readonly listenPeerUrls?: readonly string[];
-  /** `new`: bootstrap the cluster together. `existing`: wait to be added. @default "new" */
+  /** `new` bootstraps the cluster with the others, and `existing` waits to be added. @default "new" */
   readonly state?: "new" | "existing";
   /** Distinguishes clusters with the same member list. @default "concord-cluster" */
   readonly token?: string;
@@ -47,7 +47,7 @@ export interface ClusterOptions {
 
 interface CommonOptions<Cluster> {
   /**
-   * Unique in the cluster.
+   * The name of this member, which is unique in the cluster.
    *
    * @default "default"; this host's name where `members` are found by DNS; a name of the replica's choice with `join`
    */
@@ -77,7 +77,7 @@ interface CommonOptions<Cluster> {
    * @default "off"
    */
   readonly auth?: "on" | "off";
-  /** @default no log */
+  /** An object with `debug`, `info`, `warn` and `error`, such as `console`. @default no log */
   readonly logger?: EmbedLogger;
   /**
    * Data size in bytes, history included, above which writes are rejected.
@@ -113,7 +113,15 @@ interface CommonOptions<Cluster> {
  * `cluster.join` are `OpenOptions<JoinOptions>`.
  */
 export type OpenOptions<Cluster extends ClusterOptions | JoinOptions = ClusterOptions> = CommonOptions<Cluster> &
-  ({ readonly dataDir: string; readonly memory?: false } | { readonly memory: true; readonly dataDir?: undefined });
+  (
+    | {
+        /** A directory that no other process uses. */
+        readonly dataDir: string;
+        /** `true` keeps the data only in memory, in place of `dataDir`. */
+        readonly memory?: false;
+      }
+    | { readonly memory: true; readonly dataDir?: undefined }
+  );
 
 export type AnyOpenOptions = OpenOptions<ClusterOptions | JoinOptions>;
 

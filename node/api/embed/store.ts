@@ -51,7 +51,7 @@ const GET_CONVERTERS = { revision: bound };
 
 /** Options of `Store.backup`. */
 export interface BackupOptions {
-  /** Path of a file with keys, as `--seal-key-file` takes it. The first one encrypts the backup. */
+  /** A file in the format of `--seal-key-file`, whose first key encrypts the backup. */
   readonly sealKeyFile?: string | undefined;
   /** Replaces any existing file, even another cluster's backup or an unreadable file. @default false */
   readonly overwrite?: boolean | undefined;
@@ -150,6 +150,7 @@ export class Store extends KeyValueStore {
       warnOnce("get reads from a store that has failed, so its data is stale. Handle store.failed");
   }
 
+  /** Returns the status of this member. */
   status(): NodeInfo {
     return this.#node.info();
   }
@@ -159,7 +160,7 @@ export class Store extends KeyValueStore {
     return this.#node.handle;
   }
 
-  /** Membership changes, as in the admin API. */
+  /** Has the methods `addLearner`, `promote`, `remove`, `transfer`, `grant`, `raiseVersion` and `disarm`. */
   get admin(): Administration {
     return administration(this.#node);
   }

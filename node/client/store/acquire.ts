@@ -97,10 +97,13 @@ const RETRY_MS = 200;
  * fencing token lower than the highest it has seen.
  */
 class Held {
+  /** The name of the lock or election. */
   readonly name: string;
+  /** The lease that keeps it held. */
   readonly lease: Lease;
+  /** The key of this holder. */
   readonly key: Uint8Array;
-  /** Greater than that of every earlier holder. */
+  /** A number that is greater than that of every earlier holder. */
   readonly fencingToken: number;
   /**
    * Resolves with the reason when the key is deleted or overwritten, the lease can no longer be renewed, or the store

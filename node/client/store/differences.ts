@@ -11,7 +11,7 @@ import { type WhereOption, whereOfMany, whereText } from "./where.ts";
 
 /** `where` selects keys that match at either revision. `timeoutMs` applies to each page. */
 export interface DiffOptions extends ReadMode, WhereOption {
-  /** @default the current revision */
+  /** The revision to compare with. @default the current revision */
   readonly toRevision?: number | undefined;
 }
 

@@ -82,6 +82,7 @@ const LIST_OPTIONS: Names<JsonListOptions> = {
  * writes accept; it differs from `T` if the schema has defaults or transforms. See `KeyValueStore.json`.
  */
 export class JsonView<T, Input = T> {
+  /** All keys of the view begin with this. */
   readonly prefix: string;
   readonly #store: KeyValueStore;
   readonly #codec: JsonCodec<T>;
@@ -188,7 +189,7 @@ export class JsonView<T, Input = T> {
   }
 
   /**
-   * Returns a map of all valid values that keeps itself up to date; see `KeyValueStore.live`. An invalid entry is left
+   * Returns a map of all valid values that keeps itself up to date. See `KeyValueStore.live`. An invalid entry is left
    * out and passed to `onInvalid`, which by default emits a process warning.
    */
   async live(options: Omit<LiveOptions<T>, "decode" | "relativeKeys"> = {}): Promise<LiveMap<T>> {

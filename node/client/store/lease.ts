@@ -58,6 +58,7 @@ export interface LeaseTime {
 
 /** When a lease ends, the keys attached to it are deleted, all at one revision. */
 export class Lease implements AsyncDisposable {
+  /** The id to pass as the option `lease`. */
   readonly id: bigint;
   /** TTL in seconds; each renewal restarts it. */
   readonly ttlSeconds: number;
@@ -125,7 +126,12 @@ export class Lease implements AsyncDisposable {
   }
 
   /** Returns the remaining TTL, or undefined if the lease has ended. */
-  async timeToLive(options: RequestOptions & { readonly keys?: boolean } = {}): Promise<LeaseTime | undefined> {
+  async timeToLive(
+    options: RequestOptions & {
+      /** Also returns the keys of the lease. @default false */
+      readonly keys?: boolean;
+    } = {},
+  ): Promise<LeaseTime | undefined> {
     const { keys = false, ...rest } = lenientOptions("timeToLive", options, { keys: true, ...REQUEST_OPTIONS });
     const { reply } = await this.#backend.dispatch({ type: "leaseTimeToLive", id: this.id, keys }, rest);
     if (reply.type !== "leaseTimeToLive" || reply.ttlSeconds === undefined) return undefined;

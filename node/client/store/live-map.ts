@@ -117,7 +117,7 @@ export class LiveMap<T = Row> implements ReadonlyMap<string, T>, Disposable, Asy
     return this.#revision;
   }
 
-  /** The map keeps its last contents in every status. */
+  /** `connected`, `reconnecting`, `failed` or `closed`. The map keeps its last contents in every status. */
   get status(): LiveStatus {
     return this.#status;
   }

@@ -39,7 +39,7 @@ export interface PutOptions {
   readonly ttlMs?: number;
   /** Media type of the value: printable ASCII, at most 255 characters. */
   readonly contentType?: string;
-  /** Id of a lease. The key is deleted when the lease expires or is revoked. */
+  /** The id of a lease whose expiry or revocation deletes the key. */
   readonly lease?: bigint;
 }
 
@@ -53,7 +53,7 @@ export interface RangeOptions {
   readonly keysOnly?: boolean;
   /** The field to sort by, before the limit is applied. @default key */
   readonly sortBy?: SortTarget;
-  /** @default key order; ascending if `sortBy` names another field */
+  /** The direction of the sort. @default key order; ascending if `sortBy` names another field */
   readonly sortOrder?: SortOrder;
 }
 
@@ -117,6 +117,7 @@ export function getOf(selection: Selection, options: RangeOptions, countOnly = f
 
 /** Builders for the operations of `txn`. */
 export const op = {
+  /** Writes one key. */
   put: (key: Bytes, value: Bytes, options: PutOptions & PreviousOption = {}): PutOperation =>
     checkedPut(putOf(key, value, lenientOptions("op.put", options, OP_PUT_OPTIONS))),
   /** Sets a key's TTL, counted from now; 0 removes the TTL. Creates no revision and no watch event. */
@@ -127,6 +128,7 @@ export const op = {
     key: bytesOf(key),
     delta: deltaOf(delta),
   }),
+  /** Reads the keys of a selection. */
   get: (selection: Selection, options: RangeOptions = {}): RangeOperation =>
     checkedRange(getOf(selection, lenientOptions("op.get", options, RANGE_OPTIONS))),
   /** Deletes one key, or all keys of a selection. */
@@ -152,7 +154,10 @@ export const when = {
     result: "equal",
     operand: bytesOf(value, "value"),
   }),
-  /** Compares the number of keys in a selection: `when.count({ prefix: "workers/" }, "less", 5)`. */
+  /**
+   * Compares the number of keys in a selection with `less`, `equal`, `notEqual` or `greater`. For example:
+   * `when.count({ prefix: "workers/" }, "less", 5)`.
+   */
   count: (selection: Selection, result: CompareResult, count: number): Compare =>
     checkedCompare({ ...keyRange(selection), target: "count", result, operand: count }),
 } as const;

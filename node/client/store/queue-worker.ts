@@ -17,7 +17,9 @@ import { warn } from "./warnings.ts";
 
 /** One attempt at a job. */
 export interface Job<T> {
+  /** The id that the job was added with. */
   readonly id: string;
+  /** The value that was added. */
   readonly value: T;
   /** 1 for the first attempt. Attempts whose worker crashed count too. */
   readonly attempt: number;

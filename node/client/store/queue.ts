@@ -96,7 +96,12 @@ export class Queue<T, Input = T> {
   }
 
   /** Lists the jobs that have used all their attempts. They stay until you retry or delete them. */
-  async failed(options?: RequestOptions & { readonly limit?: number }): Promise<FailedJob[]> {
+  async failed(
+    options?: RequestOptions & {
+      /** Maximum number of jobs; 0 for all. @default 0 */
+      readonly limit?: number;
+    },
+  ): Promise<FailedJob[]> {
     const entries = await this.#store.json<Failure>(this.prefix + FAILED).list(options);
     return entries.map(({ key, value }) => ({ id: key, ...value }));
   }

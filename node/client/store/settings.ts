@@ -5,8 +5,8 @@ import { type Bytes, bytesOf, type Names } from "./checks.ts";
 /** Options for writes. */
 export interface WriteOptions extends RequestOptions {
   /**
-   * A key of your choice, 1 to 255 bytes. Use the same key for every retry of a write: the write is applied once, and
-   * retries get the first outcome.
+   * A key of 1 to 255 bytes under which the write is applied only once. Use the same key for every retry of the write.
+   * Retries get the first outcome.
    */
   readonly idempotencyKey?: Bytes | undefined;
   /**

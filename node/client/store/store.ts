@@ -81,14 +81,20 @@ export abstract class KeyValueStore implements AsyncDisposable {
    * Reads one key from a member's memory, without a quorum, so the result may be stale. It is synchronous in an
    * embedded store and returns a promise in a client: `await` it in code that takes either. If in doubt, use `read`.
    */
-  abstract get(key: Bytes, options?: { readonly revision?: number }): Row | undefined | Promise<Row | undefined>;
+  abstract get(
+    key: Bytes,
+    options?: {
+      /** Reads at this revision; 0 for the current one. @default 0 */
+      readonly revision?: number;
+    },
+  ): Row | undefined | Promise<Row | undefined>;
 
-  /** Reads one key. Linearizable by default: it sees every write acknowledged before this call. */
+  /** Reads one key, by default linearizably. It then sees every write acknowledged before this call. */
   async read(key: Bytes, options: ReadMode & CutOption = {}): Promise<Row | undefined> {
     return (await readPage(this.#backend, { key }, lenientOptions("read", options, READ_ONE_OPTIONS))).rows[0];
   }
 
-  /** Reads many keys. By default the read is linearizable and the rows are in byte order of their keys. */
+  /** Reads many keys, by default linearizably and in byte order of their keys. */
   async list(selection: Selection, options: QueryOptions = {}): Promise<Row[]> {
     return readAll(this.#backend, selection, lenientOptions("list", options, QUERY_OPTIONS));
   }
@@ -341,7 +347,13 @@ export abstract class KeyValueStore implements AsyncDisposable {
   }
 
   /** Grants a lease with a TTL of `ttlSeconds` (at least 2). Each renewal restarts the TTL. */
-  async lease(ttlSeconds: number, options: WriteOptions & { readonly id?: bigint } = {}): Promise<Lease> {
+  async lease(
+    ttlSeconds: number,
+    options: WriteOptions & {
+      /** The id of the new lease. @default chosen by the store */
+      readonly id?: bigint;
+    } = {},
+  ): Promise<Lease> {
     const { id = 0n, ...settings } = lenientOptions("lease", options, { id: true, ...WRITE_OPTIONS });
     return grantLease(this.#backend, ttlSeconds, { ...writeOptions(settings), id });
   }
@@ -421,7 +433,7 @@ export abstract class KeyValueStore implements AsyncDisposable {
   }
 
   /**
-   * Returns the revision at which the write with this idempotency key was applied, or undefined if no such write has
+   * Returns the revision at which the write with this idempotency key was applied. It is undefined if no such write has
    * been applied yet or the key is no longer retained.
    */
   async writeRevision(idempotencyKey: Bytes, options: RequestOptions = {}): Promise<number | undefined> {
